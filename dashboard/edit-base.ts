@@ -17,10 +17,10 @@ export const keepTtl = 'keep';
 /** The base after a call. Live updates do not move the base of an open editor: they are conflicts. */
 export function nextBase(
   base: EditBase | undefined,
-  { request, result, isNews }: Outcome,
+  { request, result, isUpdate }: Outcome,
   isEditing: boolean,
 ): EditBase | undefined {
-  if (isError(result) || (isNews && isEditing)) return base;
+  if (isError(result) || (isUpdate && isEditing)) return base;
   const { verb, key, ttl } = request;
   const { version, found, expireTime, clockOffsetMs = 0 } = result;
   if (verb === 'read') {

@@ -67,7 +67,7 @@ export interface Outcome {
   readonly request: KeyRequest;
   readonly result: KeyResponse | KeyError;
   /** Whether a watch event, rather than the user, triggered the read. */
-  readonly isNews?: boolean;
+  readonly isUpdate?: boolean;
 }
 
 const methods = { read: 'Get', write: 'Put', delete: 'Delete' } as const;

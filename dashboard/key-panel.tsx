@@ -150,7 +150,7 @@ function VerbChoice({ verb, setVerb }: VerbChoiceProps): JSX.Element {
 function useEditBase(outcome: Outcome | undefined, isEditing: boolean): EditBase | undefined {
   const base = useRef<EditBase>(undefined);
   // Leaving the editor catches up with the live update that it ignored.
-  const ignoresUpdate = isEditing && outcome?.isNews === true;
+  const ignoresUpdate = isEditing && outcome?.isUpdate === true;
   base.current = useMemo(
     () => outcome && nextBase(base.current, outcome, isEditing),
     [outcome, ignoresUpdate],
@@ -187,7 +187,7 @@ function OutcomeView({ state, outcome, onReadAgain }: OutcomeViewProps) {
   const { replicas = [], required } = (!isError(result) && result.explanation) || {};
   return (
     <>
-      <div class={outcome.isNews ? 'said news' : 'said'} key={`${request.verb} ${stateOf(result)}`}>
+      <div class={outcome.isUpdate ? 'said updated' : 'said'} key={`${request.verb} ${stateOf(result)}`}>
         <p class={`sentence ${tone}`}>
           <b>{outcomeLabel(outcome, ago)}</b>
           {!isError(result) && result.found && result.expireTime !== undefined && (

@@ -33,7 +33,7 @@ export function useOutcome(onFound: (found: FoundKey | undefined) => void) {
   };
   const read = outcome?.request.verb === 'read' ? outcome : undefined;
   const refresh = async ({ request }: Outcome) => {
-    const next = { ...(await callKey(request)), isNews: true };
+    const next = { ...(await callKey(request)), isUpdate: true };
     setOutcome((last) => (last?.request === request ? next : last));
   };
   useChanges(read?.request.key, (change) => {

@@ -14,7 +14,7 @@ export type Creation =
 export interface CreateOptions {
   readonly ttlMs: number;
   /** How long to retry while the cluster is unavailable; 0 by default. */
-  readonly patienceMs?: number;
+  readonly retryForMs?: number;
   /** The readable start of the holder ID. Defaults to the name of this process. */
   readonly label?: string | undefined;
   /** A lease that its holder has given up. If set, the write replaces it and nothing else. */
@@ -37,7 +37,7 @@ export async function create(
   options: CreateOptions,
 ): Promise<Creation> {
   const { clock, openWork, random } = context;
-  const { label = context.process, patienceMs = 0 } = options;
+  const { label = context.process, retryForMs = 0 } = options;
   openWork.signal.throwIfAborted();
   const holder = `${label}:${drawId(random)}`;
   let lost: { readonly error: QuorateError; readonly sentAt: ClockReading } | undefined;
@@ -50,7 +50,7 @@ export async function create(
       const error = QuorateError.from(thrown);
       if (error.mayHaveApplied) lost ??= { error, sentAt };
       const deadlineMs =
-        lost === undefined ? startMs + patienceMs : lost.sentAt.monotonicMs + resolveTimeoutMs;
+        lost === undefined ? startMs + retryForMs : lost.sentAt.monotonicMs + resolveTimeoutMs;
       if (!error.retryable || clock.monotonicMs() >= deadlineMs) throw lost?.error ?? error;
     }
     await pause(context, jitteredBackoffMs(context, tries));

@@ -241,9 +241,9 @@ export class LockContender {
 
   #rejectOverdue(error: QuorateError): void {
     const nowMs = this.#context.clock.monotonicMs();
-    this.#waiters.rejectWith(({ arrivedAtMs, patienceMs }) => {
+    this.#waiters.rejectWith(({ arrivedAtMs, retryForMs }) => {
       const silentMs = nowMs - Math.max(this.#respondedAtMs, arrivedAtMs);
-      return error.retryable && silentMs < patienceMs ? undefined : error;
+      return error.retryable && silentMs < retryForMs ? undefined : error;
     });
   }
 }

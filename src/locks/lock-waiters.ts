@@ -7,7 +7,7 @@ import type { TicketOwner } from './lock-queue.ts';
 export interface WaitOptions extends Pick<TicketOwner, 'waiterId'> {
   readonly ttlMs: number;
   /** How long to keep trying while the cluster does not respond. */
-  readonly patienceMs: number;
+  readonly retryForMs: number;
   /** Replaces the name of this process in the holder ID. */
   readonly label?: string | undefined;
   /** Called whenever the lock is found held. It may return an error that ends the wait. */

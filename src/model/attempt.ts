@@ -19,8 +19,8 @@ export interface Attempt {
   readonly requestId: string;
   /** The hybrid clock at which the record was created. */
   readonly madeAt: bigint;
-  /** See `Origin.restsOn`. */
-  readonly restsOn: bigint | undefined;
+  /** See `Origin.keyAbsentSince`. */
+  readonly keyAbsentSince: bigint | undefined;
   readonly expireTimeMs: number | undefined;
   /** The proposed result of an increment, whose input may since have been overwritten. */
   readonly sum: { readonly kind: ValueKind; readonly number: bigint } | undefined;
@@ -40,7 +40,7 @@ export function assumedAttempt(base: Version, requestId: string): Attempt {
     version: versionAfter(base),
     requestId,
     madeAt: base.clock,
-    restsOn: undefined,
+    keyAbsentSince: undefined,
     expireTimeMs: undefined,
     sum: undefined,
   };
@@ -48,10 +48,10 @@ export function assumedAttempt(base: Version, requestId: string): Attempt {
 
 /** Encodes an attempt as text that is opaque to clients. */
 export function formatAttempt(attempt: Attempt): string {
-  const { version, requestId, madeAt, restsOn, expireTimeMs, sum, share } = attempt;
+  const { version, requestId, madeAt, keyAbsentSince, expireTimeMs, sum, share } = attempt;
   const prefix = share ? `${share.laterCount}:${share.laterSum}:` : '';
   const sumText = sum && `${sum.kind}${sum.number}`;
-  const parts = [madeAt.toString(16), restsOn?.toString(16), expireTimeMs, sumText];
+  const parts = [madeAt.toString(16), keyAbsentSince?.toString(16), expireTimeMs, sumText];
   const known = parts.map((part) => (part === undefined ? '' : String(part)));
   return prefix + [formatVersion(version), ...known, requestId].join('/');
 }
@@ -72,7 +72,7 @@ function parseWithoutShare(text: string): Attempt | undefined {
     /^([^/]+)\/([0-9a-f]{1,16})\/([0-9a-f]{0,16})\/(\d{0,15})\/(?:(text|bytes|json)(-?\d{1,19}))?\/(.+)$/.exec(
       text,
     );
-  const [, versionText = '', madeAt, restsOn, expireTimeMs, kind, number, requestId = ''] =
+  const [, versionText = '', madeAt, keyAbsentSince, expireTimeMs, kind, number, requestId = ''] =
     found ?? [];
   const version = parseVersion(versionText);
   if (version?.number === undefined || !isRequestId(requestId)) return undefined;
@@ -82,7 +82,7 @@ function parseWithoutShare(text: string): Attempt | undefined {
     version,
     requestId,
     madeAt: BigInt(`0x${madeAt}`),
-    restsOn: restsOn ? BigInt(`0x${restsOn}`) : undefined,
+    keyAbsentSince: keyAbsentSince ? BigInt(`0x${keyAbsentSince}`) : undefined,
     expireTimeMs: expireTimeMs ? Number(expireTimeMs) : undefined,
     sum: number ? { kind: kind as ValueKind, number: BigInt(number) } : undefined,
   };

@@ -43,7 +43,7 @@ const durationsMs = [
 export interface LeaseDuration {
   readonly ms: number;
   /** If not, the TTL may be longer, and the lease must also have expired by the wall clock. */
-  readonly isWhole: boolean;
+  readonly isExact: boolean;
 }
 
 /** `undefined` if the record is not a lease. */
@@ -60,7 +60,7 @@ export function leaseDurationOf(
   // Earlier releases store no duration. This estimate is too short while the version clock leads.
   const estimateMs = value.expireTimeMs - clockToMs(origin.madeAt);
   const ms = Math.max(storedMs ?? 0, estimateMs);
-  return { ms: Math.min(ms, leaseMsMax), isWhole: storedMs !== undefined && ms < leaseMsMax };
+  return { ms: Math.min(ms, leaseMsMax), isExact: storedMs !== undefined && ms < leaseMsMax };
 }
 
 /** The earliest write time from `clock` on that encodes a TTL, rounded up. */

@@ -25,7 +25,7 @@ import {
  *     15      n      the node's name, UTF-8
  *     15+n    8      only with bit 3: time of expiry in milliseconds since 1970
  *     then    25+m   only with bit 4, the origin of a conditional write: 8 bytes each for the
- *                    version's number, `madeAt` and `restsOn` (all ones if unset); 1 byte for the
+ *                    version's number, `madeAt` and `keyAbsentSince` (all ones if unset); 1 byte for the
  *                    length m of the request id; the id
  *     then           the value to the end
  *
@@ -62,11 +62,11 @@ function kindOf(value: Value | undefined): number {
 }
 
 function writeOrigin(bytes: Buffer, offset: number, version: Version, origin: Origin): void {
-  const { madeAt, restsOn = clockMax, requestId } = origin;
+  const { madeAt, keyAbsentSince = clockMax, requestId } = origin;
   assert(version.number !== undefined, 'the version of a conditional write has a number');
   writeUint64(bytes, offset, BigInt(version.number));
   writeUint64(bytes, offset + 8, madeAt);
-  writeUint64(bytes, offset + 16, restsOn);
+  writeUint64(bytes, offset + 16, keyAbsentSince);
   bytes[offset + originBytes - 1] = requestId.length;
   for (let at = 0; at < requestId.length; at++)
     bytes[offset + originBytes + at] = requestId.charCodeAt(at);
@@ -94,11 +94,11 @@ export function recordIn(bytes: Uint8Array): VersionedValue {
 function readOrigin(view: Uint8Array, offset: number): Origin {
   const bytes = asBuffer(view);
   const idOffset = offset + originBytes;
-  const restsOn = readUint64(bytes, offset + 16);
+  const keyAbsentSince = readUint64(bytes, offset + 16);
   return {
     madeAt: readUint64(bytes, offset + 8),
     requestId: bytes.toString('latin1', idOffset, idOffset + (bytes[idOffset - 1] ?? 0)),
-    restsOn: restsOn === clockMax ? undefined : restsOn,
+    keyAbsentSince: keyAbsentSince === clockMax ? undefined : keyAbsentSince,
   };
 }
 

@@ -61,7 +61,7 @@ export interface ConditionalRequest extends RequestBase {
   /** Returned by an earlier try of this request whose outcome was uncertain. */
   readonly attempt?: Attempt | undefined;
   /** Whether to obtain Paxos promises even from replicas on which the condition fails. */
-  readonly isInsisting?: boolean | undefined;
+  readonly forcesPromise?: boolean | undefined;
 }
 
 /** A change of a key's TTL. Requires QUORUM or ALL. */

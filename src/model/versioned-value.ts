@@ -53,22 +53,22 @@ export interface Origin {
   /** The unique id of the request. */
   readonly requestId: string;
   /** The hybrid clock since which the key had been absent, if the write depended on its absence. */
-  readonly restsOn: bigint | undefined;
+  readonly keyAbsentSince: bigint | undefined;
 }
 
 /** Longer values are omitted where a record is cached or sent only to evaluate a condition. */
 const shortValueBytesMax = 1_024;
 
-/** Strips a long value from a record. `isWhole` reports whether the record is unchanged. */
+/** Strips a long value from a record. `hasFullValue` reports whether the record is unchanged. */
 export function abridged(record: VersionedValue | undefined): {
   readonly record: VersionedValue | undefined;
-  readonly isWhole: boolean;
+  readonly hasFullValue: boolean;
 } {
   const { value } = record ?? {};
   if (record === undefined || value === undefined || value.bytes.length <= shortValueBytesMax) {
-    return { record, isWhole: true };
+    return { record, hasFullValue: true };
   }
-  return { record: withoutValueBytes(record), isWhole: false };
+  return { record: withoutValueBytes(record), hasFullValue: false };
 }
 
 /** A record without the bytes of its value. */

@@ -81,7 +81,7 @@ export function entryFromWire(entry: Entry): KeyedRecord {
   const madeAt = clockAtMs(writeTimeMs);
   return {
     key,
-    record: { origin: { madeAt, requestId: 'import', restsOn: undefined }, ...record },
+    record: { origin: { madeAt, requestId: 'import', keyAbsentSince: undefined }, ...record },
   };
 }
 

@@ -217,14 +217,14 @@ export class SessionKeeper {
     const nowMs = this.#nowMs();
     const gapMs = lease.tick(nowMs);
     if (gapMs !== undefined) this.#components.logger.warn('the event loop stalled', { gapMs });
-    const standing = lease.standing(nowMs);
-    if (standing === 'over') {
+    const leaseState = lease.stateAt(nowMs);
+    if (leaseState === 'over') {
       this.#drop();
       this.#retryLater();
       this.#lose('no response within two thirds of the session timeout', {});
       return;
     }
-    if (standing === 'doubtful' && this.#state === 'connected') this.#suspend('no answer', {});
+    if (leaseState === 'doubtful' && this.#state === 'connected') this.#suspend('no answer', {});
     const isDue = nowMs - this.#probedAtMs >= lease.sessionTimeoutMs * probeShare;
     if (this.#isOpen && isDue) this.#probe(nowMs);
   }

@@ -62,7 +62,7 @@ export class SessionLease {
     return nowMs - this.#validatedAtMs < this.sessionTimeoutMs * doubtfulShare;
   }
 
-  standing(nowMs: number): SessionLeaseState {
+  stateAt(nowMs: number): SessionLeaseState {
     if (nowMs - this.#silentSinceMs >= this.sessionTimeoutMs * expiredShare) return 'over';
     return this.isValid(nowMs) ? 'valid' : 'doubtful';
   }

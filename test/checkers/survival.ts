@@ -42,8 +42,8 @@ export function lossesIn(
 ): string[] {
   const expiries = expiriesOf(calls);
   const copies = held.map((copy) => asGet(copy, atMs, expiries));
-  const floors = copies.filter(({ version }) => isFloor(version));
-  const floor = newestOf(floors)?.version ?? '';
+  const gcThresholds = copies.filter(({ version }) => isFloor(version));
+  const floor = newestOf(gcThresholds)?.version ?? '';
   const answers = copies.map((copy) =>
     copy.text === undefined && copy.version < floor ? { ...copy, version: floor } : copy,
   );

@@ -91,7 +91,11 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
         ballot: versionAt(ballotMs),
         record: {
           ...textRecord(version, `of ${ballotMs}`),
-          origin: { madeAt: version.clock + 9n, requestId: `r${ballotMs}`, restsOn: undefined },
+          origin: {
+            madeAt: version.clock + 9n,
+            requestId: `r${ballotMs}`,
+            keyAbsentSince: undefined,
+          },
         },
       });
       const ballotMsOf = () => {
@@ -290,13 +294,13 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
 
     it('applies a repair like any other write', async () => {
       const key = numberKey(1);
-      await storage.heal(key, undefined);
+      await storage.repair(key, undefined);
       assert.equal(storage.versionOf(key), undefined);
-      await storage.heal(key, textRecord(v2, 'two'));
-      await storage.heal(key, textRecord(v1, 'one'));
-      await storage.heal(key, undefined);
+      await storage.repair(key, textRecord(v2, 'two'));
+      await storage.repair(key, textRecord(v1, 'one'));
+      await storage.repair(key, undefined);
       assert.deepEqual(plain(storage.get(key)), plain(textRecord(v2, 'two')));
-      assert.deepEqual(storage.damagedKeys(), []);
+      assert.deepEqual(storage.corruptKeys(), []);
     });
 
     it('shares no memory with the keys and values it was given', async () => {

@@ -103,17 +103,17 @@ describe('the outcome of a dashboard request', () => {
 });
 
 describe('JSON on the dashboard', () => {
-  const door = new HttpTestServer();
+  const server = new HttpTestServer();
   const fetched = globalThis.fetch;
   before(async () => {
-    await door.start();
+    await server.start();
     mock.method(globalThis, 'fetch', (path: string, init?: RequestInit) =>
-      fetched(new URL(path, door.address), init),
+      fetched(new URL(path, server.address), init),
     );
   });
   after(async () => {
     mock.restoreAll();
-    await door.stop();
+    await server.stop();
   });
 
   const call = (verb: Verb, key: string, value = '') =>

@@ -115,7 +115,7 @@ async function leaseOf(name: string, credentials: Credentials, timeoutMs = 5_000
 async function refusalOf(name: string, credentials: Credentials, key: string) {
   const asked = targets.map((target) => refusalBy(target, name, credentials, key));
   const [refusal, another] = await Promise.all(asked);
-  assert.equal(refusal, another, `${name} with and without a door`);
+  assert.equal(refusal, another, `${name} with and without a worker`);
   return refusal;
 }
 
@@ -192,7 +192,7 @@ describe('each method', () => {
 async function statusOf(method: string, path: string, credentials: Credentials) {
   const asked = targets.map((target) => statusBy(target, method, path, credentials));
   const [status = 0, another] = await Promise.all(asked);
-  assert.equal(status, another, `${method} ${path} with and without a door`);
+  assert.equal(status, another, `${method} ${path} with and without a worker`);
   return status;
 }
 

@@ -285,7 +285,7 @@ function helloOf(names: readonly string[]): Hello {
     clockMs: Date.now(),
     clusterId: '',
     data: { id: '', isRebuilding: false, replaced: [], marks: [] },
-    standing: { servesReads: true, takesWrites: true },
+    status: { servesReads: true, takesWrites: true },
   };
 }
 

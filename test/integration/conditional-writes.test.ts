@@ -20,7 +20,7 @@ const keyOf = (value: string) => ({ $case: 'textKey', value }) as const;
 const textOf = (value: string) => ({ $case: 'value', value }) as const;
 
 /** Allows for heavy contention on one key on a busy machine. */
-const patienceMs = 20_000;
+const retryForMs = 20_000;
 
 const none = new Uint8Array();
 const put = (key: string, value: string, part: Partial<PutRequest>): PutRequest => ({
@@ -60,7 +60,7 @@ describe('a conditional write', () => {
     answered<PutResponse>((callback) => client(at).put(request, callback));
   const add = (at: number, request: IncrementRequest) =>
     answered<IncrementResponse>((callback) => {
-      const deadline = Date.now() + patienceMs;
+      const deadline = Date.now() + retryForMs;
       return client(at).increment(request, new Metadata(), { deadline }, callback);
     });
 

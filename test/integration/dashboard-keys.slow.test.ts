@@ -15,20 +15,20 @@ import { putSampleLocks } from '../support/sample-locks.ts';
 import { SecureCluster } from '../support/secure-cluster.ts';
 
 describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
-  const door = new HttpTestServer();
+  const server = new HttpTestServer();
   let browser: Browser;
   let page: Page;
   before(async () => {
-    await door.start();
+    await server.start();
     browser = await launchBrowser();
   });
   after(async () => {
     await browser.close();
-    await door.stop();
+    await server.stop();
   });
   beforeEach(async () => {
     await page?.close();
-    door.engine.records.clear();
+    server.engine.records.clear();
     page = await browser.newPage();
     await page.route('**/dashboard/state?*', (route) =>
       route.fulfill({ json: invent({ seconds: 3 }, Date.now()) }),
@@ -38,7 +38,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
   });
 
   const put = (key: string, body: string, type = 'text/plain') =>
-    door.fetch(`/v1/keys/${encodeURIComponent(key)}`, {
+    server.fetch(`/v1/keys/${encodeURIComponent(key)}`, {
       method: 'PUT',
       headers: { 'content-type': type },
       body,
@@ -49,16 +49,16 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
 
   it('preserves the JSON type across repeated saves', async () => {
     await put('cart', '{"total":1}', 'application/json');
-    await page.goto(door.address);
+    await page.goto(server.address);
     await choose('cart');
     await shown('"total": 1');
     await turnTo('Write');
     for (const total of [2, 3]) {
       await page.getByLabel('Value').fill(`{"total":${total}}`);
       await page.getByRole('button', { name: 'Write' }).click();
-      const stored = async () => (await door.fetch('/v1/keys/cart')).text();
+      const stored = async () => (await server.fetch('/v1/keys/cart')).text();
       await until(`${total} is written`, async () => (await stored()) === `{"total":${total}}`);
-      const { headers } = await door.fetch('/v1/keys/cart');
+      const { headers } = await server.fetch('/v1/keys/cart');
       assert.equal(headers.get('content-type'), 'application/json');
     }
   });
@@ -94,7 +94,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
   }
 
   it('lists a key as soon as it is written, with all its spaces', async () => {
-    await page.goto(door.address);
+    await page.goto(server.address);
     await page.getByText('There are no keys yet').waitFor();
     await turnTo('Write');
     await page.getByLabel('Key', { exact: true }).fill('  new  key');
@@ -108,18 +108,18 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
 
   it('lists and reads at the selected consistency level', async () => {
     await put('seat', 'free');
-    await page.goto(door.address);
+    await page.goto(server.address);
     const listed = page.waitForRequest(/\/v1\/keys\?.*consistency=ONE/);
     await page.getByLabel('Consistency').selectOption('ONE');
     await listed;
     await choose('seat');
     await shown('free');
-    assert.equal(door.engine.asked.at(-1)?.level, 'ONE');
+    assert.equal(server.engine.asked.at(-1)?.level, 'ONE');
   });
 
   it('renders right-to-left text in the correct direction', async () => {
     await put('ברכה', 'שלום abc');
-    await page.goto(door.address);
+    await page.goto(server.address);
     await choose('ברכה');
     await shown('abc');
     const isReversed = await page.evaluate(`
@@ -140,7 +140,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     await page.route('**/v1/keys?*', () => {
       asked += 1;
     });
-    await page.goto(door.address);
+    await page.goto(server.address);
     await until('it asks', async () => {
       await page.clock.runFor(250);
       return asked > 0;
@@ -152,7 +152,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
   it('shows the last selected key regardless of response order', async () => {
     await put('slow', 'the slow value');
     await put('swift', 'the swift value');
-    await page.goto(door.address);
+    await page.goto(server.address);
     const held: Route[] = [];
     await page.route('**/*KeyValueService/Get', async (route) => {
       if (route.request().postData()?.includes('slow')) held.push(route);
@@ -180,7 +180,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
         await route.fulfill({ contentType: 'text/event-stream', body });
       }
     });
-    await page.goto(door.address);
+    await page.goto(server.address);
     await choose('seat');
     await shown('free');
     await put('seat', 'taken');
@@ -189,7 +189,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
 
   it('can be used by keyboard alone', async () => {
     for (const key of ['seat', 'table', 'window']) await put(key, key === 'seat' ? 'free' : 'laid');
-    await page.goto(door.address);
+    await page.goto(server.address);
     await page.getByRole('radio', { name: 'Read' }).focus();
     await page.keyboard.press('/');
     await page.keyboard.type('seat');
@@ -214,7 +214,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     await page.route('**/*KeyValueService/Get', (route) =>
       route.fulfill({ json: { found: true, value: 'free', version: '1', writeTime } }),
     );
-    await page.goto(door.address);
+    await page.goto(server.address);
     await choose('seat');
     await shown('free');
     const answer = page.locator('.answer');
@@ -260,7 +260,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     for (let index = 0; index < 51; index++) await put(`lock:${index}`, value, 'application/json');
     await put('lead:large', 'x'.repeat(600_000));
     await page.setViewportSize({ width: 360, height: 740 });
-    await page.goto(door.address);
+    await page.goto(server.address);
     await lockNote('The list of locks is truncated');
     await lockNote('The list of elections is truncated');
     assert.equal((await lockRows()).length, 51);
@@ -274,7 +274,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     const cluster = await SecureCluster.start(({ folder }) => {
       const usersFile = join(folder.path, 'users.txt');
       writeFileSync(usersFile, `role jobs read lock:job\nuser ada jobs sha256:${hashOf('token')}`);
-      return { usersFile, doors: 0 };
+      return { usersFile, workers: 0 };
     });
     context.after(() => cluster.stop());
     await page.close();

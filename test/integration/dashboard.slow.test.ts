@@ -21,9 +21,9 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
   after(() => browser.close());
 
   describe('with synthetic states', () => {
-    const door = new HttpTestServer();
-    before(() => door.start());
-    after(() => door.stop());
+    const server = new HttpTestServer();
+    before(() => server.start());
+    after(() => server.stop());
 
     for (const [name, situation] of Object.entries(situations)) {
       it(`${name}: leads with the health summary and fits on a phone`, async () => {
@@ -31,7 +31,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
         const faults = faultsOf(page);
         const state = invent(situation, Date.now());
         await page.route('**/dashboard/state?*', (route) => route.fulfill({ json: state }));
-        await page.goto(door.address);
+        await page.goto(server.address);
         const { state: what, effect } = state.headline;
         await page.getByRole('heading', { name: `${what} · ${effect}` }).waitFor();
         const tooWide = await page.evaluate('document.documentElement.scrollWidth - innerWidth');
@@ -61,8 +61,8 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
   });
 
   it('polls once a second, except while the page is hidden', async () => {
-    const door = new HttpTestServer();
-    await door.start();
+    const server = new HttpTestServer();
+    await server.start();
     const page = await browser.newPage();
     await page.clock.install();
     const asked: number[] = [];
@@ -74,7 +74,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     const show = (isHidden: boolean) =>
       page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true });
         document.dispatchEvent(new Event('visibilitychange'))`);
-    await page.goto(door.address);
+    await page.goto(server.address);
     await until('the page has asked three times', async () => {
       await page.clock.runFor(250);
       return asked.length === 3;
@@ -87,12 +87,12 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     await show(false);
     await until('the page asks at once when it is seen', () => asked.length > before);
     await page.close();
-    await door.stop();
+    await server.stop();
   });
 
   it('does not show a failed listing as empty', async () => {
-    const door = new HttpTestServer();
-    await door.start();
+    const server = new HttpTestServer();
+    await server.start();
     const page = await browser.newPage();
     await page.route('**/dashboard/state?*', (route) =>
       route.fulfill({ json: invent({ seconds: 3 }, Date.now()) }),
@@ -103,18 +103,18 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     };
     await page.route('**/v1/keys?*', (route) => route.fulfill({ status: 503, json }));
     await page.route('**/*KeyValueService/List', (route) => route.fulfill({ status: 503, json }));
-    await page.goto(door.address);
+    await page.goto(server.address);
     const list = page.locator('.keys .list');
     await until('something is said', async () => (await list.textContent()) !== '');
     assert.equal(await list.textContent(), `The keys cannot be listed: ${message}`);
     await page.getByText(`The locks cannot be listed: ${message}`).waitFor();
     await page.close();
-    await door.stop();
+    await server.stop();
   });
 
   it('reloads when its node restarts with a different dashboard build', async () => {
-    const door = new HttpTestServer();
-    await door.start();
+    const server = new HttpTestServer();
+    await server.start();
     const page = await browser.newPage();
     let asked = 0;
     await page.route('**/dashboard/state?*', async (route) => {
@@ -122,10 +122,10 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
       if (++asked === 2) await route.abort();
       else await route.fulfill({ json: invent({ seconds: 3 }, Date.now()) });
     });
-    await page.goto(door.address);
+    await page.goto(server.address);
     await page.getByRole('heading', { name: 'replica0 is not responding' }).waitFor();
     const loaded = page.waitForEvent('load');
-    await page.route(`${door.address}/`, async (route) => {
+    await page.route(`${server.address}/`, async (route) => {
       const isPage = route.request().isNavigationRequest();
       if (isPage) await route.fallback();
       else await route.fulfill({ body: '<script src="/dashboard/page-OTHER123.js">' });
@@ -133,7 +133,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     await loaded;
     await page.getByRole('heading', { name: 'All is well' }).waitFor();
     await page.close();
-    await door.stop();
+    await server.stop();
   });
 
   describe('of a cluster started from the CLI', () => {

@@ -129,14 +129,14 @@ describe('a data directory', () => {
     ['empty data', /data\.mdb is missing or empty/, (at) => truncateSync(join(at, 'data.mdb'))],
     ['no data', /data\.mdb is missing or empty/, (at) => rmSync(join(at, 'data.mdb'))],
     ['no state file', /file state is missing/, (at) => rmSync(join(at, 'state'))],
-    ['an empty state file', /file state is damaged/, (at) => truncateSync(join(at, 'state'))],
+    ['an empty state file', /file state is corrupt/, (at) => truncateSync(join(at, 'state'))],
     ['no journal', /file journal is missing/, (at) => rmSync(join(at, 'journal'))],
     [
       'a journal of zeros',
-      /file journal is damaged/,
+      /file journal is corrupt/,
       (at) => writeFileSync(join(at, 'journal'), Buffer.alloc(4 * 1024 * 1024)),
     ],
-    ['half a journal', /file journal is damaged/, (at) => truncateSync(join(at, 'journal'), 5_000)],
+    ['half a journal', /file journal is corrupt/, (at) => truncateSync(join(at, 'journal'), 5_000)],
     [
       'half of the data',
       /data\.mdb is truncated/,
@@ -149,7 +149,7 @@ describe('a data directory', () => {
     ],
     [
       'data of which the second half is zeros',
-      /is damaged at page \d+: it is all zeros/,
+      /is corrupt at page \d+: it is all zeros/,
       (at) => {
         const bytes = readFileSync(join(at, 'data.mdb'));
         writeFileSync(join(at, 'data.mdb'), bytes.fill(0, bytes.length / 2));

@@ -44,7 +44,7 @@ describe('the peers of a node', () => {
       epoch: 1,
       clockMs: Date.now(),
       data: { id: 'f'.repeat(32), isRebuilding: true, replaced: [], marks: [] },
-      standing: { servesReads: true, takesWrites: true },
+      status: { servesReads: true, takesWrites: true },
     };
     const hello = encodeRequestFrame({ kind: 'hello', hello: forged, stream: 1n });
     const heard = async () => {

@@ -58,14 +58,14 @@ describe('the worker processes of a node', () => {
 
   it('leave signal handling to the node and exit with it', async () => {
     await until('both run', () => workersOf('replica0').length === 2);
-    const doors = workersOf('replica0');
-    for (const door of doors)
-      for (const signal of ['SIGINT', 'SIGTERM']) process.kill(door, signal);
+    const workers = workersOf('replica0');
+    for (const worker of workers)
+      for (const signal of ['SIGINT', 'SIGTERM']) process.kill(worker, signal);
     const client = cluster.client('replica0');
     await client.put('key', { kind: 'text', text: 'value' });
-    assert.deepEqual(workersOf('replica0'), doors);
+    assert.deepEqual(workersOf('replica0'), workers);
     await cluster.kill('replica0');
-    await until('they have ended', () => !doors.some(isRunning));
+    await until('they have ended', () => !workers.some(isRunning));
     await cluster.restart('replica0');
     const { value } = await client.get('key');
     assert.deepEqual(value, { kind: 'text', text: 'value' });

@@ -18,7 +18,7 @@ const attempts = fc.record(
       unit: fc.constantFrom('a', '/', '!', '~'),
     }),
     madeAt: clock,
-    restsOn: maybe(clock),
+    keyAbsentSince: maybe(clock),
     expireTimeMs: maybe(fc.nat()),
     sum: maybe(
       fc.record(

@@ -13,11 +13,11 @@ it('recovers the TTL of a lease from its write time, whatever its expiry time', 
       const duration = leaseDurationOf(Buffer.from('lock:a'), {
         version: { clock, node: 'a', number: 1 },
         value: { kind: 'text', bytes: new Uint8Array(), expireTimeMs: 1 },
-        origin: { madeAt, requestId: 'id', restsOn: undefined },
+        origin: { madeAt, requestId: 'id', keyAbsentSince: undefined },
       });
       const excessMs = (duration?.ms ?? -1) - Math.min(ttlMs, leaseMsMax);
       assert.ok(excessMs >= 0 && excessMs < (ttlMs <= 60_000 ? 125 : 10_000));
-      assert.ok(ttlMs <= leaseMsMax || duration?.isWhole === false);
+      assert.ok(ttlMs <= leaseMsMax || duration?.isExact === false);
     }),
   );
 });

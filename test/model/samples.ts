@@ -45,7 +45,7 @@ export const arbitraryVersion: fc.Arbitrary<Version> = fc
 const arbitraryOrigin: fc.Arbitrary<Origin> = fc.record({
   madeAt: fc.bigInt({ min: 0n, max: clockMax }),
   requestId: fc.string({ minLength: 1, maxLength: 64, unit: fc.constantFrom('a', '!', '~', '/') }),
-  restsOn: fc.option(fc.bigInt({ min: 0n, max: clockMax - 1n }), { nil: undefined }),
+  keyAbsentSince: fc.option(fc.bigInt({ min: 0n, max: clockMax - 1n }), { nil: undefined }),
 });
 
 const arbitraryValue: fc.Arbitrary<Value> = fc

@@ -73,7 +73,7 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
   {
     name: 'treats a corrupt record on a witness as absent',
     edits: [
-      { file: core, find: '[source, ...witnesses].every(isWhole)', replace: 'isWhole(source)' },
+      { file: core, find: '[source, ...witnesses].every(isIntact)', replace: 'isIntact(source)' },
     ],
     test: [
       'test/scenarios/lists.test.js',

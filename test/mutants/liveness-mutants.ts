@@ -1,11 +1,11 @@
 import type { Edit, Mutant, ScenarioPlant } from './mutants.ts';
 
-const voter = 'src/server/replica/key-acceptor.js';
+const acceptor = 'src/server/replica/key-acceptor.js';
 const leaseTimers = 'src/server/replica/lease-timers.js';
 const clockMonitor = 'src/server/protocol/clock-monitor.js';
 
 const thresholdHidesLiveKeys: Edit = {
-  file: voter,
+  file: acceptor,
   find: 'visibleVersion(storage, key, threshold)',
   replace: "{ clock: threshold, node: '!' }",
 };
@@ -54,7 +54,7 @@ export const livenessMutants: readonly Mutant[] = [
     name: 'lets a lease be taken over by the wall clock',
     mode: 'liveness',
     firstSeed: 12,
-    edits: [{ file: voter, find: 'leases.isRunning(key, record)', replace: 'undefined' }],
+    edits: [{ file: acceptor, find: 'leases.isRunning(key, record)', replace: 'undefined' }],
     profile: {},
   },
   {
@@ -78,12 +78,12 @@ const longLivedKeys = 'test/scenarios/long-lived-keys.test.js';
 export const livenessScenarioMutants: readonly ScenarioPlant[] = [
   {
     name: 'requires a bootstrapping acceptor to hold the base record',
-    edits: [{ file: voter, find: '!arrivals.isWhole(token)', replace: 'false' }],
+    edits: [{ file: acceptor, find: '!bootstrap.isBootstrapped(token)', replace: 'false' }],
     test: [longLivedKeys, 'during a ring change'],
   },
   {
     name: 'leaves a pending proposal below the GC threshold',
-    edits: [{ file: voter, find: 'proposal: pending', replace: 'proposal' }],
+    edits: [{ file: acceptor, find: 'proposal: pending', replace: 'proposal' }],
     test: [longLivedKeys, 'completes a proposal'],
   },
   {

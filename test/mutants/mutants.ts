@@ -334,8 +334,8 @@ export const mutants: readonly Mutant[] = [
       },
       {
         file: 'src/server/hinted-handoff/hint-dispatcher.js',
-        find: 'return !this.#pause.isEnded && this.#context.replicas.takesWrites(this.#target);',
-        replace: 'return !this.#pause.isEnded;',
+        find: 'return !this.#pause.isStopped && this.#context.replicas.takesWrites(this.#target);',
+        replace: 'return !this.#pause.isStopped;',
       },
     ],
     profile: { ...missedWrites, faultKinds: ['isolate', 'kill'] },
@@ -517,7 +517,7 @@ const votingWithKills: Partial<Profile> = {
 
 const conditional = 'src/server/coordinator/cas/conditional-operation.js';
 const prepare = 'src/server/coordinator/cas/prepare-core.js';
-const voter = 'src/server/replica/key-acceptor.js';
+const acceptor = 'src/server/replica/key-acceptor.js';
 
 /** Mutants of the Paxos protocol behind conditional writes. */
 export const paxosMutants: readonly Mutant[] = [
@@ -561,7 +561,7 @@ export const paxosMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/coordinator/cas/reject-from-last-write.js',
-        find: 'arrival > shownAt ||',
+        find: 'sequence > visibleAfterSequence ||',
         replace: 'false ||',
       },
     ],
@@ -582,7 +582,7 @@ export const paxosMutants: readonly Mutant[] = [
   {
     name: 'accepts under a ballot below the one it has promised',
     firstSeed: 8,
-    edits: [{ file: voter, find: 'if (!mayAccept(promised, ballot))', replace: 'if (false)' }],
+    edits: [{ file: acceptor, find: 'if (!mayAccept(promised, ballot))', replace: 'if (false)' }],
     profile: votingWithCuts,
   },
   {
@@ -603,7 +603,7 @@ export const paxosMutants: readonly Mutant[] = [
     firstSeed: 355,
     edits: [
       {
-        file: voter,
+        file: acceptor,
         find: 'if (compareVersions(newest, record.version) >= 0)',
         replace: 'if (newest === record)',
       },
@@ -638,7 +638,7 @@ export const paxosMutants: readonly Mutant[] = [
     name: 'evaluates conditions after a restart that may have lost a visible write',
     firstSeed: 82,
     edits: [
-      { file: voter, find: 'if (condition && storage.isDoubted(key))', replace: 'if (false)' },
+      { file: acceptor, find: 'if (condition && storage.isDoubted(key))', replace: 'if (false)' },
     ],
     profile: votingWithKills,
   },
@@ -764,7 +764,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'acknowledges a proposal before it is durable',
     edits: [
       {
-        file: voter,
+        file: acceptor,
         find: 'storage.propose(key, proposal),',
         replace: '(storage.propose(key, proposal), undefined),',
       },
@@ -779,9 +779,9 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: conditional,
-        find: 'return this.#confirmUnmet(base);\n        this.#isInsisting = true;',
+        find: 'return this.#confirmUnmet(base);\n        this.#forcesPromise = true;',
         replace:
-          'return this.#end({ isApplied: false, current: { record: base.record, expireTimeMs: undefined, explanation: undefined } });\n        this.#isInsisting = true;',
+          'return this.#end({ isApplied: false, current: { record: base.record, expireTimeMs: undefined, explanation: undefined } });\n        this.#forcesPromise = true;',
       },
     ],
     test: [
@@ -904,8 +904,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/node/engine-parts.js',
-        find: 'compareFloors: () => thresholdExchange.verify(),',
-        replace: 'compareFloors: async () => onOutdated(),',
+        find: 'compareThresholds: () => thresholdExchange.verify(),',
+        replace: 'compareThresholds: async () => onOutdated(),',
       },
     ],
     test: ['test/scenarios/forged-messages.test.js', 'far in the future stops no node'],
@@ -958,7 +958,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
   },
   {
     name: 'counts a failed-condition response as a promise',
-    edits: [{ file: voter, find: 'isPromised: false,', replace: 'isPromised: true,' }],
+    edits: [{ file: acceptor, find: 'isPromised: false,', replace: 'isPromised: true,' }],
     test: ['test/server/replica/key-acceptor.test.js', 'returns its record without a promise'],
   },
   {
@@ -1002,7 +1002,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
   },
   {
     name: 'treats a vote as decisive long after it was requested',
-    edits: [{ file: voter, find: '&& !isLate', replace: '' }],
+    edits: [{ file: acceptor, find: '&& !isLate', replace: '' }],
     test: ['test/server/replica/key-acceptor.test.js', 'unless the request is too old'],
   },
   {
@@ -1032,7 +1032,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/replica/replica-reads.js',
-        find: 'return isAbsentBefore(record, this.#floors.gcThresholdOf(token));',
+        find: 'return isAbsentBefore(record, this.#gcThresholds.gcThresholdOf(token));',
         replace: 'return (record.value?.expireTimeMs ?? Infinity) < this.#clock.realtimeMs();',
       },
     ],
@@ -1043,8 +1043,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/gc/tombstone-gc.js',
-        find: 'if (isSealed && (await this.#broadcast(replicas, settle)) !== undefined)',
-        replace: 'if (isSealed)',
+        find: 'if (isClosed && (await this.#broadcast(replicas, settle)) !== undefined)',
+        replace: 'if (isClosed)',
       },
     ],
     test: ['test/scenarios/gc-rounds.test.js', 'loses none of them'],
@@ -1065,7 +1065,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/gc/gc-participant.js',
-        find: 'await floors.flushBarrier();\n        const keys = [];',
+        find: 'await gcThresholds.flushBarrier();\n        const keys = [];',
         replace: 'const keys = [];',
       },
     ],
@@ -1087,8 +1087,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/gc/tombstone-gc.js',
-        find: "const end = { operation: 'end-reclaim', round };",
-        replace: "const end = { operation: 'read-floors' };",
+        find: "const end = { operation: 'gc-end', round };",
+        replace: "const end = { operation: 'read-gc-thresholds' };",
       },
     ],
     test: ['test/scenarios/gc-rounds.test.js', 'when replica1 dies'],
@@ -1098,7 +1098,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/gc/gc-participant.js',
-        find: 'if (floors.length === asked.length)',
+        find: 'if (reported.length === asked.length)',
         replace: 'if (false)',
       },
     ],
@@ -1109,7 +1109,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/gc/gc-participant.js',
-        find: 'floors.some((theirs) => theirs.of(token) >= round.clock)',
+        find: 'reported.some((theirs) => theirs.of(token) >= round.clock)',
         replace: 'false',
       },
     ],

@@ -114,8 +114,8 @@ export const importMutants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/coordinator/batch/batch-writer.js',
-        find: 'this.#spread(chosen)',
-        replace: 'this.#spread(proposals)',
+        find: 'this.#replicate(chosen)',
+        replace: 'this.#replicate(proposals)',
       },
     ],
     test: [bulkImport, 'creates a key once if a client tries to before accept-batch'],

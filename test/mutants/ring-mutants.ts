@@ -80,7 +80,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/replica/replica-writes.js',
-        find: 'const isTrusted = isHeld && !this.#context.arrivals.isWhole(token);',
+        find: 'const isTrusted = isHeld && !this.#context.bootstrap.isBootstrapped(token);',
         replace: 'const isTrusted = false;',
       },
     ],

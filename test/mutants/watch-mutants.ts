@@ -80,7 +80,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: changes,
-        find: 'const end = memory === this.#memory ?',
+        find: 'const end = runId === this.#runId ?',
         replace: 'const end = true ?',
       },
     ],

@@ -15,7 +15,7 @@ export interface Coordinator {
   readonly client: NodeClient;
   readonly open: Record<Side, number>;
   lastAnswerMs: number;
-  standing: Standing;
+  status: Standing;
 }
 
 /**
@@ -58,10 +58,10 @@ export class Coordinators {
       client,
       open: { reads: 0, writes: 0 },
       lastAnswerMs: 0,
-      standing: 'good',
+      status: 'good',
     }));
     this.#timer = setInterval(() => {
-      for (const one of this.#all) if (one.standing !== 'good') void this.#probe(one);
+      for (const one of this.#all) if (one.status !== 'good') void this.#probe(one);
     }, probeEveryMs);
   }
 
@@ -105,7 +105,7 @@ export class Coordinators {
       const answer = await send(coordinator.client);
       coordinator.lastAnswerMs = performance.now();
       const isQuick = coordinator.lastAnswerMs - sentMs < suspectAfterMs;
-      if (isQuick && coordinator.standing === 'silent') coordinator.standing = 'good';
+      if (isQuick && coordinator.status === 'silent') coordinator.status = 'good';
       return answer;
     } catch (thrown: unknown) {
       const error = QuorateError.from(thrown);
@@ -123,8 +123,8 @@ export class Coordinators {
   }
 
   #lower(coordinator: Coordinator, to: Standing): void {
-    const isLower = standings.indexOf(to) > standings.indexOf(coordinator.standing);
-    if (isLower) coordinator.standing = to;
+    const isLower = standings.indexOf(to) > standings.indexOf(coordinator.status);
+    if (isLower) coordinator.status = to;
   }
 
   #best(side: Side, than: Coordinator | undefined): Coordinator | undefined {
@@ -158,7 +158,7 @@ export class Coordinators {
     } catch {
       return;
     }
-    suspect.standing = 'good';
+    suspect.status = 'good';
     suspect.lastAnswerMs = performance.now();
     for (const side of ['reads', 'writes'] as const) this.#serve(side);
   }
@@ -166,6 +166,6 @@ export class Coordinators {
 
 /** The coordinators that are tied for the best health. */
 function bestOf(coordinators: readonly Coordinator[]): readonly Coordinator[] {
-  const best = standings.find((one) => coordinators.some(({ standing }) => standing === one));
-  return coordinators.filter(({ standing }) => standing === best);
+  const best = standings.find((one) => coordinators.some(({ status }) => status === one));
+  return coordinators.filter(({ status }) => status === best);
 }

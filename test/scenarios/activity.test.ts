@@ -10,7 +10,7 @@ import { SimulatedCluster } from '../support/simulated-cluster.ts';
 describe('cluster request activity', () => {
   it('is known to every node, whichever node coordinates', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 4 });
-    const doors = cluster.names.map((name) => {
+    const servers = cluster.names.map((name) => {
       const host = cluster.host(name);
       const engine = cluster.engine(name);
       const calls = new CallCounts(host);
@@ -21,13 +21,13 @@ describe('cluster request activity', () => {
     });
     const request = { kind: 'get', key: encodeText('7'), level: 'QUORUM' } as const;
     for (let second = 0; second < 5; second++) {
-      for (const { get } of doors.slice(1)) {
+      for (const { get } of servers.slice(1)) {
         void get({ ...request, isExplained: false }, { timeoutMs: 500 });
       }
       await cluster.time.advance(1_000);
     }
     await cluster.time.advance(3_000);
-    for (const { history } of doors) {
+    for (const { history } of servers) {
       const reads = history.samplesAfter(0).map((sample) => sample.reads);
       assert.equal(
         reads.reduce((total, count) => total + count, 0),

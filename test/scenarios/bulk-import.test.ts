@@ -12,7 +12,7 @@ import { entryToWire } from '../../src/wire/entry-proto.ts';
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
 
 type Operation = ReplicaRequest['operation'];
-const phases = ['prepare-batch', 'accept-batch', 'spread-batch'] as const;
+const phases = ['prepare-batch', 'accept-batch', 'replicate-batch'] as const;
 const keys = ['a', 'b', 'c'];
 const nodes = ['replica0', 'replica1', 'replica2'];
 const absent = { kind: 'absent' } as const;
@@ -135,7 +135,7 @@ describe('a bulk import', () => {
       });
       const [, outcome] = await run(keys);
       const found = [outcome, (await create)?.isApplied, await textAt('b')];
-      const isChosen = operation === 'spread-batch';
+      const isChosen = operation === 'replicate-batch';
       assert.deepEqual(
         found,
         isChosen ? [Outcome.STORED, false, 'imported 1'] : [Outcome.KEPT, true, 'client'],
@@ -152,7 +152,7 @@ describe('a bulk import', () => {
 
   it('is completed by the replicas if the coordinator dies before the commit', async (context) => {
     const { cluster, start, textAt } = await setUp();
-    intercept(context, { operation: 'spread-batch', at: nodes }, never);
+    intercept(context, { operation: 'replicate-batch', at: nodes }, never);
     start(keys).catch(() => undefined);
     await cluster.time.advance(500);
     cluster.kill('replica0');
@@ -164,7 +164,7 @@ describe('a bulk import', () => {
   it('counts a key as written if a client has already replaced its value', async (context) => {
     const { cluster, run, textAt } = await setUp();
     let put: Promise<unknown> | undefined;
-    intercept(context, { operation: 'spread-batch', at: nodes }, () => {
+    intercept(context, { operation: 'replicate-batch', at: nodes }, () => {
       put ??= cluster.startWrite('replica1', 'b'.charCodeAt(0), textValue('client'), 'ALL', 2_000);
       return put;
     });
@@ -186,7 +186,7 @@ describe('a bulk import', () => {
 
   it('reports failing reads while a crash has left its keys in doubt, and soon resolves them', async (context) => {
     const { cluster, start } = await setUp({ isDurable: true });
-    intercept(context, { operation: 'spread-batch', at: nodes }, never);
+    intercept(context, { operation: 'replicate-batch', at: nodes }, never);
     const many = Array.from({ length: 600 }, (_, index) => `key${index}`);
     start(many).catch(() => undefined);
     await cluster.time.advance(500);
@@ -211,7 +211,7 @@ describe('a bulk import', () => {
 
   it('reports that records may be stored if the replicas fail after accepting', async (context) => {
     const { cluster, run } = await setUp();
-    intercept(context, { operation: 'spread-batch', at: nodes }, () => {
+    intercept(context, { operation: 'replicate-batch', at: nodes }, () => {
       cluster.network.isolate('replica0');
       return never();
     });
@@ -220,7 +220,7 @@ describe('a bulk import', () => {
 
   it('keeps a hint for a replica that misses the records of an export', async (context) => {
     const { cluster, run } = await setUp({ mode: 'HINTED-HANDOFF' });
-    intercept(context, { operation: 'spread-batch', at: ['replica2'] }, async () => {
+    intercept(context, { operation: 'replicate-batch', at: ['replica2'] }, async () => {
       cluster.network.isolate('replica2');
       await never();
     });

@@ -305,7 +305,7 @@ async function accept(
   const record = {
     version: versionAfter(base),
     value: textValue(text),
-    origin: { madeAt, requestId: 'abandoned', restsOn: undefined },
+    origin: { madeAt, requestId: 'abandoned', keyAbsentSince: undefined },
   };
   const proposal = { ballot: { clock: madeAt, node: 'replica3' }, record };
   const kept = nodes.map((node) =>

@@ -38,13 +38,13 @@ function put(cluster: SimulatedCluster, key: Uint8Array, text: string) {
   return cluster.engine('replica3').coordinator.write({ ...request, value: textValue(text) });
 }
 
-function damaged(cluster: SimulatedCluster): number {
-  const counts = holders.map((node) => cluster.engine(node).storage.damagedKeys().length);
+function corrupt(cluster: SimulatedCluster): number {
+  const counts = holders.map((node) => cluster.engine(node).storage.corruptKeys().length);
   return counts.reduce((sum, count) => sum + count);
 }
 
-function healed(cluster: SimulatedCluster): number {
-  const counts = holders.map((node) => cluster.engine(node).corruptionRepair.status().healed);
+function repaired(cluster: SimulatedCluster): number {
+  const counts = holders.map((node) => cluster.engine(node).corruptionRepair.status().repaired);
   return counts.reduce((sum, count) => sum + count);
 }
 
@@ -78,9 +78,9 @@ describe('corrupt records', () => {
     }
     assert.deepEqual([answers.wrong, answers.absent], [0, 0]);
     assert.ok(answers.right > answers.none, `${answers.right} right, ${answers.none} none`);
-    await cluster.time.until(() => healed(cluster) === 200, 600_000);
+    await cluster.time.until(() => repaired(cluster) === 200, 600_000);
     assert.equal(alarms(), 200);
-    assert.equal(damaged(cluster), 0);
+    assert.equal(corrupt(cluster), 0);
     for (const key of keys) {
       for (const node of holders) {
         const value = cluster.engine(node).storage.get(key)?.value;
@@ -102,10 +102,10 @@ describe('corrupt records', () => {
     assert.throws(() => cluster.held('replica0', 7), { code: 'RECORD_DAMAGED' });
     cluster.network.isolate('replica2');
     await cluster.time.advance(120_000);
-    assert.equal(damaged(cluster), 1);
+    assert.equal(corrupt(cluster), 1);
     await assert.rejects(cluster.get('replica3', 7), { code: 'REPLICA_FAILURE' });
     cluster.network.heal();
-    await cluster.time.until(() => damaged(cluster) === 0);
+    await cluster.time.until(() => corrupt(cluster) === 0);
     assert.equal(cluster.held('replica0', 7), 'new');
   });
 
@@ -123,7 +123,7 @@ describe('corrupt records', () => {
     assert.throws(() => cluster.held('replica0', 7), { code: 'RECORD_DAMAGED' });
     assert.equal(alarms(), 2);
     assert.equal(await cluster.get('replica0', 7), 'new');
-    await cluster.time.until(() => damaged(cluster) === 0);
+    await cluster.time.until(() => corrupt(cluster) === 0);
     assert.equal(cluster.held('replica0', 7), 'new');
   });
 
@@ -149,7 +149,7 @@ describe('corrupt records', () => {
     await time.advance(3_000);
     assert.equal(await cluster.get('replica3', 7).catch(() => 'no answer'), 'no answer');
     await time.settle(cluster.boot('replica1'));
-    await time.until(() => damaged(cluster) === 0);
+    await time.until(() => corrupt(cluster) === 0);
     assert.equal(cluster.held('replica0', 7), 'new');
   });
 
@@ -160,7 +160,7 @@ describe('corrupt records', () => {
     cluster.disk('replica0').flipRecord(Uint8Array.of(7), 1);
     assert.throws(() => cluster.held('replica0', 7), { code: 'RECORD_DAMAGED' });
     await cluster.time.advance(120_000);
-    assert.equal(damaged(cluster), 1);
+    assert.equal(corrupt(cluster), 1);
     await assert.rejects(cluster.get('replica0', 7, 'ONE'), { code: 'REPLICA_FAILURE' });
   });
   it('block only their key after another replica loses its disk, until the loss is accepted', async () => {
@@ -193,7 +193,7 @@ describe('corrupt records', () => {
     accepting = 'replica1';
     cluster.kill('replica1');
     await time.settle(cluster.boot('replica1'));
-    await time.until(() => damaged(cluster) === 0, 120_000);
+    await time.until(() => corrupt(cluster) === 0, 120_000);
     assert.equal(await cluster.get('replica3', 7, 'ALL'), 'old');
   });
 });
@@ -212,7 +212,7 @@ describe('corrupt keys', () => {
       const missing = () => keys.filter((key) => storage.get(key) === undefined).length;
       assert.equal(missing(), 10);
       await cluster.time.until(() => alarms() === 10, 300_000);
-      await cluster.time.until(() => damaged(cluster) === 0 && missing() === 0, 120_000);
+      await cluster.time.until(() => corrupt(cluster) === 0 && missing() === 0, 120_000);
       await cluster.time.until(
         () => cluster.engine('replica0').backlog.dirtyTokens('replica0').isEmpty,
       );

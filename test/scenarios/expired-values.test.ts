@@ -44,8 +44,8 @@ describe('an expired value', () => {
     // dropped value.
     assert.ok(full !== undefined);
     await cluster.time.settle(cluster.engine('replica1').storage.remove([{ key, version }]));
-    const spread = { operation: 'spread', key, record: full } as const;
-    cluster.engine('replica3').backlog.keep('replica0', key, spread.record);
+    const replicate = { operation: 'replicate', key, record: full } as const;
+    cluster.engine('replica3').backlog.keep('replica0', key, replicate.record);
     await cluster.read('replica0', 7, 'ALL');
     await cluster.time.until(() => cluster.owesNothing());
     assert.deepEqual(cluster.engine('replica1').storage.versionOf(key), version);

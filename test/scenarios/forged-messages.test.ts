@@ -41,7 +41,7 @@ describe('a forged peer message', () => {
   it('dated a year ahead does not block writes', async () => {
     const record = { version: { clock: aheadBy(365 * dayMs), node: 'x' }, value: textValue('z') };
     for (const node of holders) {
-      const reply = await send(node, { operation: 'spread', key, record });
+      const reply = await send(node, { operation: 'replicate', key, record });
       assert.deepEqual(reply, { outcome: 'refused', reason: 'clock-ahead' });
     }
     await cluster.put('replica3', 7, 'after');
@@ -58,11 +58,11 @@ describe('a forged peer message', () => {
       const version = thresholdVersion(clock);
       assert.ok(version !== undefined);
       const tokens = TokenSet.of([7]).toBytes();
-      const floors = noThresholds.with([7], () => clock).toBytes();
+      const thresholds = noThresholds.with([7], () => clock).toBytes();
       for (const node of holders) {
-        await send(node, { operation: 'spread', key, record: { version, value: undefined } });
-        await send(node, { operation: 'join-reclaim', round: 1n, tokens, clock: 1n });
-        await send(node, { operation: 'open-reclaim', round: 1n, floors });
+        await send(node, { operation: 'replicate', key, record: { version, value: undefined } });
+        await send(node, { operation: 'gc-join', round: 1n, tokens, clock: 1n });
+        await send(node, { operation: 'gc-open', round: 1n, thresholds });
       }
       assert.deepEqual(outdated, []);
       await cluster.put('replica3', 7, 'after');

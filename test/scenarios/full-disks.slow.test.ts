@@ -98,7 +98,7 @@ describe('with a majority of full disks', () => {
     const cluster = await start();
     const { version: base } = await cluster.put('replica0', 7, 'old', 'ALL');
     const ballot = { clock: base.clock + 1n, node: 'replica0' };
-    const origin = { madeAt: ballot.clock, requestId: 'pending', restsOn: undefined };
+    const origin = { madeAt: ballot.clock, requestId: 'pending', keyAbsentSince: undefined };
     const record = { version: versionAfter(base), value: textValue('pending'), origin };
     await fill(cluster, ...cluster.names);
     for (const node of cluster.names)
@@ -155,7 +155,7 @@ describe('a single full replica', () => {
       return copyFrom(source, tokens, options);
     };
     const hint = {
-      operation: 'spread',
+      operation: 'replicate',
       key,
       record: { version, value: textValue('shadowed') },
     } as const;

@@ -94,11 +94,11 @@ describe('a GC round with concurrent creates', () => {
       let interrupted = 0;
       for (let delayMs = 0; delayMs < 12; delayMs += 3) {
         const cluster = await startWithFloors(1, release);
-        const { floors } = cluster.engine('replica2');
-        const before = floors.closedTimestampOf(7);
-        await cluster.time.until(() => floors.closedTimestampOf(7) > before);
+        const { gcThresholds } = cluster.engine('replica2');
+        const before = gcThresholds.closedTimestampOf(7);
+        await cluster.time.until(() => gcThresholds.closedTimestampOf(7) > before);
         await cluster.time.advance(delayMs);
-        if (floors.gcThresholdOf(7) < floors.closedTimestampOf(7)) interrupted++;
+        if (gcThresholds.gcThresholdOf(7) < gcThresholds.closedTimestampOf(7)) interrupted++;
         cluster.kill(victim);
         await cluster.time.advance(6_000);
         let left = 20;

@@ -145,7 +145,7 @@ describe('a lease', () => {
     const record = {
       version: { clock: clockAtMs(nowMs), node: 'replica0', number: 1 },
       value: { kind: 'json', bytes, expireTimeMs: nowMs + 30_000 },
-      origin: { madeAt: clockAtMs(nowMs), requestId: 'old', restsOn: undefined },
+      origin: { madeAt: clockAtMs(nowMs), requestId: 'old', keyAbsentSince: undefined },
     } as const;
     const stores = cluster.names.map((node) =>
       cluster.engine(node).storage.applyBatch([{ key: Buffer.from('lock:a'), record }]),

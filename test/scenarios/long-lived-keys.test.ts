@@ -61,7 +61,7 @@ describe('a live key below the GC threshold', () => {
     const cluster = await startWithOldCounter();
     const { record: base } = await cluster.read('replica0', counter);
     const madeAt = cluster.gcThresholdOf('replica0', counter) - clockAtMs(1);
-    const origin = { madeAt, requestId: 'pending', restsOn: undefined };
+    const origin = { madeAt, requestId: 'pending', keyAbsentSince: undefined };
     const record = { version: versionAfter(base?.version), value: textValue('2'), origin };
     const proposal = { ballot: { clock: madeAt, node: 'replica3' }, record };
     await cluster.time.settle(

@@ -14,8 +14,8 @@ async function measure(cluster: SimulatedCluster): Promise<readonly number[]> {
   const heard: { readonly text: string; readonly atMs: number }[] = [];
   const watch = async (node: string) => {
     const query = { range: rangeOfPrefix(encodeText('key ')), includesCurrent: false };
-    const news = cluster.engine(node).watches.watch({ ...query, position: undefined });
-    for await (const { changes } of news) {
+    const heartbeatStats = cluster.engine(node).watches.watch({ ...query, position: undefined });
+    for await (const { changes } of heartbeatStats) {
       for (const { record } of changes) {
         if (record?.value) heard.push({ text: textOf(record.value), atMs: time.nowMs });
       }

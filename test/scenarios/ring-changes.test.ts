@@ -280,7 +280,7 @@ describe('a ring change', () => {
     cluster.disk('replica3').flipRecord(Uint8Array.of(8), 1);
     assert.throws(() => cluster.held('replica3', 8), { code: 'RECORD_DAMAGED' });
     const { storage } = cluster.engine('replica3');
-    await time.until(() => storage.damagedKeys().length === 0, 60_000, 1);
+    await time.until(() => storage.corruptKeys().length === 0, 60_000, 1);
     assert.ok(cluster.ring.jointTokens.has(8));
     assert.equal(cluster.held('replica3', 8), 'value of 8');
   });
@@ -374,13 +374,15 @@ describe('a node that joins a cluster', () => {
 describe('an old value of a token being streamed', () => {
   it('stays readable below the closed timestamp while another replica is unreachable', async () => {
     const cluster = await filled();
-    const { floors } = cluster.engine('replica0');
+    const { gcThresholds } = cluster.engine('replica0');
     const { time, network } = cluster;
     // Simulate a completed GC round: every record is below the closed timestamp (seal).
     const clock = BigInt(Math.floor(cluster.host('replica0').realtimeMs())) << 16n;
-    assert.equal(floors.closedTimestampOf(8), 0n);
+    assert.equal(gcThresholds.closedTimestampOf(8), 0n);
     for (const node of cluster.names) {
-      await time.settle(cluster.engine(node).floors.seal(everyToken, () => clock));
+      await time.settle(
+        cluster.engine(node).gcThresholds.setClosedTimestamps(everyToken, () => clock),
+      );
     }
     // Key 8 goes from replicas 0, 1 and 2 to 3, 4 and 0. Replica 3 copies nothing from replica 1.
     await begin(cluster);

@@ -168,7 +168,7 @@ describe('old tombstones', () => {
     await cluster.time.advance(28_000);
     assert.equal(cluster.gcThresholdOf('replica0', 7), 0n);
     await cluster.time.until(() => areGone(cluster), anyTime);
-    assert.deepEqual(cluster.engine('replica1').storage.damagedKeys(), []);
+    assert.deepEqual(cluster.engine('replica1').storage.corruptKeys(), []);
   });
 });
 

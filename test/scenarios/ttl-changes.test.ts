@@ -60,7 +60,7 @@ describe('Expire', () => {
     const change = { kind: 'write', condition: { kind: 'absent' }, value: undefined } as const;
     const request = { key, level: 'QUORUM', isExplained: false, timeoutMs: 2_000 } as const;
     await run(
-      cluster.engine('replica1').coordinator.writeIf({ ...request, change, isInsisting: true }),
+      cluster.engine('replica1').coordinator.writeIf({ ...request, change, forcesPromise: true }),
     );
     await time.advance(20);
     const result = await expireAround(async () => {
@@ -132,7 +132,7 @@ describe('a put with an expiry time', () => {
     await run(client.put('lock:a', 'holder', options));
     const lock = encodeText('lock:a');
     const duration = leaseDurationOf(lock, cluster.engine(by).storage.get(lock));
-    assert.deepEqual(duration, { ms: 5_000, isWhole: true });
+    assert.deepEqual(duration, { ms: 5_000, isExact: true });
   });
 });
 

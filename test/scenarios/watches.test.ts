@@ -94,14 +94,14 @@ describe('a watch', () => {
       const watch = watches.watch({ ...query, position: undefined }, (cancel) =>
         cancels.push(cancel),
       );
-      const news = watch[Symbol.asyncIterator]();
-      opened.push(news);
-      return news.next();
+      const heartbeatStats = watch[Symbol.asyncIterator]();
+      opened.push(heartbeatStats);
+      return heartbeatStats.next();
     };
     const first = Array.from({ length: 1_000 }, (_, index) => open(`key ${index}`));
     await assert.rejects(open('one more'), { code: 'OVERLOADED' });
-    const news = await cluster.time.settle(Promise.all(first));
-    assert.ok(news.every(({ value }) => value?.isCurrent));
+    const heartbeatStats = await cluster.time.settle(Promise.all(first));
+    assert.ok(heartbeatStats.every(({ value }) => value?.isCurrent));
     assert.equal(watches.count, 1_000);
     for (const cancel of cancels) cancel();
     await cluster.time.settle(Promise.all(opened.slice(0, 1_000).map((watch) => watch.next())));
@@ -233,10 +233,10 @@ describe('a watch', () => {
     const replicas = cluster.replicasOf(Uint8Array.of(7));
     for (const node of replicas) {
       // Simulate a delete whose tombstone has been garbage-collected.
-      const { floors, storage } = cluster.engine(node);
+      const { gcThresholds, storage } = cluster.engine(node);
       await cluster.time.settle(storage.remove([{ key: Uint8Array.of(7), version }]));
-      await cluster.time.settle(floors.seal([7], () => version.clock + 1n));
-      await cluster.time.settle(floors.raise([7], () => version.clock + 1n));
+      await cluster.time.settle(gcThresholds.setClosedTimestamps([7], () => version.clock + 1n));
+      await cluster.time.settle(gcThresholds.raise([7], () => version.clock + 1n));
     }
     for (const node of replicas) {
       cluster.kill(node);

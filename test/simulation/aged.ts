@@ -131,8 +131,10 @@ class AgedRun {
     const cluster = this.#cluster;
     const node = cluster.random.pick(this.#running());
     if (cluster.isUp('replica0')) {
-      const { floors, antiEntropy, scrubber } = cluster.engine('replica0');
-      this.#activity['tombstone GC'].add(Buffer.from(floors.newest.toBytes()).toString('hex'));
+      const { gcThresholds, antiEntropy, scrubber } = cluster.engine('replica0');
+      this.#activity['tombstone GC'].add(
+        Buffer.from(gcThresholds.newest.toBytes()).toString('hex'),
+      );
       this.#activity['anti-entropy'].add(antiEntropy.lastMs);
       this.#activity.scrub.add(scrubber.lastPassMs);
     }

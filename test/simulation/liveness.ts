@@ -201,9 +201,9 @@ class LivenessRun {
     const load = this.#clients.run();
     if (!endsInGcRound) return time.advance(durationMs).then(() => ({ load }));
     const isInRound = (node: string) => {
-      const floors = cluster.isUp(node) ? cluster.engine(node).floors : undefined;
+      const gcThresholds = cluster.isUp(node) ? cluster.engine(node).gcThresholds : undefined;
       return tokens.some(
-        (token) => floors?.closedTimestampOf(token) !== floors?.gcThresholdOf(token),
+        (token) => gcThresholds?.closedTimestampOf(token) !== gcThresholds?.gcThresholdOf(token),
       );
     };
     const endMs = time.nowMs + durationMs + 20 * roundTripMs;

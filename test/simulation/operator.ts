@@ -46,7 +46,7 @@ export class Operator {
   untilWhole(): Promise<void> {
     const cluster = this.#cluster;
     return this.#until('waiting for all nodes', () =>
-      cluster.names.every((node) => this.#isWhole(node)),
+      cluster.names.every((node) => this.#isBootstrapped(node)),
     );
   }
 
@@ -256,12 +256,12 @@ export class Operator {
 
   get #rebuilding(): string | undefined {
     const node = this.#wiped;
-    if (node === undefined || !this.#cluster.names.includes(node) || this.#isWhole(node))
+    if (node === undefined || !this.#cluster.names.includes(node) || this.#isBootstrapped(node))
       this.#wiped = undefined;
     return this.#wiped;
   }
 
-  #isWhole(node: string): boolean {
+  #isBootstrapped(node: string): boolean {
     return (
       this.#cluster.joined.includes(node) &&
       this.#cluster.engine(node).rebuild?.status().isOver !== false

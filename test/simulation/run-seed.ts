@@ -19,7 +19,7 @@ import { Lockers } from './lockers.ts';
 import { type Profile, profileOf } from './profile.ts';
 import { Releases } from './releases.ts';
 import { TraceHash } from './trace-hash.ts';
-import { UnreliableNews } from './unreliable-news.ts';
+import { UnreliableMembership } from './unreliable-membership.ts';
 import { Watchers } from './watchers.ts';
 import { drawZones } from './zone-faults.ts';
 
@@ -128,7 +128,7 @@ export function clusterOptionsOf(
     hintLimits: profile.hintLimits,
     flushMs: () => 1 + latencyMs(random, profile.flushMsMax - 1, profile.slowFlushes, 300),
     ...(profile.isNewsUnreliable && {
-      membershipOf: (ring, clock) => new UnreliableNews(ring, { clock, random }),
+      membershipOf: (ring, clock) => new UnreliableMembership(ring, { clock, random }),
     }),
   };
 }
@@ -162,7 +162,7 @@ export async function quieten(
   const isQuiet = () =>
     isRunning() &&
     cluster.isRingSettled() &&
-    cluster.ring.nodes.every((node) => isWhole(cluster, node)) &&
+    cluster.ring.nodes.every((node) => isBootstrapped(cluster, node)) &&
     cluster.owesNothing();
   try {
     await cluster.time.until(isRunning, 30_000, 200);
@@ -170,7 +170,7 @@ export async function quieten(
     differences(cluster, keys);
     await cluster.time.until(isQuiet, quietMsMax, 200);
   } catch {
-    const waits = cluster.names.filter((node) => !isWhole(cluster, node));
+    const waits = cluster.names.filter((node) => !isBootstrapped(cluster, node));
     return [`not quiet ${quietMsMax / 1_000} s after the last fault: ${waits.join(', ')}`];
   }
   // Let stale clock skew samples age out.
@@ -179,10 +179,10 @@ export async function quieten(
   return differences(cluster, keys).map((problem) => `${problem}, and no hint or mark tells of it`);
 }
 
-function isWhole(cluster: SimulatedCluster, node: string): boolean {
+function isBootstrapped(cluster: SimulatedCluster, node: string): boolean {
   if (!cluster.isUp(node)) return false;
   const { rebuild, storage } = cluster.engine(node);
-  const isHealed = rebuild?.status().isOver !== false && storage.damagedKeys().length === 0;
+  const isHealed = rebuild?.status().isOver !== false && storage.corruptKeys().length === 0;
   return isHealed && storage.proposalCount() === 0;
 }
 
@@ -204,6 +204,6 @@ function heldBy(cluster: SimulatedCluster, node: string, key: Uint8Array): strin
     const { version, value } = record;
     return `${formatVersion(version)} ${value === undefined ? 'deleted' : textOf(value)}`;
   } catch {
-    return `a damaged record on ${node}`;
+    return `a corrupt record on ${node}`;
   }
 }

@@ -121,9 +121,9 @@ export class CallRecorder {
 
   #copiesOf(key: Uint8Array): HeldCopy[] {
     return this.#cluster.replicasOf(key).map((node) => {
-      const { storage, floors, ring } = this.#cluster.engine(node);
+      const { storage, gcThresholds, ring } = this.#cluster.engine(node);
       const record = storage.get(key);
-      const threshold = floors.gcThresholdOf(ring.current.partitioner.tokenOf(key));
+      const threshold = gcThresholds.gcThresholdOf(ring.current.partitioner.tokenOf(key));
       const version = formatVersion(record?.version ?? thresholdVersion(threshold));
       const text = record?.value && textOf(record.value);
       const expiry = expiryOf(record?.value?.expireTimeMs);

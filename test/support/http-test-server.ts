@@ -69,7 +69,7 @@ export class SingleReplicaEngine implements EngineService {
     return [];
   }
 
-  async numbers(): Promise<EngineStats> {
+  async stats(): Promise<EngineStats> {
     const counts = { requestsInFlight: 0, watches: 0, writeBacks: 0, readRepairs: 0 };
     return { ...counts, takesWrites: true, disk: undefined };
   }

@@ -25,8 +25,10 @@ export class MemoryKeys {
   gets = 0;
   readonly #records = new Map<string, MemoryRecord>();
   #lastVersion = 0;
-  #watches: { readonly news: { readonly request: string; isCancelled: boolean }; look(): void }[] =
-    [];
+  #watches: {
+    readonly heartbeatStats: { readonly request: string; isCancelled: boolean };
+    look(): void;
+  }[] = [];
 
   constructor(seed = 1) {
     this.random = new SeededRandom(seed);
@@ -87,19 +89,22 @@ export class MemoryKeys {
     key: string,
     signal: AbortSignal | undefined,
   ): FakeAnswers<string, { readonly type: Change<unknown>['type'] }> {
-    const news = new FakeAnswers<string, { readonly type: Change<unknown>['type'] }>(key, signal);
-    if (this.watchFails) news.fail(new QuorateError('UNIMPLEMENTED'));
+    const heartbeatStats = new FakeAnswers<string, { readonly type: Change<unknown>['type'] }>(
+      key,
+      signal,
+    );
+    if (this.watchFails) heartbeatStats.fail(new QuorateError('UNIMPLEMENTED'));
     const isDeaf = this.random.fraction() < this.faults;
     const look = () => {
-      if (news.isCancelled || isDeaf) return;
+      if (heartbeatStats.isCancelled || isDeaf) return;
       const { value, expireTimeMs = 0 } = this.#read(key, 0);
       const type = value === undefined ? 'delete' : 'put';
-      host.run(() => news.send({ type }));
+      host.run(() => heartbeatStats.send({ type }));
       if (value !== undefined) this.time.at(expireTimeMs, look);
     };
-    this.#watches.push({ news, look });
+    this.#watches.push({ heartbeatStats, look });
     look();
-    return news;
+    return heartbeatStats;
   }
 
   #write(
@@ -144,8 +149,9 @@ export class MemoryKeys {
     if (!isMet) return { applied: false, current };
     const version = String(++this.#lastVersion).padStart(9, '0');
     this.#records.set(key, { ...next, version });
-    this.#watches = this.#watches.filter(({ news }) => !news.isCancelled);
-    for (const { news, look } of this.#watches) if (news.request === key) look();
+    this.#watches = this.#watches.filter(({ heartbeatStats }) => !heartbeatStats.isCancelled);
+    for (const { heartbeatStats, look } of this.#watches)
+      if (heartbeatStats.request === key) look();
     return { applied: true, version, writeTimeMs: undefined, explanation: undefined };
   }
 

@@ -45,6 +45,6 @@ export function contextOf(
 export const noArrivals: BootstrapProgress = {
   hasBlockedTokens: false,
   opening: () => undefined,
-  isWhole: () => true,
-  whole: () => allTokens,
+  isBootstrapped: () => true,
+  bootstrappedTokens: () => allTokens,
 };

@@ -163,8 +163,8 @@ export async function until(
 function environment(): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => !/^(QUORATE|NODE)_/.test(name));
   // `QUORATE_TEST_WORKERS=1 npm test` runs the nodes with worker processes.
-  const doors = process.env['QUORATE_TEST_WORKERS'] ?? '0';
-  return { ...Object.fromEntries(inherited), QUORATE_DOORS: doors, NO_COLOR: '1' };
+  const workers = process.env['QUORATE_TEST_WORKERS'] ?? '0';
+  return { ...Object.fromEntries(inherited), QUORATE_DOORS: workers, NO_COLOR: '1' };
 }
 
 function runsNodes([command = '']: readonly string[]): boolean {

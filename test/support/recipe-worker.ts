@@ -35,7 +35,7 @@ export type WorkerOrder =
   /** `value` is the current number, or `undefined` if the fencing token is stale. */
   | { readonly id: number; readonly value: number | undefined };
 
-const tell = (news: WorkerNews) => process.send?.(news);
+const tell = (heartbeatStats: WorkerNews) => process.send?.(heartbeatStats);
 
 /** Makes a call and reports its outcome to the parent. */
 async function attempt(job: number, call: () => Promise<unknown>): Promise<void> {

@@ -99,7 +99,7 @@ export class SecureCluster {
 
   #open(node: string, changed: Partial<QuorateNodeOptions>): Promise<QuorateNode> {
     const tls = { certificate: this.certificate(`nodes/${node}`), isRequired: true };
-    const doors = node === 'replica0' ? 1 : 0;
+    const workers = node === 'replica0' ? 1 : 0;
     return QuorateNode.open(
       { logger: this.#logger },
       {
@@ -108,7 +108,7 @@ export class SecureCluster {
         mode: 'BOTH',
         clusterName,
         tls,
-        doors,
+        workers,
         ...changed,
       },
     );

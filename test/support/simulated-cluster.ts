@@ -452,7 +452,7 @@ export class SimulatedCluster {
 
   /** A token's GC threshold on one node; 0 if it has none. */
   gcThresholdOf(node: string, token: number): bigint {
-    return this.engine(node).floors.gcThresholdOf(token);
+    return this.engine(node).gcThresholds.gcThresholdOf(token);
   }
 
   #owesNothing(holder: string): boolean {

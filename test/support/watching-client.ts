@@ -92,10 +92,10 @@ export class WatchingClient {
     const watch = this.#cluster.engine(by).watches.watch(query, (callback) => {
       cancel = callback;
     });
-    const news = watch[Symbol.asyncIterator]();
+    const heartbeatStats = watch[Symbol.asyncIterator]();
     try {
       while (!this.#isStopped && !host.isDead) {
-        const next = news.next();
+        const next = heartbeatStats.next();
         const result = await this.#orSilence(next, host);
         if (result === undefined || result.done) break;
         this.#hear(result.value);

@@ -34,7 +34,7 @@ const arbitraryHello: fc.Arbitrary<Hello> = fc
     epoch: 1 + (ms % 7),
     clockMs: ms,
     data: { id: node, isRebuilding: ms % 2 === 0, replaced: [clusterName, node], marks: marked },
-    standing: { servesReads: ms % 3 === 0, takesWrites: ms % 5 === 0 },
+    status: { servesReads: ms % 3 === 0, takesWrites: ms % 5 === 0 },
     ...(ms % 3 === 0 && { versionBaseline: incarnation, isRestored: true as const }),
     ...(ms % 2 === 0 && { release: { version: node, capabilities: [clusterName, node] } }),
   }));
@@ -49,13 +49,13 @@ const tryKnowledge = [
   'forgotten',
 ] as const;
 const tokens = fc.uint8Array({ minLength: 32, maxLength: 32 });
-const floors = fc.uint8Array({ minLength: 2_048, maxLength: 2_048 });
+const thresholds = fc.uint8Array({ minLength: 2_048, maxLength: 2_048 });
 const anyClock = fc.bigInt({ min: 0n, max: clockMax });
 
 const maybeKey = fc.option(arbitraryKey, { nil: undefined });
 const maybeVersion = fc.option(arbitraryVersion, { nil: undefined });
 
-const arbitraryPosition = fc.record({ memory: anyClock, number: fc.nat() });
+const arbitraryPosition = fc.record({ runId: anyClock, number: fc.nat() });
 
 const arbitraryTokenRequest: fc.Arbitrary<ReplicaRequest> = fc.oneof(
   fc.record({
@@ -87,46 +87,42 @@ const arbitraryTokenRequest: fc.Arbitrary<ReplicaRequest> = fc.oneof(
     isOutline: fc.boolean(),
     groups: fc.array(tokens, { maxLength: 2 }),
   }),
-  fc.record({ operation: fc.constant('copy' as const), tokens, round: anyClock }),
+  fc.record({ operation: fc.constant('repair-tokens' as const), tokens, round: anyClock }),
   fc.record({
-    operation: fc.constant('join-reclaim' as const),
+    operation: fc.constant('gc-join' as const),
     tokens,
     round: anyClock,
     clock: anyClock,
   }),
   fc.record({
-    operation: fc.constantFrom(
-      'promise-reclaim' as const,
-      'commit-reclaim' as const,
-      'abort-reclaim' as const,
-    ),
+    operation: fc.constantFrom('gc-promise' as const, 'gc-commit' as const, 'gc-abort' as const),
     round: anyClock,
     clock: anyClock,
   }),
-  fc.record({ operation: fc.constant('open-reclaim' as const), round: anyClock, floors }),
+  fc.record({ operation: fc.constant('gc-open' as const), round: anyClock, thresholds }),
   fc.record({
     operation: fc.constantFrom(
-      'settle-reclaim' as const,
-      'seal-reclaim' as const,
-      'prepare-reclaim' as const,
-      'raise-reclaim' as const,
-      'end-reclaim' as const,
-      'leave-reclaim' as const,
+      'gc-settle' as const,
+      'gc-close' as const,
+      'gc-prepare' as const,
+      'gc-raise' as const,
+      'gc-end' as const,
+      'gc-leave' as const,
     ),
     round: anyClock,
   }),
   fc.record({
-    operation: fc.constant('list-reclaim' as const),
+    operation: fc.constant('gc-list' as const),
     round: anyClock,
     key: fc.uint8Array({ maxLength: 9 }),
   }),
   fc.constantFrom<ReplicaRequest>(
-    { operation: 'read-floors' },
-    { operation: 'read-seals' },
-    { operation: 'hand-over' },
-    { operation: 'read-arrivals' },
-    { operation: 'take-turn', key: encodeText('k'), round: 5n },
-    { operation: 'end-turn', key: encodeText('k'), round: 5n },
+    { operation: 'read-gc-thresholds' },
+    { operation: 'read-closed-timestamps' },
+    { operation: 'handoff-status' },
+    { operation: 'read-bootstrapped' },
+    { operation: 'acquire-advisory-lease', key: encodeText('k'), round: 5n },
+    { operation: 'release-advisory-lease', key: encodeText('k'), round: 5n },
     { operation: 'query-clock' },
   ),
   fc.record({
@@ -138,18 +134,18 @@ const arbitraryTokenRequest: fc.Arbitrary<ReplicaRequest> = fc.oneof(
     key: fc.uint8Array({ maxLength: 9 }),
     end: fc.option(arbitraryKey, { nil: undefined }),
     since: fc.option(arbitraryPosition, { nil: undefined }),
-    isPatient: fc.boolean(),
+    isLongPoll: fc.boolean(),
   }),
 );
 
 const arbitraryKeyRequest: fc.Arbitrary<ReplicaRequest> = fc
   .tuple(
-    fc.constantFrom('read-value', 'read-version', 'query-version', 'store', 'spread'),
+    fc.constantFrom('read-value', 'read-version', 'query-version', 'store', 'replicate'),
     arbitraryKey,
     arbitraryRecord,
   )
   .map(([operation, key, record]) =>
-    operation === 'store' || operation === 'spread'
+    operation === 'store' || operation === 'replicate'
       ? { operation, key, record }
       : { operation, key },
   );
@@ -210,7 +206,10 @@ const arbitraryBatch: fc.Arbitrary<ReplicaRequest> = fc.oneof(
     ballot: arbitraryBallot,
     records: batchOf(arbitraryConditional),
   }),
-  fc.record({ operation: fc.constant('spread-batch' as const), records: batchOf(arbitraryRecord) }),
+  fc.record({
+    operation: fc.constant('replicate-batch' as const),
+    records: batchOf(arbitraryRecord),
+  }),
 );
 
 const someRing = ringOf('a', 'b', 'c', 'd');
@@ -247,7 +246,7 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
     fc.record({
       outcome: fc.constant('listed' as const),
       keys: fc.array(fc.record({ key: arbitraryKey, version: arbitraryVersion }), { maxLength: 4 }),
-      damaged: fc.array(arbitraryKey, { maxLength: 2 }),
+      corrupt: fc.array(arbitraryKey, { maxLength: 2 }),
       next: fc.option(arbitraryKey, { nil: undefined }),
     }),
     fc.record({
@@ -260,7 +259,7 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
           return packer.packed();
         }),
       digests: fc.array(fc.uint8Array({ minLength: 16, maxLength: 16 }), { maxLength: 2 }),
-      damaged: fc.array(arbitraryKey, { maxLength: 2 }),
+      corrupt: fc.array(arbitraryKey, { maxLength: 2 }),
       last: fc.option(arbitraryKey, { nil: undefined }),
     }),
     fc.record({
@@ -268,12 +267,12 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
       ballot: anyClock,
       isCommit: fc.boolean(),
     }),
-    fc.record({ outcome: fc.constant('floors' as const), floors }),
+    fc.record({ outcome: fc.constant('thresholds' as const), thresholds }),
     fc.record(
-      { outcome: fc.constant('batch' as const), succeeded: fc.uint8Array({ max: 1 }), floors },
+      { outcome: fc.constant('batch' as const), succeeded: fc.uint8Array({ max: 1 }), thresholds },
       { requiredKeys: ['outcome', 'succeeded'] },
     ),
-    fc.record({ outcome: fc.constant('arrived' as const), tokens }),
+    fc.record({ outcome: fc.constant('bootstrapped' as const), tokens }),
     fc.record({
       outcome: fc.constant('digested' as const),
       digests: fc.array(
@@ -297,13 +296,13 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
         fc.record({
           outcome: fc.constant('prepared' as const),
           isPromised: fc.boolean(),
-          isWhole: fc.boolean(),
+          hasFullValue: fc.boolean(),
           proposal: fc.option(arbitraryProposal, { nil: undefined }),
           known: fc.constantFrom(...tryKnowledge),
         }),
       )
       .map(([held, promise]) => ({ ...held, ...promise })),
-    fc.record({ outcome: fc.constant('outvoted' as const), promised: arbitraryBallot }),
+    fc.record({ outcome: fc.constant('preempted' as const), promised: arbitraryBallot }),
     fc.record({
       outcome: fc.constant('proposals' as const),
       promised: anyClock,
@@ -333,8 +332,8 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
       { outcome: 'refused', reason: 'not-a-replica' },
       { outcome: 'refused', reason: 'rebuilding' },
       { outcome: 'refused', reason: 'read-only' },
-      { outcome: 'refused', reason: 'damaged' },
-      { outcome: 'refused', reason: 'below-floor' },
+      { outcome: 'refused', reason: 'corrupt' },
+      { outcome: 'refused', reason: 'below-gc-threshold' },
       { outcome: 'refused', reason: 'not-now' },
       { outcome: 'refused', reason: 'superseded' },
       { outcome: 'refused', reason: 'stale-ring' },
@@ -375,15 +374,15 @@ export const arbitraryResponseFrame: fc.Arbitrary<ResponseFrame> = fc.oneof(
     .tuple(anyClock, fc.boolean())
     .map(([stream, isOwn]) => ({ kind: 'confirmed', stream, isOwn }) as const),
   fc.tuple(uint32, clockMs, fc.boolean()).map(([id, ms, is]) => {
-    const standing = { servesReads: is, takesWrites: !is };
+    const status = { servesReads: is, takesWrites: !is };
     const activity = is ? [{ second: id, failed: 1, reads: [3, id], writes: [] }] : [];
-    const news = {
+    const heartbeatStats = {
       entries: id,
-      debts: is ? [{ node: 'a', count: id, dirtyTokens: 9, sinceMs: ms }] : [],
+      backlogs: is ? [{ node: 'a', count: id, dirtyTokens: 9, sinceMs: ms }] : [],
       activity,
       loads: Uint8Array.from(is ? [1, 2, id % 256] : []),
     };
-    return { kind: 'pong', id, clockMs: ms, standing, mark: BigInt(id), news } as const;
+    return { kind: 'pong', id, clockMs: ms, status, mark: BigInt(id), heartbeatStats } as const;
   }),
   arbitraryReplies.map((replies) => ({ kind: 'replies', replies }) as const),
   arbitraryRingFrame,

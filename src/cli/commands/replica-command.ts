@@ -105,7 +105,7 @@ async function serve(
         restore: args.restore,
       }),
       ...securityOptions(args),
-      doors: args.workers ?? 0,
+      workers: args.workers ?? 0,
       ...(args.tombstoneAge !== undefined && { tombstoneAgeMs: args.tombstoneAge }),
       ...(hintLimit !== undefined && { hintLimits: { hintsPerTargetMax: hintLimit } }),
     },

@@ -20,7 +20,7 @@ export async function lead(
 ): Promise<void> {
   // Retry indefinitely, since no other candidate can lead while the cluster is down. Candidates do
   // not queue: a dead one would delay failover.
-  const options = { ttlMs, signal, patienceMs: Number.POSITIVE_INFINITY, isFair: false };
+  const options = { ttlMs, signal, retryForMs: Number.POSITIVE_INFINITY, isFair: false };
   const isStopped = () => signal?.aborted || context.openWork.signal.aborted;
   while (!isStopped()) {
     let termSignal: AbortSignal | undefined;

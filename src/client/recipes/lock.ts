@@ -14,7 +14,7 @@ export interface LockOptions {
 }
 
 /** How long to retry while the cluster is unavailable. */
-const patienceMs = 10_000;
+const retryForMs = 10_000;
 
 /** Implements `QuorateClient.lock`. */
 export async function lock<T>(
@@ -23,7 +23,7 @@ export async function lock<T>(
   { ttlMs = lockTtlMsDefault, signal }: LockOptions,
   work: (lock: HeldLock) => Promise<T> | T,
 ): Promise<T> {
-  const options = { ttlMs, signal, patienceMs, isFair: true };
+  const options = { ttlMs, signal, retryForMs, isFair: true };
   const lease = await Lease.acquire(context, `lock:${name}`, options);
   return lease.hold(work);
 }

@@ -14,7 +14,7 @@ export type Run<T> =
 
 const ttlMsDefault = 30 * 86_400_000;
 /** How long to retry while the cluster is unavailable. Nothing reschedules a missed job. */
-const patienceMs = 10_000;
+const retryForMs = 10_000;
 
 /** Implements `QuorateClient.runOnce`: the caller that creates the job's key runs the job. */
 export async function runOnce<T>(
@@ -23,6 +23,6 @@ export async function runOnce<T>(
   { ttlMs = ttlMsDefault }: RunOnceOptions,
   job: () => Promise<T> | T,
 ): Promise<Run<T>> {
-  const { isCreated } = await create(context, `once:${name}`, { ttlMs, patienceMs });
+  const { isCreated } = await create(context, `once:${name}`, { ttlMs, retryForMs });
   return isCreated ? { ran: true, value: await job() } : { ran: false };
 }

@@ -110,18 +110,18 @@ export class Calls {
    * Makes a streaming call. It starts on the first iteration and is cancelled when the caller exits
    * the loop, the signal is aborted, or the client closes.
    *
-   * @param patienceMs how long to retry while no node responds.
+   * @param retryForMs how long to retry while no node responds.
    * @throws QuorateError
    */
   follow<Response, Item>(
     call: StreamingCall<Response, Item>,
-    patienceMs: number,
+    retryForMs: number,
     signal?: AbortSignal,
   ): AsyncIterableIterator<Item> {
     if (this.#isClosed) throw clientClosed();
     const ending = new AbortController();
     const signals = [this.#closing.signal, signal];
-    const items = follow(this.#context, call, patienceMs, ending, signals);
+    const items = follow(this.#context, call, retryForMs, ending, signals);
     return {
       next: () => items.next(),
       // Abort first: a generator's `return` waits for any pending `next`.

@@ -4,7 +4,7 @@ import type { Clock, Timer } from '../../runtime/clock.ts';
 export interface FailureDetectorInit {
   readonly clock: Clock;
   /** How long the node may be silent before it is probed. Also the probe's timeout. */
-  readonly patienceMs: () => number;
+  readonly silenceMsMax: () => number;
   /** When the node's silence began; `undefined` if no calls are outstanding. */
   readonly silentSinceMs: () => number | undefined;
   /** Number of bytes received on the connection, including those of incomplete responses. */
@@ -38,7 +38,7 @@ export class FailureDetector {
   /** Monitors the node until it has no outstanding calls or is found frozen. */
   start(): void {
     if (this.#isFrozen) return;
-    this.#timer ??= this.#init.clock.schedule(this.#init.patienceMs(), () => this.#check());
+    this.#timer ??= this.#init.clock.schedule(this.#init.silenceMsMax(), () => this.#check());
   }
 
   /** Records a response from the node. */
@@ -51,24 +51,24 @@ export class FailureDetector {
   }
 
   #check(): void {
-    const { clock, patienceMs, silentSinceMs } = this.#init;
+    const { clock, silenceMsMax, silentSinceMs } = this.#init;
     this.#timer = undefined;
     const sinceMs = silentSinceMs();
     if (sinceMs === undefined) return;
-    const leftMs = sinceMs + patienceMs() - clock.monotonicMs();
+    const leftMs = sinceMs + silenceMsMax() - clock.monotonicMs();
     if (leftMs <= 0) this.#probe(sinceMs);
     else this.#timer = clock.schedule(leftMs, () => this.#check());
   }
 
   #probe(sinceMs: number): void {
-    const { probe, clock, onFrozen, patienceMs, receivedBytes, silentSinceMs } = this.#init;
+    const { probe, clock, onFrozen, silenceMsMax, receivedBytes, silentSinceMs } = this.#init;
     const bytesBefore = receivedBytes();
     let hasResponded = false;
     const onResponse = () => {
       hasResponded = true;
     };
     probe().then(onResponse, onResponse);
-    this.#timer = clock.schedule(patienceMs(), () => {
+    this.#timer = clock.schedule(silenceMsMax(), () => {
       // This process may itself have been blocked, so handle pending I/O before deciding.
       this.#timer = clock.schedule(0, () => {
         this.#timer = undefined;

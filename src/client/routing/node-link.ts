@@ -243,7 +243,7 @@ export class NodeLink {
     this.#sender = this.#init.isPipelining ? new PipelineSender(init) : new UnarySender(init);
     this.#failureDetector = new FailureDetector({
       clock,
-      patienceMs: () => this.score.patienceMs,
+      silenceMsMax: () => this.score.silenceMsMax,
       silentSinceMs: () => (this.#outstanding === 0 ? undefined : this.score.silentSinceMs),
       receivedBytes: () => connection.receivedBytes ?? 0,
       probe: () => this.describeCluster(),

@@ -46,7 +46,7 @@ export class NodeScore {
   }
 
   /** How long a silence must last to be unusual for this node. */
-  get patienceMs(): number {
+  get silenceMsMax(): number {
     return Math.max(silenceMsMin, this.#averageMs * silenceFactor);
   }
 

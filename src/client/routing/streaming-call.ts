@@ -45,7 +45,7 @@ const refusedMsMax = { new: 1_000, running: 30_000 };
 /**
  * Runs a streaming call, failing over to another node whenever the current one fails.
  *
- * @param patienceMs how long to retry while no node responds.
+ * @param retryForMs how long to retry while no node responds.
  * @param ending aborting it ends an endless call normally, and any other call with CANCELLED.
  * @param signals further signals that abort `ending`.
  * @throws QuorateError
@@ -53,12 +53,12 @@ const refusedMsMax = { new: 1_000, running: 30_000 };
 export async function* follow<Response, Item>(
   context: StreamingCallComponents,
   call: StreamingCall<Response, Item>,
-  patienceMs: number,
+  retryForMs: number,
   ending: AbortController,
   signals: readonly (AbortSignal | undefined)[],
 ): AsyncGenerator<Item, void> {
   const { signal } = ending;
-  const failures = new RetryState(context, patienceMs);
+  const failures = new RetryState(context, retryForMs);
   const trace = CallTrace.start(context.clock, call.operation, call.consistency);
   const stopListening = abortWith(ending, signals);
   try {
@@ -135,16 +135,16 @@ async function* streamFromNode<Response, Item>(
 /** Retry state since the last response: the failed links and the duration of the outage. */
 class RetryState {
   readonly #context: StreamingCallComponents;
-  readonly #patienceMs: number;
+  readonly #retryForMs: number;
   #links: readonly NodeLink[] = [];
   #sinceMs: number | undefined;
   #tries = 0;
   #refusals: { readonly sinceMs: number; readonly links: Set<NodeLink> } | undefined;
   #refusedMsMax = refusedMsMax.new;
 
-  constructor(context: StreamingCallComponents, patienceMs: number) {
+  constructor(context: StreamingCallComponents, retryForMs: number) {
     this.#context = context;
-    this.#patienceMs = patienceMs;
+    this.#retryForMs = retryForMs;
   }
 
   get links(): readonly NodeLink[] {
@@ -172,8 +172,8 @@ class RetryState {
     this.#sinceMs ??= nowMs;
     // Closing a connection fails its streams with CANCELLED.
     const isRetryable = error.retryable || error.code === 'CANCELLED';
-    if (!isRetryable || nowMs - this.#sinceMs >= this.#patienceMs) throw error;
-    const isEndless = this.#patienceMs === Number.POSITIVE_INFINITY;
+    if (!isRetryable || nowMs - this.#sinceMs >= this.#retryForMs) throw error;
+    const isEndless = this.#retryForMs === Number.POSITIVE_INFINITY;
     if (!isEndless || error.code !== 'OVERLOADED' || link === undefined) return;
     this.#refusals ??= { sinceMs: nowMs, links: new Set() };
     const { sinceMs, links } = this.#refusals;

@@ -45,7 +45,7 @@ import { WriteOperation } from './quorum/write-operation.ts';
 const paxosRepairTimeoutMs = 5_000;
 /** Concurrent page reads across all lists. Others queue, typically for a few milliseconds. */
 const listsReadingMax = 8;
-/** How long a page read waits behind an identical one, so that later arrivals can share it. */
+/** How long a page read waits behind an identical one, so that later requests can share it. */
 const coalesceMsMax = 20;
 /** Timer granularity. Nodes respond ahead of the client's deadline by more than this. */
 const deadlineStepMs = 4;
@@ -250,7 +250,7 @@ export class Coordinator {
       ...request,
       isExplained: false,
       change: { ...change, value: undefined },
-      isInsisting: true,
+      forcesPromise: true,
     });
     return (result.isApplied ? result.record : result.current.record)?.version;
   }

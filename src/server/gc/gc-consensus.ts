@@ -33,8 +33,8 @@ export async function castVote(votes: GcVotes, request: GcVoteRequest): Promise<
   const { operation, round, clock: ballot } = request;
   const before = votes.get(round);
   if (before === undefined || ballot < before.promised) return refused('not-now');
-  const outcome = { accepted: ballot, isCommit: operation === 'commit-reclaim' };
-  const vote = { ...before, promised: ballot, ...(operation !== 'promise-reclaim' && outcome) };
+  const outcome = { accepted: ballot, isCommit: operation === 'gc-commit' };
+  const vote = { ...before, promised: ballot, ...(operation !== 'gc-promise' && outcome) };
   await votes.set(vote);
   return { outcome: 'gc-vote', ballot: vote.accepted, isCommit: vote.isCommit };
 }
@@ -53,7 +53,7 @@ export async function proposeCommit(
   round: bigint,
   acceptors: readonly string[],
 ): Promise<boolean> {
-  const request = { operation: 'commit-reclaim', round, clock: leaderBallot } as const;
+  const request = { operation: 'gc-commit', round, clock: leaderBallot } as const;
   return (await askMajority(context, acceptors, request)) !== undefined;
 }
 
@@ -67,14 +67,14 @@ export async function recoverOutcome(
   const clock = (promised / count + 2n) * count + BigInt(acceptors.indexOf(context.node));
   assert(clock > promised, 'a recovery ballot exceeds the local promise');
   const promises = await askMajority(context, acceptors, {
-    operation: 'promise-reclaim',
+    operation: 'gc-promise',
     round,
     clock,
   });
   if (promises === undefined) return undefined;
   const latest = promises.reduce((left, right) => (left.ballot < right.ballot ? right : left));
   const outcome = latest.isCommit ? 'commit' : 'abort';
-  const request = { operation: `${outcome}-reclaim`, round, clock } as const;
+  const request = { operation: `gc-${outcome}`, round, clock } as const;
   return (await askMajority(context, acceptors, request)) && outcome;
 }
 

@@ -28,14 +28,14 @@ import { GcRecovery, type GcRecoveryContext } from './gc-recovery.ts';
 export interface GcParticipantContext extends GcRecoveryContext, FullDiskCopyContext {
   readonly storage: Pick<Storage, 'versionOf' | 'doubtedKeys'>;
   /** The node's replica. */
-  readonly replica: { readonly standing: ReplicaStatus };
+  readonly replica: { readonly status: ReplicaStatus };
   readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyKeys' | 'copyTrackedKeys'>;
   readonly backlog: Pick<RepairBacklog, 'isClear'>;
   readonly leases: Pick<Leases, 'isAnyRunningBelow'>;
   /** Called after GC thresholds were raised. */
   readonly onRaised: () => void;
   /** Compares the local GC thresholds with those of all reachable peers. */
-  readonly compareFloors: () => Promise<void>;
+  readonly compareThresholds: () => Promise<void>;
   readonly tombstoneAgeMs: number;
   /** Whether GC thresholds survive a restart. If not, the replica refuses to join rounds. */
   readonly isDurable: boolean;
@@ -45,7 +45,7 @@ interface Round {
   readonly id: bigint;
   readonly tokens: TokenSet;
   readonly clock: bigint;
-  state: 'joined' | 'open' | 'overrun' | 'sealed' | 'left';
+  state: 'joined' | 'open' | 'overrun' | 'closed' | 'left';
   /** The GC thresholds that all replicas adopted when the round was opened. */
   before: GcThresholds;
   /** The keys written below `clock` since the round was opened. */
@@ -70,7 +70,7 @@ const leaderTimeoutMs = 3_000;
  * A node's side of a tombstone GC round; TombstoneGc leads rounds and documents the protocol. Round
  * state is held in memory, so a restart takes the node out of the round.
  *
- * From closing ("sealing") its timestamp until the round ends, a replica must reject writes that it
+ * From closing its timestamp until the round ends, a replica must reject writes that it
  * would accept before and after. This normally lasts milliseconds, and those writes may wait. If
  * the leader times out in this window, the replica leaves the round and GcRecovery resolves it. A
  * round that includes a 0.1.0 node has no vote: the replica commits if another follower has
@@ -86,7 +86,7 @@ export class GcParticipant {
     this.#context = context;
     this.recovery = new GcRecovery(context, (token) =>
       [...this.#rounds.values()].some(
-        ({ state, tokens }) => state === 'sealed' && tokens.has(token),
+        ({ state, tokens }) => state === 'closed' && tokens.has(token),
       ),
     );
     context.ring.onChange((ring, before) => {
@@ -97,14 +97,13 @@ export class GcParticipant {
   }
 
   /** Executes one step of a round and resolves once it is durable. */
-  async answer(request: GcRequest): Promise<ReplicaReply> {
+  async handle(request: GcRequest): Promise<ReplicaReply> {
     try {
-      if (request.operation === 'list-reclaim') return await this.#list(request.round, request.key);
-      if ('clock' in request && request.operation !== 'join-reclaim')
-        return await this.#vote(request);
+      if (request.operation === 'gc-list') return await this.#list(request.round, request.key);
+      if ('clock' in request && request.operation !== 'gc-join') return await this.#vote(request);
       const isDone = await this.#step(request);
       if (!isDone) return refused('not-now');
-      return { outcome: 'floors', floors: this.#context.floors.newest.toBytes() };
+      return { outcome: 'thresholds', thresholds: this.#context.gcThresholds.newest.toBytes() };
     } catch {
       // The disk is full or has failed, which is reported elsewhere.
       return refused('not-now');
@@ -118,7 +117,7 @@ export class GcParticipant {
    */
   copyIfFull(id: bigint): ReplicaReply | undefined {
     const round = this.#rounds.get(id);
-    if (round === undefined || this.#context.replica.standing.takesWrites) return undefined;
+    if (round === undefined || this.#context.replica.status.takesWrites) return undefined;
     if (round.copy === 'failed') return refused('read-only');
     if (round.copy === undefined) {
       round.copy = 'running';
@@ -164,11 +163,11 @@ export class GcParticipant {
    * @returns whether the local threshold is now at least `clock`.
    */
   async raiseTo(token: Token, clock: bigint): Promise<boolean> {
-    const { floors, replica } = this.#context;
-    if (clock <= floors.gcThresholdOf(token)) return true;
-    if (!replica.standing.servesReads) return false;
-    if (clock > floors.closedTimestampOf(token)) return this.#rejectUnknownThreshold();
-    await floors.raise([token], () => clock);
+    const { gcThresholds, replica } = this.#context;
+    if (clock <= gcThresholds.gcThresholdOf(token)) return true;
+    if (!replica.status.servesReads) return false;
+    if (clock > gcThresholds.closedTimestampOf(token)) return this.#rejectUnknownThreshold();
+    await gcThresholds.raise([token], () => clock);
     return true;
   }
 
@@ -181,29 +180,27 @@ export class GcParticipant {
     return reply;
   }
 
-  #step(
-    request: Exclude<GcRequest, GcVoteRequest | { operation: 'list-reclaim' }>,
-  ): Promise<boolean> {
-    if (request.operation === 'read-floors') return Promise.resolve(true);
-    if (request.operation === 'join-reclaim') {
+  #step(request: Exclude<GcRequest, GcVoteRequest | { operation: 'gc-list' }>): Promise<boolean> {
+    if (request.operation === 'read-gc-thresholds') return Promise.resolve(true);
+    if (request.operation === 'gc-join') {
       const { round, tokens, clock } = request;
       return Promise.resolve(this.#join(round, TokenSet.fromBytes(tokens), clock));
     }
     const round = this.#rounds.get(request.round);
     // Leaving an unknown round succeeds, since this node can take no further step in it.
-    if (request.operation === 'leave-reclaim') return this.#leave(round);
+    if (request.operation === 'gc-leave') return this.#leave(round);
     if (round === undefined) return Promise.resolve(false);
     switch (request.operation) {
-      case 'open-reclaim':
-        return this.#open(round, GcThresholds.fromBytes(request.floors));
-      case 'settle-reclaim':
+      case 'gc-open':
+        return this.#open(round, GcThresholds.fromBytes(request.thresholds));
+      case 'gc-settle':
         return this.#settle(round);
-      case 'seal-reclaim':
-      case 'prepare-reclaim':
-        return this.#closeTimestamp(round, request.operation === 'prepare-reclaim');
-      case 'raise-reclaim':
+      case 'gc-close':
+      case 'gc-prepare':
+        return this.#closeTimestamp(round, request.operation === 'gc-prepare');
+      case 'gc-raise':
         return this.#raise(round);
-      case 'end-reclaim':
+      case 'gc-end':
         return this.#abort(round);
     }
   }
@@ -217,13 +214,10 @@ export class GcParticipant {
     const ageMs = shortLivedAgeMs(this.#context.tombstoneAgeMs);
     if (clock > thresholdClock(time.realtimeMs() + clockDriftMsMax, ageMs)) return false;
     const isReplica = tokens.tokens().some((token) => ring.current.holds(node, token));
-    const { standing } = replica;
+    const { status } = replica;
     const hasNoKeysInDoubt = this.#context.storage.doubtedKeys().length === 0;
     const canParticipate =
-      this.#context.isDurable &&
-      standing.servesReads &&
-      canStore(standing, true) &&
-      hasNoKeysInDoubt;
+      this.#context.isDurable && status.servesReads && canStore(status, true) && hasNoKeysInDoubt;
     if (ring.current.change !== undefined || this.#wouldCollectLease(tokens, clock)) return false;
     // The backlog of a full node cannot drain before GC has freed space.
     const targets = ring.current.nodes.filter((target) => replicas.takesWrites(target));
@@ -249,25 +243,25 @@ export class GcParticipant {
   }
 
   async #open(round: Round, before: GcThresholds): Promise<boolean> {
-    const { floors } = this.#context;
+    const { gcThresholds } = this.#context;
     const tokens = round.tokens.tokens();
-    if (tokens.some((token) => before.of(token) > floors.closedTimestampOf(token)))
+    if (tokens.some((token) => before.of(token) > gcThresholds.closedTimestampOf(token)))
       return this.#rejectUnknownThreshold();
     round.state = 'open';
     round.before = before;
     await Promise.all([
       this.#reopenTimestamp(round),
-      floors.raise(tokens, (token) => before.of(token)),
+      gcThresholds.raise(tokens, (token) => before.of(token)),
     ]);
     return true;
   }
 
   /** Resets the closed timestamps to the thresholds at which the round was opened. */
   #reopenTimestamp({ before, tokens }: Round): Promise<void> {
-    const { floors } = this.#context;
+    const { gcThresholds } = this.#context;
     // A closed timestamp below the local threshold would make this disk look outdated.
-    const clockOf = (token: Token) => laterClock(before.of(token), floors.newest.of(token));
-    return floors.seal(tokens.tokens(), clockOf);
+    const clockOf = (token: Token) => laterClock(before.of(token), gcThresholds.newest.of(token));
+    return gcThresholds.setClosedTimestamps(tokens.tokens(), clockOf);
   }
 
   /**
@@ -275,23 +269,23 @@ export class GcParticipant {
    * is false, so it queries its peers: only their responses may shut it down.
    */
   async #rejectUnknownThreshold(): Promise<false> {
-    await this.#context.compareFloors();
+    await this.#context.compareThresholds();
     return false;
   }
 
   /** Returns a page of the tracked keys, once their writes are durable. */
   async #list(id: bigint, from: Uint8Array): Promise<ReplicaReply> {
-    const { floors, storage } = this.#context;
+    const { gcThresholds, storage } = this.#context;
     const round = this.#rounds.get(id);
-    if (round?.state !== 'open' && round?.state !== 'sealed') return refused('not-now');
+    if (round?.state !== 'open' && round?.state !== 'closed') return refused('not-now');
     let cursor = Number(decodeText(from) ?? 0);
     const end = round.trackedKeys.length;
     // Writes in the same batch as this request are submitted only after the batch is processed, so
     // yield first. The empty write then acts as a durability barrier.
     await Promise.resolve();
-    await floors.flushBarrier();
+    await gcThresholds.flushBarrier();
     const keys: KeyedVersion[] = [];
-    const damaged: Uint8Array[] = [];
+    const corrupt: Uint8Array[] = [];
     for (; cursor < end && keys.length < trackedKeysPageSize; cursor++) {
       const key = mapKeyToBytes(round.trackedKeys[cursor] ?? '');
       try {
@@ -299,19 +293,19 @@ export class GcParticipant {
         if (version !== undefined) keys.push({ key, version });
       } catch (error: unknown) {
         if (QuorateError.from(error).code !== 'RECORD_DAMAGED') throw error;
-        damaged.push(key);
+        corrupt.push(key);
       }
     }
-    return { outcome: 'listed', keys, damaged, next: encodeText(String(cursor)) };
+    return { outcome: 'listed', keys, corrupt, next: encodeText(String(cursor)) };
   }
 
   /** Copies the keys that the other replicas have tracked so far. */
   async #settle(round: Round): Promise<boolean> {
-    const { floors, streamer } = this.#context;
+    const { gcThresholds, streamer } = this.#context;
     const gc = round.copy && { threshold: round.clock };
     // A record that a full replica skipped may shadow an older one that has arrived since.
-    const rechecks = gc !== undefined && round.state === 'sealed';
-    if (rechecks) await floors.flushBarrier();
+    const rechecks = gc !== undefined && round.state === 'closed';
+    if (rechecks) await gcThresholds.flushBarrier();
     const ownKeys = rechecks ? round.trackedKeys.map((key) => mapKeyToBytes(key)) : [];
     const areCopied = await Promise.all(
       this.#sourcesOf(round).map(async (source) => {
@@ -326,10 +320,10 @@ export class GcParticipant {
   }
 
   async #closeTimestamp(round: Round, hasVote: boolean): Promise<boolean> {
-    const { clock, floors, gcVotes } = this.#context;
+    const { clock, gcThresholds, gcVotes } = this.#context;
     // Check again: a lease may have arrived since the round began.
     if (round.state !== 'open' || this.#wouldCollectLease(round.tokens, round.clock)) return false;
-    round.state = 'sealed';
+    round.state = 'closed';
     round.wait = new Promise((resolve) => {
       round.endWait = () => {
         round.wait = undefined;
@@ -342,7 +336,7 @@ export class GcParticipant {
     );
     const tokens = round.tokens
       .tokens()
-      .filter((token) => floors.closedTimestampOf(token) < round.clock);
+      .filter((token) => gcThresholds.closedTimestampOf(token) < round.clock);
     const subject = {
       round: round.id,
       tokens,
@@ -351,16 +345,16 @@ export class GcParticipant {
     };
     const voted =
       hasVote && gcVotes.set({ ...subject, promised: 0n, accepted: 0n, isCommit: false });
-    const closed = floors.seal(tokens, () => round.clock);
+    const closed = gcThresholds.setClosedTimestamps(tokens, () => round.clock);
     this.recovery.wake();
     await Promise.all([voted, closed]);
     return this.#rounds.get(round.id) === round;
   }
 
   async #raise(round: Round): Promise<boolean> {
-    const { floors, onRaised } = this.#context;
-    if (round.state !== 'sealed') return false;
-    await floors.raise(round.tokens.tokens(), () => round.clock);
+    const { gcThresholds, onRaised } = this.#context;
+    if (round.state !== 'closed') return false;
+    await gcThresholds.raise(round.tokens.tokens(), () => round.clock);
     this.#forget(round);
     onRaised();
     return true;
@@ -368,7 +362,7 @@ export class GcParticipant {
 
   /** Aborts a round in which no replica raises its threshold, and reopens the timestamp. */
   async #abort(round: Round): Promise<boolean> {
-    if (round.state === 'sealed' || round.state === 'left') await this.#reopenTimestamp(round);
+    if (round.state === 'closed' || round.state === 'left') await this.#reopenTimestamp(round);
     this.#forget(round);
     return true;
   }
@@ -388,20 +382,20 @@ export class GcParticipant {
     // The leader raises its threshold only after a follower has, so it need not be reachable.
     const [leader, ...others] = this.#replicasOf(round);
     const asked = node === leader ? others : others.filter((other) => other !== node);
-    const leave = { operation: 'leave-reclaim', round: round.id } as const;
+    const leave = { operation: 'gc-leave', round: round.id } as const;
     const replies = await Promise.all(asked.map((one) => askReplica(this.#context, one, leave)));
-    const floors = replies.flatMap((reply) =>
-      reply.outcome === 'floors' ? [GcThresholds.fromBytes(reply.floors)] : [],
+    const reported = replies.flatMap((reply) =>
+      reply.outcome === 'thresholds' ? [GcThresholds.fromBytes(reply.thresholds)] : [],
     );
     if (this.#rounds.get(round.id) !== round) return;
     const [token = 0] = round.tokens.tokens();
     try {
-      if (floors.some((theirs) => theirs.of(token) >= round.clock)) {
-        round.state = 'sealed';
+      if (reported.some((theirs) => theirs.of(token) >= round.clock)) {
+        round.state = 'closed';
         await this.#raise(round);
         return;
       }
-      if (floors.length === asked.length) {
+      if (reported.length === asked.length) {
         await this.#abort(round);
         return;
       }

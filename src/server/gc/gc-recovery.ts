@@ -15,11 +15,10 @@ import { recoverOutcome } from './gc-consensus.ts';
 /** Dependencies of {@link GcRecovery}. */
 export interface GcRecoveryContext extends NodeContext {
   readonly ring: RingKeeper;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
   readonly gcVotes: GcVotes;
   readonly replicas: ReplicaDirectory;
-  readonly arrivals: { isWhole(token: Token): boolean };
+  readonly bootstrap: { isBootstrapped(token: Token): boolean };
 }
 
 const retryMs = 500;
@@ -58,7 +57,7 @@ export class GcRecovery {
 
   async stop(): Promise<void> {
     this.#isStarted = false;
-    this.#pause.end();
+    this.#pause.stop();
     await this.#running;
   }
 
@@ -79,15 +78,16 @@ export class GcRecovery {
   }
 
   #hasWork(): boolean {
-    const { arrivals, gcVotes } = this.#context;
-    const mayNeedRecovery = (token: Token) => this.#isClosed(token) || !arrivals.isWhole(token);
+    const { bootstrap, gcVotes } = this.#context;
+    const mayNeedRecovery = (token: Token) =>
+      this.#isClosed(token) || !bootstrap.isBootstrapped(token);
     return gcVotes.all().length > 0 || this.#held().some(mayNeedRecovery);
   }
 
   async #attempt(): Promise<void> {
     const { gcVotes, node, random, replicas, ring } = this.#context;
-    await this.#pause.rest(retryMs * (0.5 + random.fraction()));
-    if (this.#pause.isEnded || !replicas.servesReads(node)) return;
+    await this.#pause.sleep(retryMs * (0.5 + random.fraction()));
+    if (this.#pause.isStopped || !replicas.servesReads(node)) return;
     const peers = ring.current.nodes.filter((peer) => peer !== node && replicas.servesReads(peer));
     try {
       await Promise.all(peers.map((peer) => this.#learnFrom(peer)));
@@ -99,41 +99,41 @@ export class GcRecovery {
   }
 
   async #learnFrom(peer: string): Promise<void> {
-    const { floors, ring } = this.#context;
-    const { seals } = floors;
+    const { gcThresholds, ring } = this.#context;
+    const { closedTimestamps } = gcThresholds;
     const shared = this.#held().filter(
       (token) =>
         this.#isClosed(token) && !this.#isInRound(token) && ring.current.holds(peer, token),
     );
     if (shared.length === 0) return;
     const [complete, closed, raised] = await Promise.all([
-      askReplica(this.#context, peer, { operation: 'read-arrivals' }),
-      askReplica(this.#context, peer, { operation: 'read-seals' }),
-      askReplica(this.#context, peer, { operation: 'read-floors' }),
+      askReplica(this.#context, peer, { operation: 'read-bootstrapped' }),
+      askReplica(this.#context, peer, { operation: 'read-closed-timestamps' }),
+      askReplica(this.#context, peer, { operation: 'read-gc-thresholds' }),
     ]);
     if (
-      complete.outcome !== 'arrived' ||
-      closed.outcome !== 'floors' ||
-      raised.outcome !== 'floors'
+      complete.outcome !== 'bootstrapped' ||
+      closed.outcome !== 'thresholds' ||
+      raised.outcome !== 'thresholds'
     )
       return;
     const theirTokens = TokenSet.fromBytes(complete.tokens);
-    const theirClosed = GcThresholds.fromBytes(closed.floors);
-    const theirThresholds = GcThresholds.fromBytes(raised.floors);
+    const theirClosed = GcThresholds.fromBytes(closed.thresholds);
+    const theirThresholds = GcThresholds.fromBytes(raised.thresholds);
     const tokens = shared.filter(
       (token) =>
         theirTokens.has(token) &&
         this.#isClosed(token) &&
-        floors.closedTimestampOf(token) === seals.of(token),
+        gcThresholds.closedTimestampOf(token) === closedTimestamps.of(token),
     );
     await Promise.all([
       this.#apply(
         'commit',
-        tokens.filter((token) => theirThresholds.of(token) === seals.of(token)),
+        tokens.filter((token) => theirThresholds.of(token) === closedTimestamps.of(token)),
       ),
       this.#apply(
         'abort',
-        tokens.filter((token) => theirClosed.of(token) === floors.gcThresholdOf(token)),
+        tokens.filter((token) => theirClosed.of(token) === gcThresholds.gcThresholdOf(token)),
       ),
     ]);
   }
@@ -155,24 +155,27 @@ export class GcRecovery {
   }
 
   async #apply(outcome: 'commit' | 'abort', tokens: readonly Token[]): Promise<void> {
-    const { floors, logger } = this.#context;
+    const { gcThresholds, logger } = this.#context;
     if (tokens.length === 0) return;
     if (outcome === 'commit')
-      await floors.raise(tokens, (token) => floors.closedTimestampOf(token));
-    else await floors.seal(tokens, (token) => floors.newest.of(token));
+      await gcThresholds.raise(tokens, (token) => gcThresholds.closedTimestampOf(token));
+    else await gcThresholds.setClosedTimestamps(tokens, (token) => gcThresholds.newest.of(token));
     logger.info('interrupted tombstone GC round resolved', { outcome, tokens: tokens.length });
   }
 
   #undecided({ tokens, threshold }: GcVote): readonly Token[] {
-    const { floors } = this.#context;
+    const { gcThresholds } = this.#context;
     return tokens.filter(
-      (token) => this.#isClosed(token) && floors.closedTimestampOf(token) === threshold,
+      (token) => this.#isClosed(token) && gcThresholds.closedTimestampOf(token) === threshold,
     );
   }
 
   #isClosed(token: Token): boolean {
-    const { arrivals, floors } = this.#context;
-    return floors.closedTimestampOf(token) > floors.gcThresholdOf(token) && arrivals.isWhole(token);
+    const { bootstrap, gcThresholds } = this.#context;
+    return (
+      gcThresholds.closedTimestampOf(token) > gcThresholds.gcThresholdOf(token) &&
+      bootstrap.isBootstrapped(token)
+    );
   }
 
   #held(): readonly Token[] {

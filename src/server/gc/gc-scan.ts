@@ -23,8 +23,7 @@ import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
 /** Dependencies of {@link gcScan}. */
 export interface GcScanContext extends NodeContext {
   readonly clockMonitor: ClockMonitor;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
   readonly storage: RecordStore;
   readonly leases: Pick<Leases, 'isRunning'>;
   readonly tombstoneAgeMs: number;
@@ -69,7 +68,7 @@ export async function gcScan(context: GcScanContext, pause: Pause): Promise<GcSc
   const due = new DueTokens(context);
   let removed = 0;
   let dropped = 0;
-  for (let start: Uint8Array | undefined = new Uint8Array(); start && !pause.isEnded; ) {
+  for (let start: Uint8Array | undefined = new Uint8Array(); start && !pause.isStopped; ) {
     const beganMs = clock.monotonicMs();
     const { next, isCandidate, passed } = skipPermanent(storage, start);
     due.addLive(passed);
@@ -82,7 +81,7 @@ export async function gcScan(context: GcScanContext, pause: Pause): Promise<GcSc
     removed += collectable.length;
     dropped += expired.length;
     start = isCandidate ? last && keyAfter(last) : next;
-    await pause.rest(Math.max(1, throttleFactor * tookMs));
+    await pause.sleep(Math.max(1, throttleFactor * tookMs));
   }
   return { removed, dropped, due: TokenSet.of(due.all), dueSoon: TokenSet.of(due.soon) };
 }
@@ -109,14 +108,15 @@ function skipPermanent(storage: Pick<RecordStore, 'skim'>, start: Uint8Array) {
 
 /** Finds the records to delete and the records whose values can be dropped. */
 function classify(context: GcScanContext, slice: readonly KeyedRecord[], due: DueTokens) {
-  const { floors, leases, ring } = context;
+  const { gcThresholds, leases, ring } = context;
   const droppedUntilMs = droppedUntil(context);
   const collectable: KeyedVersion[] = [];
   const expired: KeyedVersion[] = [];
   for (const { key, record } of slice) {
     const { version } = record;
     const token = ring.current.partitioner.tokenOf(key);
-    if (isAbsentBefore(record, floors.gcThresholdOf(token))) collectable.push({ key, version });
+    if (isAbsentBefore(record, gcThresholds.gcThresholdOf(token)))
+      collectable.push({ key, version });
     else {
       due.add(token, record);
       const isDroppable = isWorthDropping(record, droppedUntilMs) && !leases.isRunning(key, record);

@@ -54,8 +54,7 @@ const raiseEveryMs = 500;
  * lazily, but responds as if they were already gone.
  *
  * The first node in a token's preference list leads the rounds that raise its threshold to F. A
- * round needs every node in the ring. On the wire and on disk, a round is a "reclaim", a threshold
- * is a "floor", and a closed timestamp is a "seal".
+ * round needs every node in the ring.
  *
  * 1. **Join**: each node ends other rounds for these tokens, confirms that it has no hint below F
  *    and no dirty mark for them, and reports its thresholds. Let G be a token's highest threshold.
@@ -82,7 +81,7 @@ const raiseEveryMs = 500;
  * - A replica restarts: it has forgotten the round, so it fails every further step.
  *
  * A threshold never overwrites a live value. A replica that holds one below its own threshold
- * rejects the write-back as `damaged`, because the replica that reported "absent" must have lost a
+ * rejects the write-back as `corrupt`, because the replica that reported "absent" must have lost a
  * record. Repair may restore such a record below the threshold, from a source whose threshold is at
  * least the local closed timestamp.
  *
@@ -124,17 +123,17 @@ export class TombstoneGc {
   }
 
   #findInterrupted(): void {
-    const { floors, node, ring } = this.#context;
+    const { gcThresholds, node, ring } = this.#context;
     const held = ring.current.tokensHeld(node).tokens();
     const isInDoubt = (token: Token) =>
-      floors.closedTimestampOf(token) > floors.gcThresholdOf(token);
+      gcThresholds.closedTimestampOf(token) > gcThresholds.gcThresholdOf(token);
     this.#interrupted = TokenSet.of(held.filter(isInDoubt));
   }
 
   /** Waits for the current scan or round, and for recovery. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
-    this.#pause.end();
+    this.#pause.stop();
     await Promise.all([this.#running, this.#context.recovery.stop()]);
   }
 
@@ -155,7 +154,7 @@ export class TombstoneGc {
 
   #scheduleTick(delayMs: number): void {
     this.#timer?.cancel();
-    if (this.#pause.isEnded) return;
+    if (this.#pause.isStopped) return;
     this.#timer = this.#context.clock.schedule(delayMs, () => {
       this.#running = this.#tick().finally(() => {
         this.#running = undefined;
@@ -195,12 +194,12 @@ export class TombstoneGc {
    * whatever the scan found: a full leader lacks the latest records.
    */
   #onFullDisks(): TokenSet {
-    const { clock, floors, replicas, ring, tombstoneAgeMs } = this.#context;
+    const { clock, gcThresholds, replicas, ring, tombstoneAgeMs } = this.#context;
     const recent = thresholdClock(clock.realtimeMs(), 2 * shortLivedAgeMs(tombstoneAgeMs));
     const tokens = ring.current.nodes
       .filter((node) => replicas.takesWrites(node, true) && !replicas.takesWrites(node))
       .flatMap((node) => ring.current.tokensHeld(node).tokens());
-    return TokenSet.of(tokens.filter((token) => floors.gcThresholdOf(token) < recent));
+    return TokenSet.of(tokens.filter((token) => gcThresholds.gcThresholdOf(token) < recent));
   }
 
   async #raiseAll(tokens: TokenSet, ageMs: number): Promise<void> {
@@ -228,7 +227,7 @@ export class TombstoneGc {
 
   async #raise(tokens: TokenSet, ageMs: number): Promise<boolean> {
     const { clock, clockMonitor, logger } = this.#context;
-    for (let attempt = 0; attempt < attemptsMax && !this.#pause.isEnded; attempt++) {
+    for (let attempt = 0; attempt < attemptsMax && !this.#pause.isStopped; attempt++) {
       if (!clockMonitor.isConfirmedByMajority(readClock(clock))) return false;
       const outcome = await this.#round(tokens, thresholdClock(clock.realtimeMs(), ageMs));
       if (outcome === 'blocked') return false;
@@ -251,27 +250,27 @@ export class TombstoneGc {
     // The ring may have changed during an earlier round, after the tokens were grouped.
     const [group = noTokens] = this.#ledGroups(tokens);
     if (!tokens.without(group).isEmpty) return 'blocked';
-    const join = { operation: 'join-reclaim', round, tokens: tokens.toBytes(), clock } as const;
+    const join = { operation: 'gc-join', round, tokens: tokens.toBytes(), clock } as const;
     const joined = await this.#broadcast(ring.nodes, join);
     if (joined === undefined) return 'blocked';
     const before = ring.nodes
       .map((node, index) => (replicas.includes(node) ? joined[index] : undefined) ?? noThresholds)
       .reduce((left, right) => left.latest(right));
     if (tokens.tokens().every((token) => before.of(token) >= clock)) return 'raised';
-    const open = { operation: 'open-reclaim', round, floors: before.toBytes() } as const;
+    const open = { operation: 'gc-open', round, thresholds: before.toBytes() } as const;
     if ((await this.#broadcast(replicas, open)) === undefined) return 'blocked';
     if (!(await this.#copyAll(replicas, tokens, round))) return 'blocked';
-    const settle = { operation: 'settle-reclaim', round } as const;
+    const settle = { operation: 'gc-settle', round } as const;
     if ((await this.#broadcast(replicas, settle)) === undefined) return 'blocked';
     const hasVote = this.#context.capabilities.allSupport('gc-consensus');
-    const seal = { operation: hasVote ? 'prepare-reclaim' : 'seal-reclaim', round } as const;
-    const isSealed = (await this.#broadcast(replicas, seal)) !== undefined;
-    if (isSealed && (await this.#broadcast(replicas, settle)) !== undefined) {
+    const close = { operation: hasVote ? 'gc-prepare' : 'gc-close', round } as const;
+    const isClosed = (await this.#broadcast(replicas, close)) !== undefined;
+    if (isClosed && (await this.#broadcast(replicas, settle)) !== undefined) {
       return hasVote
         ? this.#commit(replicas, round)
         : this.#commitWithoutVote(replicas, tokens, round);
     }
-    const end = { operation: 'end-reclaim', round } as const;
+    const end = { operation: 'gc-end', round } as const;
     if ((await this.#broadcast(replicas, end)) === undefined) {
       this.#interrupted = this.#interrupted.union(tokens);
     }
@@ -281,7 +280,7 @@ export class TombstoneGc {
   /** A replica that misses the outcome learns it through GcRecovery. */
   async #commit(replicas: readonly string[], round: bigint): Promise<'raised' | 'blocked'> {
     if (!(await proposeCommit(this.#context, round, replicas))) return 'blocked';
-    await this.#broadcast(replicas, { operation: 'raise-reclaim', round });
+    await this.#broadcast(replicas, { operation: 'gc-raise', round });
     return 'raised';
   }
 
@@ -297,13 +296,13 @@ export class TombstoneGc {
     tokens: TokenSet,
     round: bigint,
   ): Promise<'raised' | 'blocked'> {
-    const raise = { operation: 'raise-reclaim', round } as const;
+    const raise = { operation: 'gc-raise', round } as const;
     const others = replicas.filter((node) => node !== this.#context.node);
     let left = others;
     for (let attempt = 0; attempt < raiseAttemptsMax && left.length > 0; attempt++) {
-      if (attempt > 0) await this.#pause.rest(raiseEveryMs);
+      if (attempt > 0) await this.#pause.sleep(raiseEveryMs);
       const replies = await Promise.all(left.map((node) => askReplica(this.#context, node, raise)));
-      left = left.filter((_, index) => replies[index]?.outcome !== 'floors');
+      left = left.filter((_, index) => replies[index]?.outcome !== 'thresholds');
     }
     const mayLeaderRaise = others.length === 0 || left.length < others.length;
     const own = mayLeaderRaise ? await this.#broadcast([this.#context.node], raise) : undefined;
@@ -317,7 +316,7 @@ export class TombstoneGc {
     const { clock } = this.#context;
     const untilMs = clock.monotonicMs() + copyMsMax;
     let left = replicas;
-    const copy = { operation: 'copy', tokens: tokens.toBytes(), round } as const;
+    const copy = { operation: 'repair-tokens', tokens: tokens.toBytes(), round } as const;
     for (;;) {
       const replies = await Promise.all(left.map((node) => askReplica(this.#context, node, copy)));
       if (replies.some((reply) => reply.outcome === 'refused' && reply.reason === 'read-only'))
@@ -326,8 +325,8 @@ export class TombstoneGc {
         reply?.outcome === 'copying' && reply.isDone;
       left = left.filter((_, index) => !isDone(replies[index]));
       if (left.length === 0) return true;
-      await this.#pause.rest(copyPollIntervalMs);
-      const isOver = this.#pause.isEnded || clock.monotonicMs() >= untilMs;
+      await this.#pause.sleep(copyPollIntervalMs);
+      const isOver = this.#pause.isStopped || clock.monotonicMs() >= untilMs;
       if (isOver || !this.#areAllAvailable()) return false;
     }
   }
@@ -348,9 +347,9 @@ export class TombstoneGc {
     const replies = await Promise.all(
       nodes.map((node) => askReplica(this.#context, node, request)),
     );
-    const floors = replies.flatMap((reply) =>
-      reply.outcome === 'floors' ? [GcThresholds.fromBytes(reply.floors)] : [],
+    const thresholds = replies.flatMap((reply) =>
+      reply.outcome === 'thresholds' ? [GcThresholds.fromBytes(reply.thresholds)] : [],
     );
-    return floors.length === nodes.length ? floors : undefined;
+    return thresholds.length === nodes.length ? thresholds : undefined;
   }
 }

@@ -30,12 +30,12 @@ export function knownBacklog(
   target: string,
   entries: number,
 ): KnownBacklog {
-  const debts: ReplicaBacklog[] = [backlog.backlogOf(target) ?? []].flat();
+  const backlogs: ReplicaBacklog[] = [backlog.backlogOf(target) ?? []].flat();
   for (const node of ring.current.nodes) {
     const link = links.linkTo(node);
-    if (link?.isLive() === true) debts.push(...(link.news?.debts ?? []));
+    if (link?.isLive() === true) backlogs.push(...(link.heartbeatStats?.backlogs ?? []));
   }
-  const forTarget = debts.filter(({ node }) => node === target);
+  const forTarget = backlogs.filter(({ node }) => node === target);
   const missedWrites = forTarget.reduce((total, { count }) => total + count, 0);
   const dirty = Math.max(0, ...forTarget.map(({ dirtyTokens }) => dirtyTokens));
   const held = ring.current.tokensHeld(target).tokens().length || tokenCount;

@@ -139,7 +139,7 @@ function describe(components: ClusterComponents, options: ClusterOptions): Descr
     clock: verdicts[clockMonitor.verdict(now)],
     entries: BigInt(storage.entryCount()),
     rebuild: rebuildToWire(components.rebuild),
-    damagedKeys: BigInt(storage.damagedKeys().length),
+    damagedKeys: BigInt(storage.corruptKeys().length),
     lastScrubTime: timestampToWire(components.scrubber.lastPassMs),
     lastComparisonTime: timestampToWire(components.antiEntropy.lastMs),
     warnings: [...options.warnings(), ...components.healthMonitor.warnings()],
@@ -178,7 +178,7 @@ function describeNode(
   view: MembershipView,
 ): NodeDescription {
   const link = links.linkTo(name);
-  const entries = name === node ? storage.entryCount() : link?.news?.entries;
+  const entries = name === node ? storage.entryCount() : link?.heartbeatStats?.entries;
   const incarnation = view.incarnations.get(name);
   const known = knownBacklog({ backlog, links, ring }, name, entries ?? storage.entryCount());
   return {

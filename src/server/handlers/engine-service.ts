@@ -17,18 +17,18 @@ export class NodeEngineService implements EngineService {
   readonly handlers: Handlers;
   readonly unavailability: EngineService['unavailability'];
   readonly relativeUnavailability: EngineService['relativeUnavailability'];
-  readonly numbers: EngineService['numbers'];
+  readonly stats: EngineService['stats'];
   readonly exchangeActivity: EngineService['exchangeActivity'];
   readonly #listeners: ((health: EngineHealth) => void)[] = [];
   #health: EngineHealth = { isReady: false, isMembershipCurrent: false };
 
   constructor(
     components: ClusterComponents &
-      Pick<EngineService, 'numbers' | 'exchangeActivity'> & { readonly locks: Locks },
+      Pick<EngineService, 'stats' | 'exchangeActivity'> & { readonly locks: Locks },
     options: ClusterOptions,
   ) {
     this.node = components.node;
-    this.numbers = components.numbers;
+    this.stats = components.stats;
     this.exchangeActivity = components.exchangeActivity;
     this.unavailability = (level) => components.healthMonitor.unavailability(level);
     const probe = new ReadinessProbe(components);

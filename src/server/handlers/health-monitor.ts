@@ -157,7 +157,7 @@ export class HealthMonitor implements StorageHealth {
   healthOf(name: string): NodeHealth | undefined {
     const { node, links } = this.#context;
     if (name === node) return this.report();
-    return links.isLive(name) ? links.linkTo(name)?.news?.health : undefined;
+    return links.isLive(name) ? links.linkTo(name)?.heartbeatStats?.health : undefined;
   }
 
   /** How long a node has been unreachable; `undefined` if it is up or was never seen. */

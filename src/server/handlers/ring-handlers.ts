@@ -86,7 +86,9 @@ export function ringHandlers(
 
 /** The size and request rate of each token, from local measurements and heartbeats. */
 function loadsOf({ links, loadMeter, ring }: RingComponents): readonly TokenLoad[] {
-  const others = ring.current.nodes.flatMap((node) => links.linkTo(node)?.news?.loads ?? []);
+  const others = ring.current.nodes.flatMap(
+    (node) => links.linkTo(node)?.heartbeatStats?.loads ?? [],
+  );
   return mergeLoads([loadMeter.packed, ...others].map(unpackLoads));
 }
 

@@ -56,8 +56,8 @@ export class HintDispatcher {
         for (const replica of Object.keys(enteredAt)) backlog.hints.keep(replica, key, record);
         backlog.hints.removeHint(target, key, record.version);
       }
-      await this.#pause.rest(pauseMsMin);
-      if (this.#pause.isEnded) return;
+      await this.#pause.sleep(pauseMsMin);
+      if (this.#pause.isStopped) return;
     }
     this.#reassignedAtEpoch = lastMove;
   }
@@ -95,7 +95,7 @@ export class HintDispatcher {
       const tookMs = clock.monotonicMs() - sentAtMs;
       const isSlow = settled < batch.length / 2 || tookMs > slowBatchMs;
       batchSize = Math.min(batchMax, Math.max(batchMin, isSlow ? batchSize / 2 : batchSize * 2));
-      await this.#pause.rest(Math.max(pauseMsMin, batchIntervalMs - tookMs));
+      await this.#pause.sleep(Math.max(pauseMsMin, batchIntervalMs - tookMs));
     }
     return pass;
   }
@@ -103,11 +103,11 @@ export class HintDispatcher {
   /** @returns whether the hint was delivered or discarded. */
   async #deliver({ key, record }: Hint): Promise<boolean> {
     const { backlog } = this.#context;
-    const request = { operation: 'spread', key, record } as const;
+    const request = { operation: 'replicate', key, record } as const;
     const reply = await askReplica(this.#context, this.#target, request);
     const refusal = reply.outcome === 'refused' ? reply.reason : undefined;
-    // `below-floor`: the hint is older than the token's GC threshold, so no replica may store it.
-    if (reply.outcome === 'ok' || refusal === 'below-floor') {
+    // `below-gc-threshold`: the hint is older than the token's GC threshold, so no replica may store it.
+    if (reply.outcome === 'ok' || refusal === 'below-gc-threshold') {
       backlog.hints.removeHint(this.#target, key, record.version);
       return true;
     }
@@ -117,7 +117,7 @@ export class HintDispatcher {
   }
 
   #canSend(): boolean {
-    return !this.#pause.isEnded && this.#context.replicas.takesWrites(this.#target);
+    return !this.#pause.isStopped && this.#context.replicas.takesWrites(this.#target);
   }
 }
 

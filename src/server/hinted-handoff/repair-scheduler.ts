@@ -66,7 +66,7 @@ export class RepairScheduler {
 
   /** Stops scheduling and waits for the current pass. */
   async stop(): Promise<void> {
-    this.#pause.end();
+    this.#pause.stop();
     await this.#running;
   }
 
@@ -74,15 +74,15 @@ export class RepairScheduler {
   wake(): void {
     if (this.#isWoken) return;
     this.#isWoken = true;
-    this.#pause.cut();
+    this.#pause.wake();
   }
 
   async #run(): Promise<void> {
     const { backlog, random } = this.#context;
-    for (let delayMs = 0; !this.#pause.isEnded; ) {
-      if (!this.#isWoken) await this.#pause.rest(delayMs);
-      if (this.#isWoken) await this.#pause.rest(1 + random.fraction() * startDelayMsMax);
-      if (this.#pause.isEnded) return;
+    for (let delayMs = 0; !this.#pause.isStopped; ) {
+      if (!this.#isWoken) await this.#pause.sleep(delayMs);
+      if (this.#isWoken) await this.#pause.sleep(1 + random.fraction() * startDelayMsMax);
+      if (this.#pause.isStopped) return;
       this.#isWoken = false;
       backlog.hints.expireHints(this.#target);
       await this.#dispatcher.reassign();
@@ -98,7 +98,7 @@ export class RepairScheduler {
     this.#updateRounds();
     for (const round of this.#rounds) {
       const request = {
-        operation: 'copy',
+        operation: 'repair-tokens',
         tokens: round.tokens.toBytes(),
         round: round.id,
       } as const;

@@ -63,7 +63,7 @@ export class Locks {
     try {
       const grant = await acquire(this.#context, key, {
         signal,
-        patienceMs: unavailableMsMax,
+        retryForMs: unavailableMsMax,
         onHeld: mayWait ? slot.wait : () => busy,
         ...options,
       });

@@ -107,21 +107,21 @@ export class ClockSupervisor {
 
   #recoverVersionClock(links: Links): void {
     const { clock, ring } = this.#context;
-    const { floors, promises } = this.#disk;
+    const { gcThresholds, promises } = this.#disk;
     const now = readClock(clock);
     if (!this.monitor.isTrusted(now)) return;
     const clocks = [
       this.#storedClock,
       this.hybridClock.last,
       promises.bound,
-      floors.newest.highest,
+      gcThresholds.newest.highest,
     ];
     const highestMs = clockToMs(clocks.reduce(laterClock)) + 1;
     if (highestMs - this.hybridClock.timeAt(now.realtimeMs) <= versionLeadMsMin) return;
     // A release without a version clock would reject every write from this node.
     const hasOlderPeer = ring.current.nodes.some((node) => {
       const link = links.linkTo(node);
-      return link?.isLive() && link.news?.versionTimeMsMin === undefined;
+      return link?.isLive() && link.heartbeatStats?.versionTimeMsMin === undefined;
     });
     if (!hasOlderPeer) this.advanceVersionClock(highestMs);
   }

@@ -42,8 +42,7 @@ export interface Disk {
   readonly clockCeiling: bigint | undefined;
   readonly storage: Storage;
   readonly backlog: RepairBacklog;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
   readonly gcVotes: GcVotes;
   readonly sharedDigests: SharedDigests;
   readonly bootstrapStates: BootstrapStates;
@@ -131,7 +130,7 @@ export async function openDisk(
   const backlog = new RepairBacklog({ ...context, state, tables, limits });
   await backlog.markUncleanStop();
   const storage = new DurableStorage(tables);
-  const floors = new GcThresholdStore(tables);
+  const gcThresholds = new GcThresholdStore(tables);
   const bootstrapStates = new BootstrapStates(runtime.node, tables, firstRing);
   const writeGuard = new DurableWriteGuard(context.clock, state);
   const latestMs = context.clock.realtimeMs() + clockDriftMsMax;
@@ -147,9 +146,9 @@ export async function openDisk(
     clockCeiling: state.durable.ceiling === 0n ? undefined : state.durable.ceiling,
     storage,
     backlog,
-    floors,
+    gcThresholds,
     gcVotes: new GcVotes(tables),
-    sharedDigests: new SharedDigests({ ring, storage, floors }),
+    sharedDigests: new SharedDigests({ ring, storage, gcThresholds }),
     bootstrapStates,
     promises,
     outcomes: new OutcomeCache(promises.all),

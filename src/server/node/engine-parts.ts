@@ -113,7 +113,7 @@ export function createEngineParts(wiring: Wiring): EngineParts {
 }
 
 function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts): ReplicaParts {
-  const { ring, storage, floors, promises, outcomes, bootstrapStates, backlog } = disk;
+  const { ring, storage, gcThresholds, promises, outcomes, bootstrapStates, backlog } = disk;
   const { incarnation } = options;
   const clocks = new ClockSupervisor(context, disk);
   const saved = disk.takeChangeLog();
@@ -123,7 +123,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     ...context,
     ring,
     storage,
-    floors,
+    gcThresholds,
     promises,
     outcomes,
     bootstrapStates,
@@ -133,7 +133,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     ...context,
     ring,
     storage,
-    floors,
+    gcThresholds,
     promises,
     outcomes,
     changes,
@@ -141,7 +141,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     sharedDigests: disk.sharedDigests,
     reserve: disk.reserve,
     hybridClock: clocks.hybridClock,
-    arrivals: bootstrap,
+    bootstrap,
     knowsThresholds: () => lazy().thresholdExchange.knowsAll,
     hasHandedOver: () => lazy().decommission.isOver,
     copies: {
@@ -152,12 +152,12 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
         },
       fetch: (key) => lazy().streamer.fetch(key),
     },
-    reclaim: {
-      answer: (request) => lazy().gcParticipant.answer(request),
+    gcRounds: {
+      handle: (request) => lazy().gcParticipant.handle(request),
       trackedBelow: (token) => lazy().gcParticipant.trackedBelow(token),
       trackWrite: (token, key) => lazy().gcParticipant.trackWrite(token, key),
       untilReopened: (token) => lazy().gcParticipant.untilReopened(token),
-      raiseTo: (token, floor) => lazy().gcParticipant.raiseTo(token, floor),
+      raiseTo: (token, threshold) => lazy().gcParticipant.raiseTo(token, threshold),
     },
   });
   return { clocks, changes, leases, bootstrap, replica };
@@ -183,8 +183,8 @@ function createClusterParts(
     incarnation: options.incarnation,
     release: options.release,
     service: replica,
-    news: heartbeatStats,
-    onNews: (stats) => clocks.advanceVersionClock(stats.versionTimeMsMin ?? 0),
+    heartbeatStats,
+    onHeartbeatStats: (stats) => clocks.advanceVersionClock(stats.versionTimeMsMin ?? 0),
   });
   const replicas = new NodeReplicaDirectory(context.node, replica, links);
   const watchdog = new StorageWatchdog(context, disk);
@@ -207,21 +207,21 @@ function createStreamingParts(
   { links, replicas }: ClusterParts,
   lazy: LazyParts,
 ): StreamingParts {
-  const { ring, storage, floors, backlog, gcVotes, comparedAt, sharedDigests } = disk;
+  const { ring, storage, gcThresholds, backlog, gcVotes, comparedAt, sharedDigests } = disk;
   const { tombstoneAgeMs = tombstoneAgeMsDefault } = options;
   const thresholdExchange = new ThresholdExchange({
     ...context,
-    floors,
+    gcThresholds,
     replicas,
     onOutdated,
-    arrivals: bootstrap,
+    bootstrap,
     isAdopting: () => disk.kind === 'memory' || lazy().rebuild?.status().isOver === false,
   });
   const streamer = new RangeStreamer({
     ...context,
     storage,
     replicas,
-    floors,
+    gcThresholds,
     comparedAt,
     sharedDigests,
     thresholdExchange,
@@ -232,7 +232,7 @@ function createStreamingParts(
     ...context,
     ring,
     storage,
-    floors,
+    gcThresholds,
     backlog,
     gcVotes,
     leases,
@@ -240,17 +240,17 @@ function createStreamingParts(
     replica,
     replicas,
     tombstoneAgeMs,
-    arrivals: bootstrap,
+    bootstrap,
     streamer,
     isDurable: disk.kind === 'durable',
     onRaised: () => lazy().tombstoneGc.lookSoon(),
-    compareFloors: () => thresholdExchange.verify(),
+    compareThresholds: () => thresholdExchange.verify(),
   });
   const tombstoneGc = new TombstoneGc({
     ...context,
     ring,
     storage,
-    floors,
+    gcThresholds,
     replicas,
     leases,
     tombstoneAgeMs,
@@ -268,7 +268,7 @@ function createRepairParts(
   { links, replicas }: ClusterParts,
   { streamer }: StreamingParts,
 ): RepairParts {
-  const { ring, storage, floors, backlog, promises, outcomes, comparedAt } = disk;
+  const { ring, storage, gcThresholds, backlog, promises, outcomes, comparedAt } = disk;
   const { acceptsLoss = false, scrubPassMs } = options;
   const rebuild =
     disk.rebuild &&
@@ -295,7 +295,7 @@ function createRepairParts(
     leases,
     acceptsLoss,
   });
-  const splits = new SplitDetector({ ...context, storage, floors, replicas });
+  const splits = new SplitDetector({ ...context, storage, gcThresholds, replicas });
   const antiEntropy = new AntiEntropy({
     ...context,
     replicas,
@@ -316,7 +316,7 @@ function createRequestParts(
   { clocks, changes, bootstrap }: ReplicaParts,
   { links, replicas, healthMonitor }: ClusterParts,
 ): RequestParts {
-  const { ring, storage, floors, backlog, writeGuard } = disk;
+  const { ring, storage, gcThresholds, backlog, writeGuard } = disk;
   const { monitor: clockMonitor, hybridClock } = clocks;
   const readRepair = new ReadRepair(context.clock, replicas);
   const coordinator = new Coordinator({
@@ -332,13 +332,20 @@ function createRequestParts(
     storageHealth: healthMonitor,
   });
   const decommission = new Decommission(
-    { ...context, ring, backlog, coordinator, arrivals: bootstrap },
+    { ...context, ring, backlog, coordinator, bootstrap },
     onDeparting,
   );
   const watches = new Watches({ ...context, ring, clockMonitor, replicas, coordinator, storage });
   const locks = new Locks({ ...context, coordinator, watches });
   const loadMeter = new LoadMeter({ ...context, storage, coordinator });
   const finish = (key: Uint8Array) => coordinator.completePaxosRound(key);
-  const paxosRepair = new PaxosRepair({ ...context, storage, floors, backlog, changes, finish });
+  const paxosRepair = new PaxosRepair({
+    ...context,
+    storage,
+    gcThresholds,
+    backlog,
+    changes,
+    finish,
+  });
   return { readRepair, coordinator, decommission, watches, locks, loadMeter, paxosRepair };
 }

@@ -41,8 +41,7 @@ export class Engine {
   readonly hybridClock: HybridClock;
   readonly healthMonitor: HealthMonitor;
   readonly coordinator: Coordinator;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
   readonly backlog: RepairBacklog;
   readonly links: LinkSet;
   readonly membership: Membership;
@@ -59,7 +58,7 @@ export class Engine {
   readonly locks: Locks;
   readonly loadMeter: LoadMeter;
   readonly scrubber: Scrubber;
-  readonly reclaim: TombstoneGc;
+  readonly tombstoneGc: TombstoneGc;
   readonly ringChanges: RingChanges;
   readonly #parts: EngineParts;
   readonly #options: EngineOptions;
@@ -88,7 +87,7 @@ export class Engine {
       onDeparting: () => this.#onDeparting(),
     });
     this.#parts = parts;
-    this.floors = disk.floors;
+    this.gcThresholds = disk.gcThresholds;
     this.backlog = disk.backlog;
     this.ring = disk.ring;
     this.storage = disk.storage;
@@ -106,7 +105,7 @@ export class Engine {
     this.scrubber = parts.scrubber;
     this.splits = parts.splits;
     this.streamer = parts.streamer;
-    this.reclaim = parts.tombstoneGc;
+    this.tombstoneGc = parts.tombstoneGc;
     this.watches = parts.watches;
     this.locks = parts.locks;
     disk.onSpace((space) => this.#onSpace(space));
@@ -142,7 +141,7 @@ export class Engine {
     this.#parts.paxosRepair.start();
     if (this.#disk.kind === 'durable') {
       this.scrubber.start();
-      this.reclaim.start();
+      this.tombstoneGc.start();
     }
     await Promise.all([this.links.start(), this.#parts.clocks.untilPastPreviousRun()]);
     // The first clock sample of a peer arrives one round trip after its link is up.
@@ -170,7 +169,7 @@ export class Engine {
   }
 
   /** Statistics for the metrics endpoint. */
-  async numbers(): Promise<EngineStats> {
+  async stats(): Promise<EngineStats> {
     const { inFlight, writeBacks } = this.coordinator;
     return {
       requestsInFlight: inFlight,
@@ -186,7 +185,7 @@ export class Engine {
   exchangeActivity(recent: readonly Activity[]): readonly PeerActivity[] {
     this.#activity = recent;
     return this.context.ring.current.nodes.map((node) => {
-      return { node, recent: this.links.linkTo(node)?.news?.activity ?? [] };
+      return { node, recent: this.links.linkTo(node)?.heartbeatStats?.activity ?? [] };
     });
   }
 
@@ -237,7 +236,7 @@ export class Engine {
       this.antiEntropy.stop(),
       this.loadMeter.stop(),
       this.#parts.paxosRepair.stop(),
-      this.reclaim.stop(),
+      this.tombstoneGc.stop(),
     ]);
     const changeLog = isKilled ? undefined : () => this.#parts.changes.save();
     await this.#disk.close(!isKilled && this.coordinator.isIdle, changeLog);
@@ -246,7 +245,9 @@ export class Engine {
   #heartbeatStats(): HeartbeatStats {
     return {
       entries: this.storage.entryCount(),
-      debts: this.context.ring.current.nodes.flatMap((node) => this.backlog.backlogOf(node) ?? []),
+      backlogs: this.context.ring.current.nodes.flatMap(
+        (node) => this.backlog.backlogOf(node) ?? [],
+      ),
       activity: this.#activity,
       loads: this.loadMeter.packed,
       versionTimeMsMin: this.#parts.clocks.versionTimeMsMin,
@@ -259,7 +260,7 @@ export class Engine {
     let rate = peakRequestRate(this.#activity);
     for (const node of this.ring.current.nodes) {
       const link = this.links.linkTo(node);
-      if (link?.isLive()) rate += peakRequestRate(link.news?.activity ?? []);
+      if (link?.isLive()) rate += peakRequestRate(link.heartbeatStats?.activity ?? []);
     }
     return rate;
   }

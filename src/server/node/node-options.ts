@@ -27,7 +27,7 @@ export interface QuorateNodeOptions extends NodeStorageOptions {
   /**
    * Number of worker processes for client connections. With 0, the default, the node handles them.
    */
-  readonly doors?: number;
+  readonly workers?: number;
   /** Enables ZooKeeper membership instead of static membership. */
   readonly zookeeper?: ZookeeperOptions;
 }

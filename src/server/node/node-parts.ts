@@ -84,7 +84,7 @@ export function createNodeParts(
       ...context,
       ...engine,
       snapshots: disk.snapshots,
-      numbers: () => engine.numbers(),
+      stats: () => engine.stats(),
       exchangeActivity: (recent) => engine.exchangeActivity(recent),
     },
     {
@@ -121,7 +121,7 @@ function createServers(
   const sharesPort = own.port !== 0 && own.port === own.peerPort;
   const apiServer = new ApiServer(
     { ...transport, engine: service, joinError: () => links.joinError() },
-    { hosts, tls: identity?.tls, users, processes: sharesPort ? 0 : options.doors },
+    { hosts, tls: identity?.tls, users, processes: sharesPort ? 0 : options.workers },
   );
   const admission = new JoinAdmission({
     ...context,

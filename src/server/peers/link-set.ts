@@ -41,9 +41,9 @@ export interface LinkSetContext
   readonly clockMonitor: ClockMonitor;
   readonly service: ReplicaService;
   /** The stats that this node sends in heartbeats. */
-  readonly news: () => HeartbeatStats;
+  readonly heartbeatStats: () => HeartbeatStats;
   /** Called with each heartbeat of a live peer. */
-  readonly onNews?: (news: HeartbeatStats) => void;
+  readonly onHeartbeatStats?: (heartbeatStats: HeartbeatStats) => void;
   readonly ownData: OwnData;
   readonly peerData: PeerDataStore;
   readonly dialerOf: (node: string) => FrameDialer;
@@ -160,7 +160,7 @@ export class LinkSet {
         onHello: (hello, stream, greeted) => this.#onHello(hello, stream, greeted),
         isOwnStream: (node, stream) => this.#links.get(node)?.isStream(stream) === true,
         mark: () => this.#context.ownData.origin.marks.at(-1) ?? 0n,
-        news: () => this.#context.news(),
+        heartbeatStats: () => this.#context.heartbeatStats(),
         maySendRing: () => this.#maySendRing,
         onEnded: (ended) => this.#sessions.delete(ended),
       },
@@ -196,9 +196,9 @@ export class LinkSet {
 
   /** The operations that a replica currently serves; none while it is unreachable. */
   replicaStatusOf(node: string): ReplicaStatus {
-    if (node === this.#context.node) return this.#context.service.standing;
+    if (node === this.#context.node) return this.#context.service.status;
     const link = this.#links.get(node);
-    return link?.isLive() === true ? link.standing : unavailableStatus;
+    return link?.isLive() === true ? link.status : unavailableStatus;
   }
 
   /**
@@ -275,8 +275,9 @@ export class LinkSet {
         onAttempted: (node) => this.#onAttempted(node),
         onClock: (node, clockMs, sent, received) => {
           this.#context.clockMonitor.addSample(node, clockMs, sent, received);
-          const news = this.linkTo(node)?.news;
-          if (news !== undefined && this.isLive(node)) this.#context.onNews?.(news);
+          const heartbeatStats = this.linkTo(node)?.heartbeatStats;
+          if (heartbeatStats !== undefined && this.isLive(node))
+            this.#context.onHeartbeatStats?.(heartbeatStats);
         },
       },
     });
@@ -313,7 +314,7 @@ export class LinkSet {
       epoch: this.#context.ring.current.epoch,
       clockMs: this.#context.clock.realtimeMs(),
       data: this.#context.ownData.origin,
-      standing: this.#context.service.standing,
+      status: this.#context.service.status,
       release: this.#release,
       ...((this.#hasSnapshotData || this.#context.restoreMarker?.isSet) && { isRestored: true }),
       ...(this.#release.capabilities.includes('founding-baseline') && {

@@ -34,7 +34,7 @@ const linkSilenceMsMax = 5_000;
 const connectingMsMax = 2_000;
 const backoffMsMin = 100;
 const backoffMsMax = 1_000;
-/** How long a `patient` request lingers so that it can be batched. */
+/** How long a `linger` request lingers so that it can be batched. */
 const lingerMs = 5;
 
 const requestIdMax = 0xffff_ffff;
@@ -178,12 +178,12 @@ export class PeerLink {
   }
 
   /** The replica status that the peer last reported. */
-  get standing(): ReplicaStatus {
+  get status(): ReplicaStatus {
     return this.#replicaStatus;
   }
 
   /** The stats from the peer's latest heartbeat, if any. */
-  get news(): HeartbeatStats | undefined {
+  get heartbeatStats(): HeartbeatStats | undefined {
     return this.#heartbeatStats;
   }
 
@@ -224,14 +224,14 @@ export class PeerLink {
     request: ReplicaRequest,
     deadlineMs: number,
     onReply: (reply: ReplicaReply) => void,
-    urgency: 'urgent' | 'patient' = 'urgent',
+    urgency: 'urgent' | 'linger' = 'urgent',
   ): void {
     if (this.#state !== 'up') {
       onReply(refused('not-sent'));
       return;
     }
     if (!this.#requests.add(this.#nextId++, request, deadlineMs, onReply)) return;
-    this.#scheduleFlush(urgency === 'patient' ? lingerMs : 0);
+    this.#scheduleFlush(urgency === 'linger' ? lingerMs : 0);
   }
 
   /** Sends the current ring if the peer's ring is older. */
@@ -373,7 +373,7 @@ export class PeerLink {
     this.#problem = 'running, but not in a cluster with this node yet';
     this.#welcome = welcome;
     this.#mark = welcome.data.marks.at(-1) ?? 0n;
-    this.#replicaStatus = welcome.standing;
+    this.#replicaStatus = welcome.status;
     this.#peerEpoch = welcome.epoch;
     this.sendRingIfNewer();
     this.#refusal = undefined;
@@ -405,8 +405,8 @@ export class PeerLink {
 
   #onPong(pong: ResponseFrame & { readonly kind: 'pong' }): void {
     const { id, clockMs, mark } = pong;
-    this.#replicaStatus = pong.standing;
-    this.#heartbeatStats = pong.news;
+    this.#replicaStatus = pong.status;
+    this.#heartbeatStats = pong.heartbeatStats;
     if (this.#welcome !== undefined && mark !== this.#mark) {
       this.#mark = mark;
       this.#options.listener.onMark(this.#options.peer, mark);

@@ -25,7 +25,7 @@ const replyBytesMax = valueBytesMax + 64;
 /** The local replica, as peer sessions call it. */
 export interface ReplicaService {
   /** The operations that the replica currently serves. */
-  readonly standing: ReplicaStatus;
+  readonly status: ReplicaStatus;
   /** Handles a batch. Calls `respond` once per request, with the request's index. */
   handle(
     requests: readonly ReplicaRequest[],
@@ -42,7 +42,7 @@ export interface PeerSessionOptions {
   readonly isOwnStream: (node: string, stream: bigint) => boolean;
   /** The latest mark of this node's data. */
   readonly mark: () => bigint;
-  readonly news: () => HeartbeatStats;
+  readonly heartbeatStats: () => HeartbeatStats;
   readonly maySendRing: () => boolean;
   readonly onEnded: (session: PeerSession) => void;
 }
@@ -122,9 +122,9 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
         kind: 'pong',
         id: frame.id,
         clockMs: this.#clock.realtimeMs(),
-        standing: this.#options.service.standing,
+        status: this.#options.service.status,
         mark: this.#options.mark(),
-        news: this.#options.news(),
+        heartbeatStats: this.#options.heartbeatStats(),
       });
     } else if (frame.kind === 'requests' && this.#state === 'serving') {
       this.#onRequests(frame.requests);
@@ -237,7 +237,7 @@ function replyBytes(reply: ReplicaReply): number {
     case 'slice':
       return reply.records.bytes.length;
     case 'listed':
-      return sumOf(reply.keys) + sumOf(reply.damaged.map((key) => ({ key })));
+      return sumOf(reply.keys) + sumOf(reply.corrupt.map((key) => ({ key })));
     case 'changes':
       return sumOf(reply.changes);
     case 'proposals':

@@ -23,24 +23,24 @@ export async function throttleAfter(clock: Clock, beganMs: number, times = 1): P
 /** An interruptible sleep between the steps of a background task. */
 export class Pause {
   readonly #clock: Clock;
-  #wake: (() => void) | undefined;
-  #isEnded = false;
+  #interrupt: (() => void) | undefined;
+  #isStopped = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** Whether the task has been told to stop. */
-  get isEnded(): boolean {
-    return this.#isEnded;
+  get isStopped(): boolean {
+    return this.#isStopped;
   }
 
   /** Resolves after the delay, or early if woken or stopped. Calls must not overlap. */
-  rest(delayMs: number): Promise<void> {
-    if (this.#isEnded) return Promise.resolve();
+  sleep(delayMs: number): Promise<void> {
+    if (this.#isStopped) return Promise.resolve();
     return new Promise((resolve) => {
       const timer = this.#clock.schedule(delayMs, resolve);
-      this.#wake = () => {
+      this.#interrupt = () => {
         timer.cancel();
         resolve();
       };
@@ -48,12 +48,12 @@ export class Pause {
   }
 
   /** Interrupts the current sleep. */
-  cut(): void {
-    this.#wake?.();
+  wake(): void {
+    this.#interrupt?.();
   }
 
-  end(): void {
-    this.#isEnded = true;
-    this.cut();
+  stop(): void {
+    this.#isStopped = true;
+    this.wake();
   }
 }

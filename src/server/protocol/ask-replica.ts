@@ -16,7 +16,7 @@ export function askReplica(
   { clock, node: own, replicas }: AskContext,
   node: string,
   request: ReplicaRequest,
-  urgency: 'urgent' | 'patient' = 'patient',
+  urgency: 'urgent' | 'linger' = 'linger',
   timeoutMs = 10_000,
 ): Promise<ReplicaReply> {
   return new Promise((resolve) => {

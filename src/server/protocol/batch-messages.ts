@@ -1,7 +1,7 @@
 import type { Version } from '../../model/version.ts';
 import type { KeyedRecord } from '../../model/versioned-value.ts';
 
-/** The `prepare`, `accept` and `spread` requests for many keys at once; see `BatchWriter`. */
+/** The `prepare`, `accept` and `replicate` requests for many keys at once; see `BatchWriter`. */
 export type BatchRequest =
   | {
       /** Promises the ballot for each key that has neither a record nor a proposal. */
@@ -16,7 +16,7 @@ export type BatchRequest =
     }
   | {
       /** Succeeds for a key if the replica then holds the record or a newer one. */
-      readonly operation: 'spread-batch';
+      readonly operation: 'replicate-batch';
       readonly records: readonly KeyedRecord[];
     };
 
@@ -25,7 +25,7 @@ export interface BatchReply {
   /** 1 for each key that succeeded, in request order. A 0 does not prove that nothing was stored. */
   readonly succeeded: Uint8Array;
   /** Only after a prepare: the encoded GC thresholds, which are the versions of the absent keys. */
-  readonly floors?: Uint8Array | undefined;
+  readonly thresholds?: Uint8Array | undefined;
 }
 
 /** The keys of a batch, in order. */

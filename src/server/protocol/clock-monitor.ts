@@ -170,8 +170,9 @@ export class ClockMonitor {
     const all = [localSample, ...this.#samples.values()];
     const live = all.filter(({ isLive }) => isLive);
     // A wrong clock does not become right because its peers are unreachable.
-    const voters = live.length >= clocksForMedianMin ? live : all;
-    const medianMs = voters.length >= clocksForMedianMin ? median(voters.map(provenAheadMs)) : 0;
+    const compared = live.length >= clocksForMedianMin ? live : all;
+    const medianMs =
+      compared.length >= clocksForMedianMin ? median(compared.map(provenAheadMs)) : 0;
     const isMajorityNear = (aheadMs: number) => countNear(all, aheadMs) > this.#nodeCount / 2;
     this.#assessment = {
       isApart: Math.abs(medianMs) > clockSkewMsMax,

@@ -22,10 +22,10 @@ export type DataRequest =
   | {
       /**
        * `store` carries a new write, which a replica refuses if it is too far ahead of its clock.
-       * `spread` carries an existing version (write-back, read repair, hints). It may be up to a
+       * `replicate` carries an existing version (write-back, read repair, hints). It may be up to a
        * day ahead, or more if another replica holds it.
        */
-      readonly operation: 'store' | 'spread';
+      readonly operation: 'store' | 'replicate';
       readonly key: Uint8Array;
       readonly record: VersionedValue;
       /**

@@ -1,24 +1,21 @@
 /** Asks a replica to promise a ballot, or to accept an outcome, for a tombstone GC round. */
 export interface GcVoteRequest {
-  readonly operation: 'promise-reclaim' | 'commit-reclaim' | 'abort-reclaim';
+  readonly operation: 'gc-promise' | 'gc-commit' | 'gc-abort';
   readonly round: bigint;
   /** The ballot number. */
   readonly clock: bigint;
 }
 
-/**
- * The steps of a tombstone GC round; see TombstoneGc. On the wire, "reclaim" means tombstone GC,
- * "floor" a GC threshold, and "seal" a closed timestamp.
- */
+/** The steps of a tombstone GC round; see TombstoneGc. */
 export type GcRequest =
   | GcVoteRequest
   | {
       /** Requests the GC thresholds of all tokens. */
-      readonly operation: 'read-floors';
+      readonly operation: 'read-gc-thresholds';
     }
   | {
       /** Starts a round for some tokens, and ends all other rounds that include one of them. */
-      readonly operation: 'join-reclaim';
+      readonly operation: 'gc-join';
       /** The tokens, as 256 bits. */
       readonly tokens: Uint8Array;
       readonly round: bigint;
@@ -27,25 +24,25 @@ export type GcRequest =
     }
   | {
       /** Carries the highest GC thresholds that any replica had when the round started. */
-      readonly operation: 'open-reclaim';
+      readonly operation: 'gc-open';
       readonly round: bigint;
-      readonly floors: Uint8Array;
+      readonly thresholds: Uint8Array;
     }
   | {
       /** Lists the keys that the replica has noted in a round, with their versions. */
-      readonly operation: 'list-reclaim';
+      readonly operation: 'gc-list';
       readonly round: bigint;
       /** The cursor from the previous page; empty for the first. */
       readonly key: Uint8Array;
     }
   | {
       readonly operation:
-        | 'settle-reclaim'
-        | 'seal-reclaim'
-        | 'prepare-reclaim'
-        | 'raise-reclaim'
-        | 'end-reclaim'
-        | 'leave-reclaim';
+        | 'gc-settle'
+        | 'gc-close'
+        | 'gc-prepare'
+        | 'gc-raise'
+        | 'gc-end'
+        | 'gc-leave';
       readonly round: bigint;
     };
 
@@ -54,7 +51,7 @@ export type GcReply =
   /** The outcome of a GC round that the replica accepted last; abort under ballot 0 if none. */
   | { readonly outcome: 'gc-vote'; readonly ballot: bigint; readonly isCommit: boolean }
   | {
-      readonly outcome: 'floors';
+      readonly outcome: 'thresholds';
       /** Each token's GC threshold or closed timestamp, encoded by GcThresholds. */
-      readonly floors: Uint8Array;
+      readonly thresholds: Uint8Array;
     };

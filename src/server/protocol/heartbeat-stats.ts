@@ -6,7 +6,7 @@ export interface HeartbeatStats {
   /** How many keys the node holds, tombstones included. */
   readonly entries: number;
   /** The sender's repair backlog, with one entry per replica that may be missing writes. */
-  readonly debts: readonly ReplicaBacklog[];
+  readonly backlogs: readonly ReplicaBacklog[];
   /** The most recent seconds with client traffic. */
   readonly activity: readonly Activity[];
   /** Data size and request rate per token; see `unpackLoads`. */

@@ -85,7 +85,7 @@ export interface KeyedProposal extends Proposal {
 
 /** Acquires or releases the advisory lease that keeps proposers from preempting each other. */
 export interface AdvisoryLeaseRequest {
-  readonly operation: 'take-turn' | 'end-turn';
+  readonly operation: 'acquire-advisory-lease' | 'release-advisory-lease';
   readonly key: Uint8Array;
   /** A random lease ID. */
   readonly round: bigint;
@@ -101,7 +101,7 @@ export type PaxosReply =
       readonly version: Version | undefined;
       readonly record: VersionedValue | undefined;
       /** `false` if a large value was omitted; see `isValueWanted`. */
-      readonly isWhole: boolean;
+      readonly hasFullValue: boolean;
       /** See `Leases.isRunning`. Earlier releases never set it. */
       readonly isLeaseRunning?: boolean | undefined;
       /** The accepted proposal, which may already be chosen. */
@@ -111,7 +111,7 @@ export type PaxosReply =
     }
   | {
       /** Preempted: the replica has promised a greater ballot, and did not vote. */
-      readonly outcome: 'outvoted';
+      readonly outcome: 'preempted';
       readonly promised: Version;
     }
   | {

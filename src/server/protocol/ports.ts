@@ -10,14 +10,14 @@ import type { ReplicaReply, ReplicaRequest } from './replica-messages.ts';
 export interface ReplicaClient {
   /**
    * Sends a request. `onReply` is called exactly once, possibly synchronously. A remote request
-   * times out soon after `deadlineMs` (monotonic). A `patient` request has no client waiting for
+   * times out soon after `deadlineMs` (monotonic). A `linger` request has no client waiting for
    * it, and may linger for a few milliseconds to be batched.
    */
   send(
     request: ReplicaRequest,
     deadlineMs: number,
     onReply: (reply: ReplicaReply) => void,
-    urgency?: 'urgent' | 'patient',
+    urgency?: 'urgent' | 'linger',
   ): void;
   /** Whether the send queue can take a request of this size. */
   hasCapacity(bytes: number): boolean;

@@ -30,7 +30,7 @@ export type RepairRequest =
        * Asks a replica to stream missing records of the given tokens from all their other replicas.
        * The sender polls until the copy is done.
        */
-      readonly operation: 'copy';
+      readonly operation: 'repair-tokens';
       /** The tokens, as 256 bits. */
       readonly tokens: Uint8Array;
       /** A random ID shared by all polls for one copy. */
@@ -89,7 +89,7 @@ export type RepairReply =
       readonly outcome: 'listed';
       readonly keys: readonly KeyedVersion[];
       /** Keys in this slice whose records are corrupt, so that their versions are unknown. */
-      readonly damaged: readonly Uint8Array[];
+      readonly corrupt: readonly Uint8Array[];
       /** Where the next slice begins; `undefined` after the last. */
       readonly next: Uint8Array | undefined;
     }
@@ -105,7 +105,7 @@ export type RepairReply =
   | {
       readonly outcome: 'copying';
       /**
-       * For `copy`, whether a copy started after the first poll has succeeded. For `hand-over`,
+       * For `repair-tokens`, whether a copy started after the first poll has succeeded. For `handoff-status`,
        * whether the handoff is complete.
        */
       readonly isDone: boolean;

@@ -74,8 +74,8 @@ export type ReplicaReply =
  * - `not-sent`: the link was down, its queue was full, or the deadline had passed.
  * - `rebuilding`: the replica lost its disk and has not recovered yet.
  * - `read-only`: the replica's disk is full.
- * - `damaged`: the record is corrupt, or another replica must have lost it.
- * - `below-floor`: the version is below the GC threshold, up to which the replica has seen every
+ * - `corrupt`: the record is corrupt, or another replica must have lost it.
+ * - `below-gc-threshold`: the version is below the GC threshold, up to which the replica has seen every
  *   write.
  * - `not-now`: a temporary condition, such as a GC round or an unknown clock bound.
  * - `superseded`: the replica already holds the proposed version or a newer one.
@@ -88,8 +88,8 @@ export type RefusalReason =
   | 'not-sent'
   | 'rebuilding'
   | 'read-only'
-  | 'damaged'
-  | 'below-floor'
+  | 'corrupt'
+  | 'below-gc-threshold'
   | 'not-now'
   | 'superseded'
   | 'stale-ring'

@@ -37,7 +37,7 @@ export interface SliceReply {
   /** One digest of keys and versions per requested group. */
   readonly digests: readonly Uint8Array[];
   /** Keys in this slice with corrupt records, which `records` and `digests` exclude. */
-  readonly damaged: readonly Uint8Array[];
+  readonly corrupt: readonly Uint8Array[];
   /** The last key, if the slice ends before the range does. */
   readonly last: Uint8Array | undefined;
 }

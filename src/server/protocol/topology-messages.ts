@@ -5,15 +5,15 @@ import type { Version } from '../../model/version.ts';
 export type TopologyRequest =
   | {
       /** Requests the tokens that the replica holds and no longer has to stream. */
-      readonly operation: 'read-arrivals';
+      readonly operation: 'read-bootstrapped';
     }
   | {
       /** Requests the closed timestamps, which a bootstrapping replica must also enforce. */
-      readonly operation: 'read-seals';
+      readonly operation: 'read-closed-timestamps';
     }
   | {
       /** Asks a decommissioning node whether it has handed off all its data. */
-      readonly operation: 'hand-over';
+      readonly operation: 'handoff-status';
     }
   | RingRequest;
 
@@ -33,7 +33,7 @@ export interface RingVote {
 /** Replies to a {@link TopologyRequest}. */
 export type TopologyReply =
   | {
-      readonly outcome: 'arrived';
+      readonly outcome: 'bootstrapped';
       /** The tokens, as 256 bits. */
       readonly tokens: Uint8Array;
     }

@@ -23,8 +23,9 @@ export function raiseRecord(record: VersionedValue, baseline: bigint): Versioned
   if (origin === undefined || !startsBelow(version, baseline)) return record;
   reached('cas: chain starts at the baseline');
   // A GC threshold below the baseline does not supersede the record, so it must not reject it.
-  const restsOn = origin.restsOn === undefined ? undefined : laterClock(origin.restsOn, baseline);
-  return { version: firstVersion(baseline), value, origin: { ...origin, restsOn } };
+  const keyAbsentSince =
+    origin.keyAbsentSince === undefined ? undefined : laterClock(origin.keyAbsentSince, baseline);
+  return { version: firstVersion(baseline), value, origin: { ...origin, keyAbsentSince } };
 }
 
 /** Corrects the attempt that a client derives from `if_version` after losing a response. */

@@ -11,7 +11,7 @@ export interface WatchPoll {
   /** `undefined` requests only the current position. */
   readonly since: ChangePosition | undefined;
   /** Whether this is a long poll, which waits for a change. */
-  readonly isPatient: boolean;
+  readonly isLongPoll: boolean;
 }
 
 /**
@@ -20,7 +20,7 @@ export interface WatchPoll {
  */
 export interface ChangePosition {
   /** The random ID of the process run that issued the position. */
-  readonly memory: bigint;
+  readonly runId: bigint;
   readonly number: number;
 }
 

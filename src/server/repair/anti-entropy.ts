@@ -44,7 +44,7 @@ export class AntiEntropy {
 
   /** Waits for the current comparison. Stop the range streamer first. */
   async stop(): Promise<void> {
-    this.#pause.end();
+    this.#pause.stop();
     await this.#running;
   }
 
@@ -63,13 +63,13 @@ export class AntiEntropy {
   async #run(): Promise<void> {
     const { random } = this.#context;
     // The delay staggers the nodes and avoids duplicating the repair after an unclean shutdown.
-    await this.#pause.rest((1 + random.fraction()) * pollIntervalMs);
-    while (!this.#pause.isEnded) {
+    await this.#pause.sleep((1 + random.fraction()) * pollIntervalMs);
+    while (!this.#pause.isStopped) {
       for (const source of this.#peers()) {
-        if (this.#isDue(source) && !this.#pause.isEnded) await this.#compare(source);
+        if (this.#isDue(source) && !this.#pause.isStopped) await this.#compare(source);
         await this.#scanForSplits(source);
       }
-      await this.#pause.rest(pollIntervalMs);
+      await this.#pause.sleep(pollIntervalMs);
     }
   }
 
@@ -85,7 +85,7 @@ export class AntiEntropy {
     const agoMs = clock.monotonicMs() - (this.#scannedAtMs.get(source) ?? Number.NEGATIVE_INFINITY);
     const tokens = this.#comparableTokens(source);
     if (agoMs < intervalMs || tokens === undefined) return;
-    const isDone = await splits.scan({ source, tokens, isStopped: () => this.#pause.isEnded });
+    const isDone = await splits.scan({ source, tokens, isStopped: () => this.#pause.isStopped });
     if (isDone) this.#scannedAtMs.set(source, clock.monotonicMs());
   }
 
@@ -102,12 +102,12 @@ export class AntiEntropy {
     const tokens = this.#comparableTokens(source);
     if (tokens === undefined) return;
     const beganMs = clock.realtimeMs();
-    const total = { copied: 0, damaged: 0 };
-    const onProgress = async ({ copied, damaged }: CopyProgress) => {
+    const total = { copied: 0, corrupt: 0 };
+    const onProgress = async ({ copied, corrupt }: CopyProgress) => {
       total.copied += copied;
-      total.damaged += damaged.length;
+      total.corrupt += corrupt.length;
     };
-    const isComplete = await streamer.copyFrom(source, tokens, { onProgress, isPatient: true });
+    const isComplete = await streamer.copyFrom(source, tokens, { onProgress, isThrottled: true });
     if (total.copied > 0) {
       logger.info('anti-entropy repaired missing or stale keys', {
         source,
@@ -117,7 +117,7 @@ export class AntiEntropy {
     // If tokens moved in the meantime, their new replicas have not been compared.
     if (
       isComplete &&
-      total.damaged === 0 &&
+      total.corrupt === 0 &&
       this.#context.ring.current.lastMove === ring.lastMove
     ) {
       comparedAt.set(source, beganMs);

@@ -60,19 +60,19 @@ export class CorruptionRepair {
 
   start(): void {
     const { storage } = this.#context;
-    for (const key of storage.damagedKeys()) this.#onDetected(key);
+    for (const key of storage.corruptKeys()) this.#onDetected(key);
     storage.onCorruption((key) => this.#onDetected(key));
   }
 
   /** Waits for the repairs in progress. */
   async stop(): Promise<void> {
-    this.#pause.end();
+    this.#pause.stop();
     await this.#running;
   }
 
   /** The numbers of keys awaiting repair and repaired since startup. */
-  status(): { readonly waiting: number; readonly healed: number } {
-    return { waiting: this.#detectedAtMs.size, healed: this.#repaired };
+  status(): { readonly waiting: number; readonly repaired: number } {
+    return { waiting: this.#detectedAtMs.size, repaired: this.#repaired };
   }
 
   #onDetected(key: Uint8Array): void {
@@ -91,14 +91,14 @@ export class CorruptionRepair {
   }
 
   async #run(): Promise<void> {
-    while (this.#detectedAtMs.size > 0 && !this.#pause.isEnded) {
+    while (this.#detectedAtMs.size > 0 && !this.#pause.isStopped) {
       const dueMs = this.#context.clock.monotonicMs() - requestLifeMsMax;
       const due = [...this.#detectedAtMs].filter(([, foundMs]) => foundMs <= dueMs);
-      for (let from = 0; from < due.length && !this.#pause.isEnded; from += concurrency) {
+      for (let from = 0; from < due.length && !this.#pause.isStopped; from += concurrency) {
         const batch = due.slice(from, from + concurrency);
         await Promise.all(batch.map(([mapKey]) => this.#tryRepair(mapKey)));
       }
-      if (this.#detectedAtMs.size > 0) await this.#pause.rest(retryEveryMs);
+      if (this.#detectedAtMs.size > 0) await this.#pause.sleep(retryEveryMs);
     }
     this.#running = undefined;
   }
@@ -137,7 +137,7 @@ export class CorruptionRepair {
     );
     const held = replies.flatMap((reply) => (reply.outcome === 'ok' ? [reply.record] : []));
     const lost = replies.filter(isCorrupt).length;
-    if (held.length + lost < others.length || this.#pause.isEnded) return false;
+    if (held.length + lost < others.length || this.#pause.isStopped) return false;
     if (lost > 0 && !(acceptsLoss && held.length > 0)) {
       this.#logPossibleLoss(key, lost);
       return false;
@@ -149,7 +149,7 @@ export class CorruptionRepair {
     // Mark first: once the record is gone, nothing is left to show that a key is missing.
     if (newest === undefined) await this.#markOwnTokens();
     else this.#context.leases.note(key, newest);
-    await storage.heal(key, newest, latestOf(accepted));
+    await storage.repair(key, newest, latestOf(accepted));
     if (newest !== undefined) this.#context.changes.note(key, newest.version);
     return true;
   }
@@ -193,5 +193,5 @@ function latestOf(accepted: readonly (Proposal | 'unknown' | undefined)[]): Prop
 }
 
 function isCorrupt(reply: ReplicaReply): boolean {
-  return reply.outcome === 'refused' && reply.reason === 'damaged';
+  return reply.outcome === 'refused' && reply.reason === 'corrupt';
 }

@@ -13,8 +13,7 @@ import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 /** Dependencies of {@link PaxosRepair}. */
 export interface PaxosRepairContext extends NodeContext {
   readonly storage: ProposalStore & RecordStore;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
   readonly backlog: Pick<RepairBacklog, 'mark'>;
   /** Notifies watches. */
   readonly changes: { note(key: Uint8Array, version: Version): void };
@@ -112,7 +111,9 @@ export class PaxosRepair {
   #isSmallCreate(key: Uint8Array): boolean {
     try {
       const record = this.#context.storage.proposalOf(key)?.record;
-      return record?.origin?.restsOn !== undefined && recordBytes(key, record) <= smallBytesMax;
+      return (
+        record?.origin?.keyAbsentSince !== undefined && recordBytes(key, record) <= smallBytesMax
+      );
     } catch {
       // CorruptionRepair handles corrupt proposals.
       return false;
@@ -146,11 +147,11 @@ export class PaxosRepair {
   }
 
   async #finish(key: Uint8Array): Promise<boolean> {
-    const { changes, finish, floors, backlog, node, ring, storage } = this.#context;
+    const { changes, finish, gcThresholds, backlog, node, ring, storage } = this.#context;
     const token = ring.current.partitioner.tokenOf(key);
     try {
       const newest = await finish(key);
-      const held = visibleVersion(storage, key, floors.gcThresholdOf(token));
+      const held = visibleVersion(storage, key, gcThresholds.gcThresholdOf(token));
       // No coordinator stores a hint for a write that this replica acknowledged before it crashed.
       const isBehind = storage.isDoubted(key) && compareVersions(held, newest) < 0;
       if (isBehind) await backlog.mark(node, TokenSet.of([token]));

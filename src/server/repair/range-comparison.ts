@@ -103,7 +103,7 @@ export class RangeComparison {
   async #requestDigests(range: KeyRange, partKeys: number): Promise<readonly RangeDigest[]> {
     const request = this.#digestRequest(range, partKeys);
     const { source, isUrgent } = this.#init;
-    const reply = await askReplica(this.#context, source, request, isUrgent ? 'urgent' : 'patient');
+    const reply = await askReplica(this.#context, source, request, isUrgent ? 'urgent' : 'linger');
     return reply.outcome === 'digested' ? reply.digests : [];
   }
 

@@ -33,8 +33,7 @@ import type { ThresholdExchange } from './threshold-exchange.ts';
 export interface RangeStreamerContext extends NodeContext, StreamThrottleContext {
   readonly storage: ProposalStore & RecordStore;
   readonly replicas: ReplicaDirectory;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
   readonly thresholdExchange: Pick<ThresholdExchange, 'ask'>;
   readonly own: RecordSink;
   /** Shared with anti-entropy: the start time of the last full comparison with each peer. */
@@ -54,7 +53,7 @@ export interface CopyProgress {
   /** The number of keys copied since the previous report. */
   readonly copied: number;
   /** Keys found corrupt at the source since the previous report. */
-  readonly damaged: readonly Uint8Array[];
+  readonly corrupt: readonly Uint8Array[];
 }
 
 /** The key at which a stream continues, if any remains. */
@@ -76,14 +75,14 @@ interface CopyOptions extends Pick<StreamAdmission, 'gc'> {
    */
   readonly epoch?: number;
   /** Throttles the stream to a 10% duty cycle, for repairs that are not urgent. */
-  readonly isPatient?: boolean;
+  readonly isThrottled?: boolean;
 }
 
 /** A stream from one source. */
 interface Copy extends RangeComparisonInit, StreamAdmission {
   readonly end: Uint8Array | undefined;
   readonly onProgress: CopyOptions['onProgress'] | undefined;
-  readonly isPatient: boolean;
+  readonly isThrottled: boolean;
 }
 
 const fetchConcurrency = 32;
@@ -91,7 +90,7 @@ const fetchConcurrency = 32;
 const bulkBytesPerRecord = 256;
 /** Bulk reads continue while at least this share of a slice is missing locally. */
 const bulkMissingShareMin = 1 / 8;
-const patientThrottleFactor = 9;
+const throttleFactor = 9;
 /** Page size of the list of keys tracked in a GC round. A shorter page is the last. */
 export const trackedKeysPageSize = 512;
 
@@ -149,21 +148,21 @@ export class RangeStreamer {
    * unreachable.
    */
   async copyFrom(source: string, tokens: TokenSet, options: CopyOptions = {}): Promise<boolean> {
-    const { start = new Uint8Array(), end, onProgress, epoch, gc, isPatient = false } = options;
-    const { clock, floors, thresholdExchange, ring } = this.#context;
+    const { start = new Uint8Array(), end, onProgress, epoch, gc, isThrottled = false } = options;
+    const { clock, gcThresholds, thresholdExchange, ring } = this.#context;
     const theirs = await thresholdExchange.ask(source);
     if (theirs === undefined) return false;
     const isTrusted = (other: Uint8Array) => {
       const token = ring.current.partitioner.tokenOf(other);
-      return epoch !== undefined || theirs.of(token) >= floors.closedTimestampOf(token);
+      return epoch !== undefined || theirs.of(token) >= gcThresholds.closedTimestampOf(token);
     };
     const comparison = new RangeComparison(this.#context, {
       source,
       tokens,
       epoch,
-      isUrgent: !isPatient,
+      isUrgent: !isThrottled,
     });
-    const copy = { source, tokens, end, epoch, onProgress, isTrusted, gc, isPatient };
+    const copy = { source, tokens, end, epoch, onProgress, isTrusted, gc, isThrottled };
     for (let key: Uint8Array | undefined = start; key !== undefined; ) {
       const beganMs = clock.monotonicMs();
       const slice = await comparison.next({ start: key, end });
@@ -181,7 +180,7 @@ export class RangeStreamer {
   /** Repairs the differing ranges of a slice; `undefined` on failure. */
   async #repairSlice(copy: Copy, { differing, end }: ComparedSlice): Promise<Cursor | undefined> {
     for (const range of differing) if (!(await this.#copyRange(copy, range))) return undefined;
-    await copy.onProgress?.({ next: end, copied: 0, damaged: [] });
+    await copy.onProgress?.({ next: end, copied: 0, corrupt: [] });
     return { next: end };
   }
 
@@ -200,9 +199,9 @@ export class RangeStreamer {
       if (listed.outcome !== 'listed') return false;
       const newer = this.#newerKeys(listed.keys);
       if (!(await this.copyKeys(source, newer, copy, epoch))) return false;
-      const { damaged, next } = listed;
-      if (damaged.length > 0 && onProgress === undefined) return false;
-      await onProgress?.({ next: next ?? end, copied: newer.length, damaged });
+      const { corrupt, next } = listed;
+      if (corrupt.length > 0 && onProgress === undefined) return false;
+      await onProgress?.({ next: next ?? end, copied: newer.length, corrupt });
       if (next === undefined) return true;
       key = next;
       if (!(await this.#pause(copy, beganMs))) return false;
@@ -223,14 +222,14 @@ export class RangeStreamer {
       const beganMs = this.#context.clock.monotonicMs();
       const slice = await (readAhead ?? this.#readSlice(copy, from));
       if (slice === undefined || this.#isStopped) return done;
-      const { damaged, last, records } = slice;
+      const { corrupt, last, records } = slice;
       const newer = this.#newerRecords(records.entries);
       const next = last && keyAfter(last);
       const continuesAt =
         newer.length >= records.entries.length * bulkMissingShareMin ? next : undefined;
       readAhead = this.#readAhead(copy, continuesAt);
       if (!(await this.#store(newer, copy))) return done;
-      await onProgress?.({ next, copied: newer.length, damaged });
+      await onProgress?.({ next, copied: newer.length, corrupt });
       done = { next };
       if (continuesAt === undefined || !(await this.#pause(copy, beganMs))) return done;
       from = continuesAt;
@@ -242,7 +241,7 @@ export class RangeStreamer {
     copy: Copy,
     start: Uint8Array | undefined,
   ): Promise<SliceReply | undefined> | undefined {
-    const isAllowed = start !== undefined && this.#throttle.isIdle && !copy.isPatient;
+    const isAllowed = start !== undefined && this.#throttle.isIdle && !copy.isThrottled;
     return isAllowed ? this.#readSlice(copy, start) : undefined;
   }
 
@@ -261,7 +260,7 @@ export class RangeStreamer {
     const reply = await askReplica(this.#context, source, request, 'urgent');
     if (reply.outcome !== 'slice') return undefined;
     if (reply.records.entries.length === limit) reached('stream: batch is full');
-    return reply.damaged.length === 0 || onProgress !== undefined ? reply : undefined;
+    return reply.corrupt.length === 0 || onProgress !== undefined ? reply : undefined;
   }
 
   #newerRecords(entries: readonly PackedRecord[]): readonly KeyedRecord[] {
@@ -275,8 +274,8 @@ export class RangeStreamer {
   }
 
   /** Sleeps in proportion to the last step. @returns whether to continue. */
-  async #pause({ isPatient }: Copy, beganMs: number): Promise<boolean> {
-    if (isPatient) await throttleAfter(this.#context.clock, beganMs, patientThrottleFactor);
+  async #pause({ isThrottled }: Copy, beganMs: number): Promise<boolean> {
+    if (isThrottled) await throttleAfter(this.#context.clock, beganMs, throttleFactor);
     else await this.#throttle.pauseAfter(beganMs);
     return !this.#isStopped;
   }
@@ -295,9 +294,9 @@ export class RangeStreamer {
     gc?: StreamAdmission['gc'],
   ): Promise<Uint8Array | undefined> {
     for (let key = from; !this.#isStopped; ) {
-      const request = { operation: 'list-reclaim', round, key } as const;
+      const request = { operation: 'gc-list', round, key } as const;
       const listed = await askReplica(this.#context, source, request);
-      if (listed.outcome !== 'listed' || listed.damaged.length > 0) return undefined;
+      if (listed.outcome !== 'listed' || listed.corrupt.length > 0) return undefined;
       const newer = this.#newerKeys(listed.keys);
       if (!(await this.copyKeys(source, newer, { isTrusted: () => true, gc }))) return undefined;
       const { keys, next = key } = listed;

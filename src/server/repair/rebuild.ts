@@ -127,7 +127,7 @@ export class Rebuild {
 
   /** Waits for the current step. The rebuild resumes after a restart. */
   async stop(): Promise<void> {
-    this.#pause.end();
+    this.#pause.stop();
     await this.#running;
   }
 
@@ -143,7 +143,7 @@ export class Rebuild {
   async #run(): Promise<void> {
     const { clock, logger, ring } = this.#context;
     const beginMs = clock.monotonicMs() + requestLifeMsMax;
-    while (!this.#pause.isEnded) {
+    while (!this.#pause.isStopped) {
       try {
         if (ring.isUncertain) await this.#tryConfirmRing();
         if (!this.#arePeersMarkedDirty) await this.#markPeersDirty();
@@ -152,7 +152,7 @@ export class Rebuild {
         logger.warn('rebuild step failed; retrying', { reason: QuorateError.from(error).message });
       }
       this.#logPendingSources();
-      await this.#pause.rest(ring.isUncertain ? ringPollIntervalMs : retryEveryMs);
+      await this.#pause.sleep(ring.isUncertain ? ringPollIntervalMs : retryEveryMs);
     }
   }
 
@@ -215,12 +215,12 @@ export class Rebuild {
       if (promised === undefined || ring !== this.#context.ring.current) continue;
       this.#promised = laterClock(this.#promised, promised);
       const onProgress = async (report: CopyProgress) => {
-        if (report.damaged.length > 0) await storage.markCorrupt(report.damaged);
+        if (report.corrupt.length > 0) await storage.markCorrupt(report.corrupt);
         // A ring change restarts the stream, so progress under the old ring is discarded.
         if (ring === this.#context.ring.current) await this.#onProgress(source, report);
       };
       await streamer.copyFrom(source, tokens, { start: next, onProgress });
-      if (this.#pause.isEnded) return false;
+      if (this.#pause.isStopped) return false;
     }
     if (this.#pendingSources().length > 0 || this.#context.ring.isUncertain) return false;
     // Streaming can take hours, during which the clock may have been changed.

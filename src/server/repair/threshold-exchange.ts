@@ -8,20 +8,19 @@ import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 
 /** Dependencies of {@link ThresholdExchange}. */
 export interface ThresholdExchangeContext extends NodeContext {
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
   readonly replicas: ReplicaDirectory;
   readonly onOutdated: () => void;
   /** Whether this node lost its GC thresholds and adopts those of its peers. */
   readonly isAdopting: () => boolean;
   /** Whether a token is fully bootstrapped. Its GC threshold is adopted only at the end. */
-  readonly arrivals: { isWhole(token: Token): boolean };
+  readonly bootstrap: { isBootstrapped(token: Token): boolean };
 }
 
 const logIntervalMs = 60_000;
 
 /**
- * Compares GC thresholds ("floors" on the wire) with reachable peers to detect an outdated disk.
+ * Compares GC thresholds with reachable peers to detect an outdated disk.
  *
  * No replica raises a threshold until all replicas have durably closed that timestamp. A peer's
  * threshold above the local closed timestamp therefore proves that the local disk is an old copy,
@@ -48,9 +47,9 @@ export class ThresholdExchange {
 
   /** Fetches and checks a peer's GC thresholds; `undefined` on failure. */
   async ask(peer: string): Promise<GcThresholds | undefined> {
-    const reply = await askReplica(this.#context, peer, { operation: 'read-floors' });
-    if (reply.outcome !== 'floors') return undefined;
-    const theirs = GcThresholds.fromBytes(reply.floors);
+    const reply = await askReplica(this.#context, peer, { operation: 'read-gc-thresholds' });
+    if (reply.outcome !== 'thresholds') return undefined;
+    const theirs = GcThresholds.fromBytes(reply.thresholds);
     try {
       await this.#checkOrAdopt(peer, theirs);
     } catch {
@@ -83,17 +82,17 @@ export class ThresholdExchange {
   }
 
   async #checkOrAdopt(peer: string, theirs: GcThresholds): Promise<void> {
-    const { floors, onOutdated } = this.#context;
+    const { gcThresholds, onOutdated } = this.#context;
     const higher = this.#shared(peer).filter(
-      (token) => theirs.of(token) > floors.closedTimestampOf(token),
+      (token) => theirs.of(token) > gcThresholds.closedTimestampOf(token),
     );
     if (this.#context.isAdopting()) {
       const tokens = this.#shared(peer);
       await Promise.all([
-        floors.seal(tokens, (token) =>
-          laterClock(theirs.of(token), floors.closedTimestampOf(token)),
+        gcThresholds.setClosedTimestamps(tokens, (token) =>
+          laterClock(theirs.of(token), gcThresholds.closedTimestampOf(token)),
         ),
-        floors.raise(tokens, (token) => theirs.of(token)),
+        gcThresholds.raise(tokens, (token) => theirs.of(token)),
       ]);
     } else if (higher.length > 0) {
       this.#isOutdated = true;
@@ -110,9 +109,9 @@ export class ThresholdExchange {
 
   /** The tokens that this node and a peer both hold. */
   #shared(peer: string): readonly Token[] {
-    const { arrivals, node } = this.#context;
+    const { bootstrap, node } = this.#context;
     const ring = this.#context.ring.current;
     const shared = ring.tokensHeld(node).common(ring.tokensHeld(peer)).tokens();
-    return shared.filter((token) => arrivals.isWhole(token));
+    return shared.filter((token) => bootstrap.isBootstrapped(token));
   }
 }

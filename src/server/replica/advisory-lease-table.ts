@@ -4,7 +4,7 @@ import type { AdvisoryLeaseRequest } from '../protocol/paxos-messages.ts';
 import { type ReplicaReply, refused } from '../protocol/replica-messages.ts';
 
 /**
- * Grants per-key advisory leases ("turns" on the wire) to coordinators in FIFO order. Competing
+ * Grants per-key advisory leases to coordinators in FIFO order. Competing
  * proposers would otherwise preempt each other until some time out.
  *
  * A coordinator that gets no lease proceeds without one, so safety does not depend on it. A lease
@@ -19,8 +19,10 @@ export class AdvisoryLeaseTable {
     this.#clock = clock;
   }
 
-  answer({ operation, key, round }: AdvisoryLeaseRequest): ReplicaReply | Promise<ReplicaReply> {
-    return operation === 'take-turn' ? this.#acquire(key, round) : this.#release(key, round);
+  handle({ operation, key, round }: AdvisoryLeaseRequest): ReplicaReply | Promise<ReplicaReply> {
+    return operation === 'acquire-advisory-lease'
+      ? this.#acquire(key, round)
+      : this.#release(key, round);
   }
 
   /** Resolves when the lease is granted or the wait is cancelled. */

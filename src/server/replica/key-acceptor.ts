@@ -37,13 +37,12 @@ import type { WriteAdmission } from './write-admission.ts';
 /** The dependencies of a {@link KeyAcceptor}. */
 export interface KeyAcceptorContext extends NodeContext {
   readonly storage: Storage;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
   readonly promises: PromisedBallots;
   readonly outcomes: OutcomeCache;
   readonly hybridClock: HybridClock;
   readonly leases: Pick<Leases, 'isRunning' | 'note'>;
-  readonly arrivals: { isWhole(token: Token): boolean };
+  readonly bootstrap: { isBootstrapped(token: Token): boolean };
 }
 
 type PrepareRequest = Extract<VoteRequest, { readonly operation: 'prepare' }>;
@@ -91,7 +90,7 @@ export class KeyAcceptor {
    * @throws QuorateError RECORD_DAMAGED.
    */
   prepare(token: Token, request: PrepareRequest): ReplicaReply | Promise<ReplicaReply> {
-    const { floors, leases, promises, storage } = this.#context;
+    const { gcThresholds, leases, promises, storage } = this.#context;
     const { key, ballot, condition, judgedAtMs, attempt } = request;
     const { version, record } = this.#reads.read(token, { operation: 'read-value', key });
     const isLeaseRunning = leases.isRunning(key, record);
@@ -99,7 +98,7 @@ export class KeyAcceptor {
       outcome: 'prepared',
       isPromised: false,
       version,
-      ...(request.isValueWanted ? { record, isWhole: true } : abridged(record)),
+      ...(request.isValueWanted ? { record, hasFullValue: true } : abridged(record)),
       ...(isLeaseRunning !== undefined && { isLeaseRunning }),
       proposal: undefined,
       known: undefined,
@@ -111,13 +110,13 @@ export class KeyAcceptor {
     if (isTooFarAhead(ballot.clock, this.#versionTimeMs())) return refused('clock-ahead');
     const proposal = storage.proposalOf(key);
     const promised = this.#promisedOf(key, proposal);
-    if (!mayPromise(promised, ballot)) return { outcome: 'outvoted', promised };
+    if (!mayPromise(promised, ballot)) return { outcome: 'preempted', promised };
     const isPassed = compareVersions(proposal?.record.version, version) < 0;
     const isForgone = isPassed && isThresholdVersion(version) && isOfAttempt(proposal, attempt);
     const known = isForgone
       ? 'never'
       : attempt && this.#knowledgeOf(key, attempt, record, ballot.node);
-    const pending = proposal && restamped(proposal, version, floors.gcThresholdOf(token));
+    const pending = proposal && restamped(proposal, version, gcThresholds.gcThresholdOf(token));
     const promise = { ...reply, isPromised: true, proposal: pending, known };
     const durable = promises.promise(key, ballot);
     return durable === undefined ? promise : durable.then(() => promise, failure);
@@ -162,7 +161,7 @@ export class KeyAcceptor {
    * @throws QuorateError RECORD_DAMAGED.
    */
   prepareBatch({ ballot, keys }: PrepareBatch, tokenOf: TokenOf): Promise<ReplicaReply> {
-    const { floors, promises, storage } = this.#context;
+    const { gcThresholds, promises, storage } = this.#context;
     const isTimely = !isTooFarAhead(ballot.clock, this.#versionTimeMs());
     const succeeded = new Uint8Array(keys.length);
     for (const [index, key] of keys.entries()) {
@@ -173,7 +172,11 @@ export class KeyAcceptor {
       this.#promiseInBatch(key, ballot);
       succeeded[index] = 1;
     }
-    const reply = { outcome: 'batch', succeeded, floors: floors.durable.toBytes() } as const;
+    const reply = {
+      outcome: 'batch',
+      succeeded,
+      thresholds: gcThresholds.durable.toBytes(),
+    } as const;
     const durable = isTimely ? promises.cover(ballot.clock) : undefined;
     return Promise.resolve(durable).then(() => reply, failure);
   }
@@ -215,12 +218,12 @@ export class KeyAcceptor {
 
   /** Why the rules of Paxos or of tombstone GC forbid accepting a proposal, if they do. */
   #refusalOf(token: Token, key: Uint8Array, proposal: Proposal): ReplicaReply | undefined {
-    const { arrivals, floors, storage } = this.#context;
+    const { bootstrap, gcThresholds, storage } = this.#context;
     const { ballot, record } = proposal;
     const before = storage.proposalOf(key);
     const promised = this.#promisedOf(key, before);
-    if (!mayAccept(promised, ballot)) return { outcome: 'outvoted', promised };
-    const threshold = floors.gcThresholdOf(token);
+    if (!mayAccept(promised, ballot)) return { outcome: 'preempted', promised };
+    const threshold = gcThresholds.gcThresholdOf(token);
     const isOldChain = record.version.clock <= threshold;
     const visible = isOldChain ? visibleVersion(storage, key, threshold) : undefined;
     // Include unflushed versions: they may be acknowledged before this proposal is.
@@ -228,8 +231,9 @@ export class KeyAcceptor {
     if (compareVersions(newest, record.version) >= 0) return refused('superseded');
     // A bootstrapping replica may not have the base yet. The old replicas, whose majority must also
     // accept, make this check for it.
-    const isAdmitted = this.#admission.wouldAdmit(token, key, record) || !arrivals.isWhole(token);
-    if (!isAdmitted) return refused('below-floor');
+    const isAdmitted =
+      this.#admission.wouldAdmit(token, key, record) || !bootstrap.isBootstrapped(token);
+    if (!isAdmitted) return refused('below-gc-threshold');
     const mayReplace =
       isSameRequest(before, proposal) || isSucceededBy(before, proposal, byVersion);
     return mayReplace ? undefined : refused('superseded');
@@ -244,7 +248,7 @@ export class KeyAcceptor {
     { epoch, key, proposal: record }: AcceptRequest,
     accepted: ReplicaReply,
   ): Promise<ReplicaReply> {
-    const stored = await this.#store({ operation: 'spread', epoch, key, record });
+    const stored = await this.#store({ operation: 'replicate', epoch, key, record });
     return stored.outcome === 'ok' ? stored : accepted;
   }
 

@@ -65,7 +65,7 @@ export class LeaseTimers implements Leases {
     if (duration === undefined) return undefined;
     const untilMs = this.#timers.get(bytesToMapKey(key))?.untilMs ?? -Infinity;
     if (this.#context.clock.monotonicMs() < untilMs) return true;
-    return duration.isWhole ? false : undefined;
+    return duration.isExact ? false : undefined;
   }
 
   isAnyRunningBelow(tokens: TokenSet, threshold: bigint): boolean {

@@ -29,7 +29,7 @@ export interface RecentChangesContext {
 /** A long poll that is waiting for a change. */
 interface PendingPoll {
   readonly range: WatchedRange;
-  readonly memory: bigint;
+  readonly runId: bigint;
   /** The range has no changes between the poll's position and this one. */
   from: number;
   isDue: boolean;
@@ -62,7 +62,7 @@ const earlierRunsMax = 64;
  */
 export class RecentChanges {
   readonly #context: RecentChangesContext;
-  #memory: bigint;
+  #runId: bigint;
   readonly #log: ChangeLog;
   /**
    * The final positions of the runs that this log continues. Every run has its own ID, because a
@@ -78,7 +78,7 @@ export class RecentChanges {
 
   constructor(context: RecentChangesContext) {
     this.#context = context;
-    this.#memory = context.incarnation;
+    this.#runId = context.incarnation;
     const { runs = [], first = 0, entries = [] } = context.saved ?? {};
     this.#earlierRuns = runs;
     this.#log = new ChangeLog(first, context.memoryBytes);
@@ -88,7 +88,7 @@ export class RecentChanges {
 
   /** The log for the next run. Call it after the last write. */
   save(): SavedChanges {
-    const own = { memory: this.#memory, number: this.#log.next };
+    const own = { runId: this.#runId, number: this.#log.next };
     const runs = [...this.#earlierRuns, own].slice(-earlierRunsMax);
     return { runs, first: this.#log.first, entries: this.#log.entries() };
   }
@@ -102,7 +102,7 @@ export class RecentChanges {
 
   /** Invalidates all positions, which forces watches to compare their ranges again. */
   forget(): void {
-    this.#memory = BigInt.asUintN(64, this.#memory + 1n);
+    this.#runId = BigInt.asUintN(64, this.#runId + 1n);
     this.#earlierRuns = [];
     this.#log.clear();
   }
@@ -133,9 +133,9 @@ export class RecentChanges {
    * A long poll waits until something has changed. A catch-up poll gets every changed key, so it waits
    * for the running batches: their records can be readable before they are logged.
    */
-  answer({ key, end, since, isPatient }: WatchPoll): ChangesReply | Promise<ChangesReply> {
+  handle({ key, end, since, isLongPoll }: WatchPoll): ChangesReply | Promise<ChangesReply> {
     const range = { start: bytesToMapKey(key), end: end && bytesToMapKey(end) };
-    if (!isPatient) {
+    if (!isLongPoll) {
       return Promise.all(this.#batches.values()).then(() =>
         this.#changesSince(range, since, false),
       );
@@ -145,9 +145,9 @@ export class RecentChanges {
     return new Promise((resolve) => this.#hold(range, resolve));
   }
 
-  #contains({ memory, number }: ChangePosition): boolean {
-    const earlier = this.#earlierRuns.find((run) => run.memory === memory);
-    const end = memory === this.#memory ? this.#log.next : earlier?.number;
+  #contains({ runId, number }: ChangePosition): boolean {
+    const earlier = this.#earlierRuns.find((run) => run.runId === runId);
+    const end = runId === this.#runId ? this.#log.next : earlier?.number;
     return end !== undefined && number >= this.#log.first && number <= end;
   }
 
@@ -174,7 +174,7 @@ export class RecentChanges {
       changes.push({ key, version });
       bytes += key.length;
     }
-    const position = { memory: this.#memory, number };
+    const position = { runId: this.#runId, number };
     const hasMore = number < this.#log.next;
     return { outcome: 'changes', changes, position, isComplete, hasMore };
   }
@@ -201,13 +201,13 @@ export class RecentChanges {
     const { start } = range;
     const held: PendingPoll = {
       range,
-      memory: this.#memory,
+      runId: this.#runId,
       from: this.#log.next,
       isDue: false,
       answer: () => {
         timer.cancel();
         this.#release(held);
-        resolve(this.#changesSince(range, { memory: held.memory, number: held.from }, true));
+        resolve(this.#changesSince(range, { runId: held.runId, number: held.from }, true));
       },
     };
     const timer = this.#context.clock.schedule(longPollMsMax, () => {

@@ -16,14 +16,14 @@ import type { WatchedRounds } from './write-admission.ts';
 export interface ReplicaContext extends ReplicaReadsContext, KeyAcceptorContext {
   readonly hybridClock: HybridClock;
   readonly copies: CopyRoundService;
-  readonly reclaim: GcRounds;
+  readonly gcRounds: GcRounds;
   readonly changes: RecentChanges;
   /** Whether the other replicas' GC thresholds are known; `false` early in a rebuild. */
   readonly knowsThresholds: () => boolean;
-  readonly arrivals: BootstrapProgress;
+  readonly bootstrap: BootstrapProgress;
   /** Whether this decommissioning node has handed off all its data. */
   readonly hasHandedOver: () => boolean;
-  readonly sharedDigests: Pick<SharedDigests, 'answer'>;
+  readonly sharedDigests: Pick<SharedDigests, 'handle'>;
   readonly reserve?: Pick<SpaceAlarm, 'spareBytes'> | undefined;
   readonly ring: RingKeeper & RingAcceptor;
 }
@@ -37,7 +37,7 @@ interface RingAcceptor {
 
 /** This node's part in tombstone GC rounds; see GcParticipant. */
 export interface GcRounds extends WatchedRounds {
-  answer(request: GcRequest): Promise<ReplicaReply>;
+  handle(request: GcRequest): Promise<ReplicaReply>;
   /** Resolves when the round that has closed the token ends; `undefined` if there is none. */
   untilReopened(token: Token): Promise<void> | undefined;
   /** Adopts another replica's GC threshold; `false` if this node never agreed to it. */
@@ -48,8 +48,8 @@ export interface GcRounds extends WatchedRounds {
 export interface BootstrapProgress {
   readonly hasBlockedTokens: boolean;
   opening(tokens: readonly Token[]): Promise<void> | undefined;
-  isWhole(token: Token): boolean;
-  whole(): TokenSet;
+  isBootstrapped(token: Token): boolean;
+  bootstrappedTokens(): TokenSet;
 }
 
 /** Copies tokens from their other replicas on request. */

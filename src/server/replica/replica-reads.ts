@@ -20,8 +20,7 @@ import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 /** The dependencies of a replica's read path. */
 export interface ReplicaReadsContext extends NodeContext {
   readonly storage: Storage;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
 }
 
 type CompareRequest = Extract<ReplicaRequest, { readonly operation: 'compare' }>;
@@ -47,14 +46,14 @@ export class ReplicaReads {
   readonly #clock: Clock;
   readonly #ring: RingView;
   readonly #storage: Storage;
-  readonly #floors: GcThresholdStore;
+  readonly #gcThresholds: GcThresholdStore;
   readonly #node: string;
 
   constructor(context: ReplicaReadsContext) {
     this.#clock = context.clock;
     this.#ring = context.ring;
     this.#storage = context.storage;
-    this.#floors = context.floors;
+    this.#gcThresholds = context.gcThresholds;
     this.#node = context.node;
   }
 
@@ -75,7 +74,7 @@ export class ReplicaReads {
    */
   read(token: Token, { operation, key }: ReplicaReadRequest): ReadReply {
     const clockMs = this.#clock.realtimeMs();
-    const threshold = thresholdVersion(this.#floors.gcThresholdOf(token));
+    const threshold = thresholdVersion(this.#gcThresholds.gcThresholdOf(token));
     if (operation === 'read-value') {
       const record = this.#visible(token, this.#storage.get(key));
       return { outcome: 'ok', version: record?.version ?? threshold, record, clockMs };
@@ -89,7 +88,7 @@ export class ReplicaReads {
       const version = newerVersion(newerVersion(newest, made), threshold);
       return { outcome: 'ok', version, record: undefined, clockMs };
     }
-    const version = visibleVersion(this.#storage, key, this.#floors.gcThresholdOf(token));
+    const version = visibleVersion(this.#storage, key, this.#gcThresholds.gcThresholdOf(token));
     return { outcome: 'ok', version, record: undefined, clockMs };
   }
 
@@ -123,7 +122,7 @@ export class ReplicaReads {
   }
 
   #isCollected(token: Token, record: VersionedValue): boolean {
-    return isAbsentBefore(record, this.#floors.gcThresholdOf(token));
+    return isAbsentBefore(record, this.#gcThresholds.gcThresholdOf(token));
   }
 }
 

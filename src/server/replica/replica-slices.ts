@@ -43,16 +43,16 @@ export class ReplicaSlices {
   readonly #logger: Logger;
   readonly #ring: RingView;
   readonly #storage: Storage;
-  readonly #floors: GcThresholdStore;
+  readonly #gcThresholds: GcThresholdStore;
   readonly #node: string;
   #lastRead: Promise<unknown> = Promise.resolve();
 
-  constructor({ clock, logger, ring, storage, floors, node }: ReplicaReadsContext) {
+  constructor({ clock, logger, ring, storage, gcThresholds, node }: ReplicaReadsContext) {
     this.#clock = clock;
     this.#logger = logger;
     this.#ring = ring;
     this.#storage = storage;
-    this.#floors = floors;
+    this.#gcThresholds = gcThresholds;
     this.#node = node;
   }
 
@@ -61,12 +61,12 @@ export class ReplicaSlices {
     const keys: KeyedVersion[] = [];
     const range = { start, end };
     const slice = { range, tokens, isReverse: false, limit: listedMax, bytesMax: sliceBytesMax };
-    const { damaged, last } = this.#walk(slice, (key, record) => {
+    const { corrupt, last } = this.#walk(slice, (key, record) => {
       keys.push({ key, version: versionIn(record) });
       return true;
     });
-    if (damaged.length > listedMax) return refused('damaged');
-    return { outcome: 'listed', keys, damaged, next: last && keyAfter(last) };
+    if (corrupt.length > listedMax) return refused('corrupt');
+    return { outcome: 'listed', keys, corrupt, next: last && keyAfter(last) };
   }
 
   /** Reads one slice per event loop iteration, so that scans do not starve other requests. */
@@ -111,10 +111,10 @@ export class ReplicaSlices {
       else packer.add(key, record);
       return true;
     };
-    const { damaged, last } = this.#walk(request, visit, skip);
-    if (damaged.length > sliceKeysMax) return refused('damaged');
+    const { corrupt, last } = this.#walk(request, visit, skip);
+    if (corrupt.length > sliceKeysMax) return refused('corrupt');
     const digests = groups.map(({ digest }) => digest.end());
-    return { outcome: 'slice', records: packer.packed(), digests, damaged, last };
+    return { outcome: 'slice', records: packer.packed(), digests, corrupt, last };
   }
 
   /**
@@ -135,11 +135,11 @@ export class ReplicaSlices {
     const tokens = TokenSet.fromBytes(slice.tokens);
     const last = this.#visit(slice, tokens, visit, skip);
     // A key with a corrupt record must not look absent.
-    const damaged = this.#storage.damagedKeys().filter((key) => {
+    const corrupt = this.#storage.corruptKeys().filter((key) => {
       const isBehind = last !== undefined && compareBytes(key, last) * (isReverse ? -1 : 1) > 0;
       return !isBehind && isWithin(key, range) && tokens.has(this.#tokenOf(key));
     });
-    return { damaged, last };
+    return { corrupt, last };
   }
 
   #visit(
@@ -174,7 +174,7 @@ export class ReplicaSlices {
   /** Whether the record was deleted or expired below the token's GC threshold. */
   #isAbsent(token: Token, record: Uint8Array): boolean {
     if (isLasting(record)) return false;
-    const threshold = this.#floors.gcThresholdOf(token);
+    const threshold = this.#gcThresholds.gcThresholdOf(token);
     if (threshold === 0n) return false;
     // Decoding would dominate a scan of tombstones, and only a tie in milliseconds needs it.
     const marginMs = clockToMs(threshold) - absentSinceMsIn(record);

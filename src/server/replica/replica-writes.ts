@@ -25,7 +25,7 @@ import { isCorruptionError, type ReplicaReads, versionUnlessCorrupt } from './re
 import type { WriteAdmission } from './write-admission.ts';
 
 /**
- * The write path of a replica: validates `store` and `spread` requests and applies their records.
+ * The write path of a replica: validates `store` and `replicate` requests and applies their records.
  *
  * A write is acknowledged once it is durable, or if the replica holds a newer version. New writes
  * below the token's closed timestamp are refused; see GcThresholdStore. A version from the future
@@ -58,7 +58,7 @@ export class ReplicaWrites {
     const { operation, record } = request;
     if (isThresholdVersion(record.version)) return this.#adoptThreshold(request);
     const isSuspect =
-      operation === 'spread' &&
+      operation === 'replicate' &&
       isFromTheFuture(madeAt(record), hybridClock.timeAt(clock.realtimeMs()));
     return isSuspect ? this.#fetchInstead(request) : this.#refusal(request);
   }
@@ -97,13 +97,13 @@ export class ReplicaWrites {
     return outcome === 'ok' && stores.length === admitted.length;
   }
 
-  /** Stores the records of an import that a `spread` request would store at once. */
+  /** Stores the records of an import that a `replicate` request would store at once. */
   storeBatch(records: readonly KeyedRecord[]): ReplicaReply | Promise<ReplicaReply> {
     const timeMs = this.#context.hybridClock.timeAt(this.#context.clock.realtimeMs());
     const indexes: number[] = [];
     const stores = records.filter(({ key, record }, index) => {
       if (isThresholdVersion(record.version) || isTooFarAhead(madeAt(record), timeMs)) return false;
-      if (this.#refusal({ operation: 'spread', key, record }) !== undefined) return false;
+      if (this.#refusal({ operation: 'replicate', key, record }) !== undefined) return false;
       return indexes.push(index);
     });
     const batch = { outcome: 'batch', succeeded: new Uint8Array(records.length) } as const;
@@ -155,7 +155,7 @@ export class ReplicaWrites {
       this.#context.knowsThresholds()
     );
     if (lacksThresholds) return refused('rebuilding');
-    const isTrusted = isHeld && !this.#context.arrivals.isWhole(token);
+    const isTrusted = isHeld && !this.#context.bootstrap.isBootstrapped(token);
     return this.#admission.admits(token, key, record, isTrusted) ? undefined : this.#tooOld(token);
   }
 
@@ -163,9 +163,11 @@ export class ReplicaWrites {
    * A closed timestamp above the GC threshold may still be revoked, so that refusal is temporary.
    */
   #tooOld(token: Token): ReplicaReply {
-    const floors = this.#context.floors;
+    const gcThresholds = this.#context.gcThresholds;
     return refused(
-      floors.closedTimestampOf(token) > floors.gcThresholdOf(token) ? 'not-now' : 'below-floor',
+      gcThresholds.closedTimestampOf(token) > gcThresholds.gcThresholdOf(token)
+        ? 'not-now'
+        : 'below-gc-threshold',
     );
   }
 
@@ -200,11 +202,11 @@ export class ReplicaWrites {
       return refused('not-a-replica');
     // Adopting the threshold would claim that the token is complete. A tombstone covers only its
     // key.
-    if (!this.#context.arrivals.isWhole(token)) {
+    if (!this.#context.bootstrap.isBootstrapped(token)) {
       return this.#store(key, record);
     }
     try {
-      const isRaised = await this.#context.reclaim.raiseTo(token, record.version.clock);
+      const isRaised = await this.#context.gcRounds.raiseTo(token, record.version.clock);
       if (!isRaised) return refused('rebuilding');
       const reply = this.#reads.read(token, { operation: 'read-value', key });
       const held = reply.record;
@@ -216,11 +218,11 @@ export class ReplicaWrites {
         this.#context.logger.error('another replica has lost a record that is held here', {
           token,
         });
-        return refused('damaged');
+        return refused('corrupt');
       }
     } catch (error: unknown) {
       return isCorruptionError(error)
-        ? refused('damaged')
+        ? refused('corrupt')
         : { outcome: 'unknown', reason: 'failed' };
     }
     return this.#store(key, record);

@@ -50,7 +50,7 @@ export class Replica {
     });
   }
 
-  get standing(): ReplicaStatus {
+  get status(): ReplicaStatus {
     return this.#status;
   }
 
@@ -92,7 +92,7 @@ export class Replica {
 
   #replyTo(request: ReplicaRequest): RouteResult {
     if (isRingVote(request)) return this.#context.ring.vote(request).catch(() => failed);
-    if (isLeaseRequest(request)) return this.#leases.answer(request);
+    if (isLeaseRequest(request)) return this.#leases.handle(request);
     if (isFencedOff(this.#context.ring.current, request)) {
       reached('ring: stale request is fenced off');
       return refused('stale-ring');
@@ -109,7 +109,7 @@ export class Replica {
   #afterGcRound(request: ReplicaRequest): Promise<ReplicaReply> | undefined {
     if (!('key' in request)) return undefined;
     const token = this.#context.ring.current.partitioner.tokenOf(request.key);
-    const ended = this.#context.reclaim.untilReopened(token);
+    const ended = this.#context.gcRounds.untilReopened(token);
     return ended?.then(() => this.#handleOne(request));
   }
 
@@ -134,8 +134,8 @@ export class Replica {
     const { operation } = request;
     const isList = operation === 'list' || operation === 'digest' || operation === 'list-proposals';
     if (isList && this.#flushBarrier !== undefined) return this.#flushBarrier;
-    if (!this.#context.arrivals.hasBlockedTokens) return undefined;
-    return this.#context.arrivals.opening(tokensOf(this.#context.ring.current, request));
+    if (!this.#context.bootstrap.hasBlockedTokens) return undefined;
+    return this.#context.bootstrap.opening(tokensOf(this.#context.ring.current, request));
   }
 
   /**
@@ -143,7 +143,7 @@ export class Replica {
    * bootstrapping replica must see them when it lists the token.
    */
   #raiseFlushBarrier(): void {
-    const barrier = this.#context.floors
+    const barrier = this.#context.gcThresholds
       .flushBarrier()
       .catch(() => undefined)
       .then(() => {
@@ -168,11 +168,11 @@ const failed: ReplicaReply = { outcome: 'unknown', reason: 'failed' };
 function isTooOld(result: RouteResult): boolean {
   if (result === undefined || result instanceof Promise || result.outcome !== 'refused')
     return false;
-  return result.reason === 'below-floor' || result.reason === 'not-now';
+  return result.reason === 'below-gc-threshold' || result.reason === 'not-now';
 }
 
 function isWrite(request: ReplicaRequest): request is StoreRequest {
-  return request.operation === 'store' || request.operation === 'spread';
+  return request.operation === 'store' || request.operation === 'replicate';
 }
 
 function isRingVote(request: ReplicaRequest): request is RingRequest {
@@ -180,5 +180,7 @@ function isRingVote(request: ReplicaRequest): request is RingRequest {
 }
 
 function isLeaseRequest(request: ReplicaRequest): request is AdvisoryLeaseRequest {
-  return request.operation === 'take-turn' || request.operation === 'end-turn';
+  return (
+    request.operation === 'acquire-advisory-lease' || request.operation === 'release-advisory-lease'
+  );
 }

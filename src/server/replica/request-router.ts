@@ -58,14 +58,14 @@ export class RequestRouter {
       case 'query-version':
         return this.#read(request);
       case 'store':
-      case 'spread':
+      case 'replicate':
         return writes.admit(request);
       case 'prepare':
       case 'accept':
         return this.#refuseIfRebuilding() ?? this.#vote(request);
       case 'prepare-batch':
       case 'accept-batch':
-      case 'spread-batch':
+      case 'replicate-batch':
         return this.#refuseIfRebuilding() ?? this.#batch(request);
       case 'list-proposals':
         return this.#refuseIfRebuilding() ?? acceptor.list(request);
@@ -78,21 +78,21 @@ export class RequestRouter {
       case 'read-slice':
         return this.#refuseIfRebuilding() ?? this.#slices.read(request);
       case 'digest':
-        return this.#refuseIfRebuilding() ?? context.sharedDigests.answer(request);
+        return this.#refuseIfRebuilding() ?? context.sharedDigests.handle(request);
       case 'watch':
-        return this.#refuseIfRebuilding() ?? context.changes.answer(request);
-      case 'read-seals':
+        return this.#refuseIfRebuilding() ?? context.changes.handle(request);
+      case 'read-closed-timestamps':
         return this.#refuseIfRebuilding() ?? this.#closedTimestamps();
-      case 'read-arrivals':
+      case 'read-bootstrapped':
         return this.#refuseIfRebuilding() ?? this.#bootstrappedTokens();
-      case 'copy':
+      case 'repair-tokens':
         return context.copies.want(request.round, TokenSet.fromBytes(request.tokens));
-      case 'hand-over':
+      case 'handoff-status':
         return { outcome: 'copying', isDone: context.hasHandedOver() };
       case 'unreadable':
         return this.#refuseMalformed(request.reason);
       default:
-        return context.reclaim.answer(request satisfies GcRequest);
+        return context.gcRounds.handle(request satisfies GcRequest);
     }
   }
 
@@ -119,7 +119,7 @@ export class RequestRouter {
       return this.#handlers.reads.read(token, request);
     } catch (error: unknown) {
       if (!isCorruptionError(error)) throw error;
-      return refused('damaged');
+      return refused('corrupt');
     }
   }
 
@@ -136,14 +136,14 @@ export class RequestRouter {
         : this.#handlers.acceptor.accept(token, request);
     } catch (error: unknown) {
       if (!isCorruptionError(error)) throw error;
-      return refused('damaged');
+      return refused('corrupt');
     }
   }
 
   #batch(request: BatchRequest): ReplicaReply | Promise<ReplicaReply> {
     const { acceptor, writes } = this.#handlers;
     if (!writes.hasSpace('new')) return refused('read-only');
-    if (request.operation === 'spread-batch') return writes.storeBatch(request.records);
+    if (request.operation === 'replicate-batch') return writes.storeBatch(request.records);
     const tokenOf = (key: Uint8Array) => this.#ownedToken(key);
     try {
       return request.operation === 'prepare-batch'
@@ -151,16 +151,22 @@ export class RequestRouter {
         : acceptor.acceptBatch(request, tokenOf);
     } catch (error: unknown) {
       if (!isCorruptionError(error)) throw error;
-      return refused('damaged');
+      return refused('corrupt');
     }
   }
 
   #closedTimestamps(): ReplicaReply {
-    return { outcome: 'floors', floors: this.#context.floors.seals.toBytes() };
+    return {
+      outcome: 'thresholds',
+      thresholds: this.#context.gcThresholds.closedTimestamps.toBytes(),
+    };
   }
 
   #bootstrappedTokens(): ReplicaReply {
-    return { outcome: 'arrived', tokens: this.#context.arrivals.whole().toBytes() };
+    return {
+      outcome: 'bootstrapped',
+      tokens: this.#context.bootstrap.bootstrappedTokens().toBytes(),
+    };
   }
 
   #refuseMalformed(reason: string): ReplicaReply {

@@ -9,10 +9,9 @@ import { isCorruptionError } from './replica-reads.ts';
 /** The dependencies of {@link WriteAdmission}. */
 export interface AdmissionContext {
   readonly storage: RecordStore;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
   readonly outcomes: OutcomeCache;
-  readonly reclaim: WatchedRounds;
+  readonly gcRounds: WatchedRounds;
 }
 
 /** The tombstone GC rounds in progress. */
@@ -48,19 +47,19 @@ export class WriteAdmission {
    * @param isTrusted whether its source has lost nothing below this replica's closed timestamp.
    */
   admits(token: Token, key: Uint8Array, record: VersionedValue, isTrusted: boolean): boolean {
-    const { floors, reclaim } = this.#context;
-    const closedTimestamp = floors.closedTimestampOf(token);
-    const watched = reclaim.trackedBelow(token);
+    const { gcThresholds, gcRounds } = this.#context;
+    const closedTimestamp = gcThresholds.closedTimestampOf(token);
+    const watched = gcRounds.trackedBelow(token);
     // Set if the write required the key to be absent: the clock since which it had been absent.
-    const restsOn = record.origin?.restsOn;
-    const reliesOnClosedAbsence = restsOn !== undefined && restsOn < closedTimestamp;
+    const keyAbsentSince = record.origin?.keyAbsentSince;
+    const reliesOnClosedAbsence = keyAbsentSince !== undefined && keyAbsentSince < closedTimestamp;
     if (record.version.clock >= laterClock(closedTimestamp, watched) && !reliesOnClosedAbsence)
       return true;
     const held = this.#held(token, key);
     // A record that this replica already has does no harm.
     if (held === undefined || isOlder(held, record)) {
       if (!isTrusted && isFrozen(record, held, closedTimestamp)) return false;
-      if (isFrozen(record, held, watched)) reclaim.trackWrite(token, key);
+      if (isFrozen(record, held, watched)) gcRounds.trackWrite(token, key);
     }
     return isTrusted || !reliesOnClosedAbsence || this.#wasSeenBeforeGc(key, record, held);
   }
@@ -79,7 +78,7 @@ export class WriteAdmission {
 
   /** Whether a proposal could be stored. Unlike {@link admits}, reports nothing to GC rounds. */
   wouldAdmit(token: Token, key: Uint8Array, record: VersionedValue): boolean {
-    const closedTimestamp = this.#context.floors.closedTimestampOf(token);
+    const closedTimestamp = this.#context.gcThresholds.closedTimestampOf(token);
     if (record.version.clock >= closedTimestamp) return true;
     return !isFrozen(record, this.#held(token, key), closedTimestamp);
   }
@@ -105,11 +104,11 @@ export class WriteAdmission {
 
   /** The key's record, unless it is collected or corrupt. */
   #held(token: Token, key: Uint8Array): VersionedValue | undefined {
-    const { floors, storage } = this.#context;
+    const { gcThresholds, storage } = this.#context;
     try {
       const record = storage.get(key);
       const isCollected =
-        record !== undefined && isAbsentBefore(record, floors.gcThresholdOf(token));
+        record !== undefined && isAbsentBefore(record, gcThresholds.gcThresholdOf(token));
       return isCollected ? undefined : record;
     } catch (error: unknown) {
       if (!isCorruptionError(error)) throw error;

@@ -8,16 +8,16 @@ import type { HealthSummary, ObservedCluster, ObservedNode } from './observed-cl
 import { failureSummary } from './request-failures.ts';
 
 /** Summarizes cluster health from one node's view, reporting the most urgent condition. */
-export function summarizeHealth(sight: ObservedCluster): HealthSummary {
+export function summarizeHealth(cluster: ObservedCluster): HealthSummary {
   return (
-    notReady(sight) ??
-    outage(sight) ??
-    storageProblem(sight) ??
-    clockSkew(sight) ??
-    failureSummary(sight) ??
-    degraded(sight) ??
-    healing(sight) ??
-    allWell(sight)
+    notReady(cluster) ??
+    outage(cluster) ??
+    storageProblem(cluster) ??
+    clockSkew(cluster) ??
+    failureSummary(cluster) ??
+    degraded(cluster) ??
+    healing(cluster) ??
+    allWell(cluster)
   );
 }
 
@@ -38,12 +38,12 @@ function notReady({ node, status, nodes }: ObservedCluster): HealthSummary | und
 }
 
 /** Some keys have too few replicas for QUORUM. */
-function outage(sight: ObservedCluster): HealthSummary | undefined {
+function outage(cluster: ObservedCluster): HealthSummary | undefined {
   const lost = { reads: 0, writes: 0 };
   const areas: { readonly first: number; last: number }[] = [];
-  for (const range of sight.tokenRanges) {
+  for (const range of cluster.tokenRanges) {
     const { first, last } = range;
-    const reach = quorumReach(range, sight.nodes);
+    const reach = quorumReach(range, cluster.nodes);
     if (reach === 'all') continue;
     const tokens = last - first + 1;
     lost.writes += tokens;
@@ -55,12 +55,12 @@ function outage(sight: ObservedCluster): HealthSummary | undefined {
   if (lost.writes === 0) return undefined;
   // On a byte-ordered ring a quarter of the tokens may have nearly all keys.
   const keys =
-    sight.partitioner === 'hash' || lost.writes === tokenCount
+    cluster.partitioner === 'hash' || lost.writes === tokenCount
       ? portionOfKeys(lost.writes / tokenCount)
       : `the keys of tokens ${areas.map(({ first, last }) => `${first}–${last}`).join(' and ')}`;
   const what = lost.reads === lost.writes ? 'reads or writes' : 'writes';
   const effect = `${keys} take no ${what} at QUORUM`;
-  return { tone: 'bad', state: causes(sight), effect, advice: remedy(sight) };
+  return { tone: 'bad', state: causes(cluster), effect, advice: remedy(cluster) };
 }
 
 /** The QUORUM requests for which enough replicas are available. */
@@ -124,10 +124,10 @@ function isIsolated({ node, nodes }: ObservedCluster): boolean {
 }
 
 /** Lists the nodes that are down, rebuilding or out of disk space. */
-function causes(sight: ObservedCluster): string {
-  const { node, nodes } = sight;
-  const down = absentNodes(sight);
-  if (isIsolated(sight)) return `${node} reaches no other node`;
+function causes(cluster: ObservedCluster): string {
+  const { node, nodes } = cluster;
+  const down = absentNodes(cluster);
+  if (isIsolated(cluster)) return `${node} reaches no other node`;
   const up = nodes.filter(({ liveness }) => liveness === 'up');
   const rebuilding = up.filter((each) => !each.servesReads);
   const full = up.filter(isFull);
@@ -145,12 +145,12 @@ function isFull({ liveness, takesWrites, health }: ObservedNode): boolean {
   return liveness === 'up' && !takesWrites && !health?.storageProblem;
 }
 
-function storageProblem(sight: ObservedCluster): HealthSummary | undefined {
-  const { name, health } = sight.nodes.find((node) => node.health?.storageProblem) ?? {};
+function storageProblem(cluster: ObservedCluster): HealthSummary | undefined {
+  const { name, health } = cluster.nodes.find((node) => node.health?.storageProblem) ?? {};
   if (name === undefined || health?.storageProblem === undefined) return undefined;
   const state = describeStorageProblem(name, health.storageProblem);
   const effect = 'writes through it are refused or delayed';
-  return { tone: 'warning', state, effect, advice: remedy(sight) };
+  return { tone: 'warning', state, effect, advice: remedy(cluster) };
 }
 
 /** Clock skew is rare and harmful enough to take priority over a node being down. */
@@ -184,23 +184,23 @@ function formatSpan(ms: number): string {
 }
 
 /** Some nodes are unavailable, but every range has a quorum. */
-function degraded(sight: ObservedCluster): HealthSummary | undefined {
-  const rebuild = ownRebuild(sight);
+function degraded(cluster: ObservedCluster): HealthSummary | undefined {
+  const rebuild = ownRebuild(cluster);
   if (rebuild !== undefined) return rebuild;
-  const state = causes(sight);
+  const state = causes(cluster);
   if (state === '') return undefined;
-  const advice = remedy(sight);
+  const advice = remedy(cluster);
   const tone = advice === undefined ? 'healing' : 'warning';
   return { tone, state, effect: 'reads and writes at QUORUM go on', advice };
 }
 
 /** What to do about nodes that are down or have a disk problem; `undefined` if none is. */
-function remedy(sight: ObservedCluster): string | undefined {
-  const { node, nodes } = sight;
-  const down = absentNodes(sight);
+function remedy(cluster: ObservedCluster): string | undefined {
+  const { node, nodes } = cluster;
+  const down = absentNodes(cluster);
   const full = nodes.filter(isFull);
   const steps: string[] = [];
-  if (isIsolated(sight)) {
+  if (isIsolated(cluster)) {
     steps.push(`Check whether the other nodes are running; if so, fix the network of ${node}.`);
   } else if (down.length === 1) {
     steps.push('Start it again or fix its network; if its disk is lost, start it with --rebuild.');
@@ -214,7 +214,7 @@ function remedy(sight: ObservedCluster): string | undefined {
     else if (health?.storageProblem) steps.push(`Check the disk of ${name}.`);
   }
   if (steps.length === 0) return undefined;
-  if (spareNodes(sight) === 0) steps.push('Until then, no other node may fail.');
+  if (spareNodes(cluster) === 0) steps.push('Until then, no other node may fail.');
   return steps.join(' ');
 }
 
@@ -248,13 +248,13 @@ function healing({ node, nodes, damagedKeys }: ObservedCluster): HealthSummary |
   return { tone, state, effect: 'the other copies are good, and heal it' };
 }
 
-function allWell(sight: ObservedCluster): HealthSummary {
-  const spare = spareNodes(sight);
+function allWell(cluster: ObservedCluster): HealthSummary {
+  const spare = spareNodes(cluster);
   const state = 'All is well';
-  if (sight.nodes.length === 1)
+  if (cluster.nodes.length === 1)
     return { tone: 'good', state, effect: 'one node holds the only copy' };
   if (spare === 0) return { tone: 'good', state, effect: 'QUORUM needs every node' };
-  const zones = zoneTolerance(sight);
+  const zones = zoneTolerance(cluster);
   if (zones?.isTolerant) return { tone: 'good', state, effect: zones.message };
   const effect = spare === 1 ? 'any one node may fail' : `any ${spare} nodes may fail`;
   return { tone: 'good', state, effect };

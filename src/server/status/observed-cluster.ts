@@ -24,7 +24,7 @@ export interface ObservedCluster {
   /** How this node's clock compares with its peers' clocks. */
   readonly clock: ClockVerdict;
   readonly partitioner: string;
-  readonly rebuild: RebuildSight | undefined;
+  readonly rebuild: ObservedRebuild | undefined;
   /** The number of corrupt keys on this node that await repair. */
   readonly damagedKeys: number;
   /** All tokens, with the nodes that hold them. */
@@ -32,7 +32,7 @@ export interface ObservedCluster {
   readonly nodes: readonly ObservedNode[];
 }
 
-interface RebuildSight {
+interface ObservedRebuild {
   readonly sourcesDone: number;
   readonly sources: number;
   readonly keysCopied: number;

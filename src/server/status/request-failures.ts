@@ -7,9 +7,9 @@ const labels: ReadonlyMap<string, string> = new Map<RequestKind, string>([
 ]);
 
 /** Describes the requests that fail through reachable nodes, one line per distinct failure. */
-export function failureLines(sight: ObservedCluster): readonly string[] {
+export function failureLines(cluster: ObservedCluster): readonly string[] {
   const nodesByFailure = new Map<string, readonly string[]>();
-  for (const { name, failing } of failingNodes(sight)) {
+  for (const { name, failing } of failingNodes(cluster)) {
     for (const code of new Set(failing.map((each) => each.code))) {
       const failure = `${kindsOf(failing.filter((each) => each.code === code))} with ${code}`;
       nodesByFailure.set(failure, [...(nodesByFailure.get(failure) ?? []), name]);
@@ -19,8 +19,8 @@ export function failureLines(sight: ObservedCluster): readonly string[] {
 }
 
 /** The health summary if any kind of request is failing. */
-export function failureSummary(sight: ObservedCluster): HealthSummary | undefined {
-  const failing = failingNodes(sight).flatMap((node) => node.failing);
+export function failureSummary(cluster: ObservedCluster): HealthSummary | undefined {
+  const failing = failingNodes(cluster).flatMap((node) => node.failing);
   if (failing.length === 0) return undefined;
   const advice = failing.some(({ code }) => code === 'CLOCK_SKEW')
     ? 'Check NTP on every node: a majority of the clocks must agree within 250 ms.'

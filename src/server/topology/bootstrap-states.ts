@@ -9,7 +9,7 @@ export interface BootstrapState {
   /** The epoch in which this node became a replica. The local data dates from then. */
   readonly enteredAt: number;
   /** Whether bootstrap is complete, so that the node also has all earlier writes. */
-  readonly isWhole: boolean;
+  readonly isBootstrapped: boolean;
 }
 
 /**
@@ -31,7 +31,7 @@ export class BootstrapStates {
         ? first
             .tokensHeld(node)
             .tokens()
-            .map((token) => [token, { enteredAt: 0, isWhole: true }])
+            .map((token) => [token, { enteredAt: 0, isBootstrapped: true }])
         : decode(bytes),
     );
   }
@@ -76,7 +76,7 @@ function encode(states: ReadonlyMap<Token, BootstrapState>): Uint8Array {
   const stored = [...states].map(
     ([token, state]): StoredToken => [
       token,
-      { enteredAt: state.enteredAt, isWhole: state.isWhole },
+      { enteredAt: state.enteredAt, isWhole: state.isBootstrapped },
     ],
   );
   return encodeText(JSON.stringify(stored));
@@ -84,5 +84,8 @@ function encode(states: ReadonlyMap<Token, BootstrapState>): Uint8Array {
 
 function decode(bytes: Uint8Array): readonly (readonly [Token, BootstrapState])[] {
   const stored: readonly StoredToken[] = JSON.parse(decodeText(bytes) ?? '');
-  return stored.map(([token, row]) => [token, { enteredAt: row.enteredAt, isWhole: row.isWhole }]);
+  return stored.map(([token, row]) => [
+    token,
+    { enteredAt: row.enteredAt, isBootstrapped: row.isWhole },
+  ]);
 }

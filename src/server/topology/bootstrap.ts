@@ -31,8 +31,7 @@ import {
 export interface BootstrapContext extends NodeContext {
   readonly ring: RingKeeper;
   readonly storage: Storage;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
+  readonly gcThresholds: GcThresholdStore;
   readonly promises: PromisedBallots;
   readonly outcomes: OutcomeCache;
   readonly bootstrapStates: BootstrapStates;
@@ -59,7 +58,7 @@ const retryEveryMs = 500;
  *
  * 1. **Delete** any local data for them. The node may have been a replica before and missed any
  *    number of writes and deletes since.
- * 2. **Learn the closed timestamps** ("seals") of a majority of the old replicas, so that a delayed
+ * 2. **Learn the closed timestamps** of a majority of the old replicas, so that a delayed
  *    message cannot resurrect a collected key. Requests for the tokens wait until this is done.
  * 3. **Stream** accepted proposals and records from all old replicas. Adopt their GC thresholds
  *    last, because a threshold asserts that nothing below it is missing. If the operator has
@@ -106,7 +105,7 @@ export class Bootstrap {
    * requests, so the replica must already be rejecting all requests.
    */
   async stop(): Promise<void> {
-    this.#pause.end();
+    this.#pause.stop();
     await this.#running;
     this.#blocked = noTokens;
     this.#unblock();
@@ -123,11 +122,11 @@ export class Bootstrap {
   }
 
   /** Whether this node has all writes to a token from before it became a replica. */
-  isWhole(token: Token): boolean {
+  isBootstrapped(token: Token): boolean {
     const { node, ring, bootstrapStates } = this.#context;
     const bootstrapState = bootstrapStates.of(token);
     return (
-      bootstrapState?.isWhole === true &&
+      bootstrapState?.isBootstrapped === true &&
       bootstrapState.enteredAt === enteredAt(ring.current, node, token)
     );
   }
@@ -138,7 +137,7 @@ export class Bootstrap {
   }
 
   /** The tokens that this node replicates and does not have to stream. */
-  whole(): TokenSet {
+  bootstrappedTokens(): TokenSet {
     const { node, ring } = this.#context;
     return ring.current.tokensHeld(node).without(TokenSet.of(this.#incompleteTokens()));
   }
@@ -158,12 +157,12 @@ export class Bootstrap {
       });
     }
     this.#hasRingChanged = true;
-    this.#pause.cut();
+    this.#pause.wake();
     this.#ensureRunning();
   }
 
   #ensureRunning(): void {
-    if (this.#dependencies === undefined || this.#pause.isEnded) return;
+    if (this.#dependencies === undefined || this.#pause.isStopped) return;
     this.#running ??= this.#run(this.#dependencies).finally(() => {
       this.#running = undefined;
       if (this.#hasRingChanged) this.#ensureRunning();
@@ -179,7 +178,7 @@ export class Bootstrap {
     });
     let lastLogged = '';
     // Bootstrap and handoff run sequentially, so that handoff cannot delete freshly streamed data.
-    while (!this.#pause.isEnded && (this.#incompleteTokens().length > 0 || rangeHandoff.exist)) {
+    while (!this.#pause.isStopped && (this.#incompleteTokens().length > 0 || rangeHandoff.exist)) {
       this.#hasRingChanged = false;
       try {
         if (this.#blocked !== noTokens) await this.#prepare(dependencies, this.#blocked);
@@ -191,7 +190,7 @@ export class Bootstrap {
           logger.warn('bootstrap or handoff failed; retrying', { reason: message });
         lastLogged = message;
       }
-      if (!this.#hasRingChanged) await this.#pause.rest(retryEveryMs);
+      if (!this.#hasRingChanged) await this.#pause.sleep(retryEveryMs);
     }
     this.#hasRingChanged = false;
   }
@@ -203,23 +202,27 @@ export class Bootstrap {
       const place = ring.current.placeOf(token);
       const mustStream = copiersOf(place).includes(node) && place.replicas.includes(node);
       return (
-        !this.isWhole(token) || (mustStream && this.#streamedAt.get(token) !== place.changedAt)
+        !this.isBootstrapped(token) ||
+        (mustStream && this.#streamedAt.get(token) !== place.changedAt)
       );
     });
   }
 
   async #prepare(dependencies: LateDependencies, tokens: TokenSet): Promise<void> {
-    const { floors, node, bootstrapStates } = this.#context;
+    const { gcThresholds, node, bootstrapStates } = this.#context;
     const ring = this.#context.ring.current;
     const list = tokens.tokens();
-    assert(!list.some((token) => this.isWhole(token)), 'bootstrap never clears a complete token');
+    assert(
+      !list.some((token) => this.isBootstrapped(token)),
+      'bootstrap never clears a complete token',
+    );
     await this.#clear(TokenSet.of(list.filter((token) => bootstrapStates.of(token) !== undefined)));
-    if (this.#pause.isEnded) return;
+    if (this.#pause.isStopped) return;
     const closed = await this.#readClosedTimestamps(dependencies, list);
     if (closed === undefined || this.#context.ring.current !== ring) return;
-    await floors.begin(list, (token) => closed.of(token));
+    await gcThresholds.begin(list, (token) => closed.of(token));
     await bootstrapStates.set(list, (token) => {
-      return { enteredAt: enteredAt(ring, node, token), isWhole: false };
+      return { enteredAt: enteredAt(ring, node, token), isBootstrapped: false };
     });
     if (this.#context.ring.current !== ring) return;
     this.#blocked = noTokens;
@@ -248,7 +251,7 @@ export class Bootstrap {
   ): Promise<GcThresholds | undefined> {
     const ring = this.#context.ring.current;
     const sources = this.#sources(tokens);
-    const request = { operation: 'read-seals', epoch: ring.epoch } as const;
+    const request = { operation: 'read-closed-timestamps', epoch: ring.epoch } as const;
     const responders = new Set<string>();
     let closed = noThresholds;
     let pending = sources.size;
@@ -268,9 +271,9 @@ export class Bootstrap {
       for (const source of sources.keys()) {
         void askReplica({ ...this.#context, replicas }, source, request).then((reply) => {
           pending--;
-          if (reply.outcome === 'floors') {
+          if (reply.outcome === 'thresholds') {
             responders.add(source);
-            closed = closed.latest(GcThresholds.fromBytes(reply.floors));
+            closed = closed.latest(GcThresholds.fromBytes(reply.thresholds));
           }
           if (pending === 0 || isKnown()) resolve();
         });
@@ -288,7 +291,7 @@ export class Bootstrap {
     const { replicas } = ring.current.placeOf(token);
     const others = replicas.filter((other) => other !== node);
     const count = others.filter((other) => nodes.has(other)).length;
-    const required = requiredAcks('QUORUM', replicas.length) - (this.isWhole(token) ? 1 : 0);
+    const required = requiredAcks('QUORUM', replicas.length) - (this.isBootstrapped(token) ? 1 : 0);
     return count >= Math.min(others.length, required);
   }
 
@@ -308,7 +311,8 @@ export class Bootstrap {
   }
 
   async #copy(dependencies: LateDependencies, tokens: readonly Token[]): Promise<void> {
-    const { floors, backlog, logger, node, outcomes, promises, bootstrapStates } = this.#context;
+    const { gcThresholds, backlog, logger, node, outcomes, promises, bootstrapStates } =
+      this.#context;
     const ring = this.#context.ring.current;
     if (this.#blocked !== noTokens || tokens.length === 0) return;
     const without = ring.change?.without ?? [];
@@ -319,7 +323,7 @@ export class Bootstrap {
       if (finished.has(source)) continue;
       const stream = await this.#copyFrom(dependencies, source, TokenSet.of(shared), ring.epoch);
       if (stream !== undefined) finished.set(source, stream);
-      if (this.#pause.isEnded) return;
+      if (this.#pause.isStopped) return;
     }
     if (sources.some(([source]) => !finished.has(source))) return;
     const copied = new Set(finished.keys());
@@ -334,13 +338,14 @@ export class Bootstrap {
     outcomes.forget(promised);
     await promises.raiseAll(promised);
     const done = tokens.filter(isSame);
-    if (done.some((token) => this.isWhole(token))) reached('ring: remaining replica streams');
+    if (done.some((token) => this.isBootstrapped(token)))
+      reached('ring: remaining replica streams');
     const hasLostSource = (token: Token) =>
       ring.placeOf(token).replicas.some((source) => without.includes(source));
     await backlog.mark(node, TokenSet.of(done.filter(hasLostSource)));
-    await floors.raise(done, (token) => highest.of(token));
+    await gcThresholds.raise(done, (token) => highest.of(token));
     await bootstrapStates.set(done, (token) => {
-      return { enteredAt: enteredAt(ring, node, token), isWhole: true };
+      return { enteredAt: enteredAt(ring, node, token), isBootstrapped: true };
     });
     for (const token of done) this.#streamedAt.set(token, ring.placeOf(token).changedAt);
     logger.info('bootstrap of tokens complete', { tokens: done.length });
@@ -358,8 +363,8 @@ export class Bootstrap {
     if (promised === undefined || !(await streamer.copyFrom(source, tokens, { epoch })))
       return undefined;
     const context = { ...this.#context, replicas };
-    const reply = await askReplica(context, source, { operation: 'read-floors' });
-    if (reply.outcome !== 'floors') return undefined;
-    return { promised, thresholds: GcThresholds.fromBytes(reply.floors) };
+    const reply = await askReplica(context, source, { operation: 'read-gc-thresholds' });
+    if (reply.outcome !== 'thresholds') return undefined;
+    return { promised, thresholds: GcThresholds.fromBytes(reply.thresholds) };
   }
 }

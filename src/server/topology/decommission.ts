@@ -6,7 +6,7 @@ import type { Bootstrap } from './bootstrap.ts';
 
 /** Dependencies of {@link Decommission}. */
 export interface DecommissionContext extends NodeContext {
-  readonly arrivals: Pick<Bootstrap, 'isEmpty'>;
+  readonly bootstrap: Pick<Bootstrap, 'isEmpty'>;
   readonly coordinator: { readonly isIdle: boolean };
   readonly backlog: RepairBacklog;
   readonly ring: RingKeeper;
@@ -38,9 +38,9 @@ export class Decommission {
 
   /** Whether the node can be removed without losing data. */
   get isOver(): boolean {
-    const { arrivals, coordinator, logger, node } = this.#context;
+    const { bootstrap, coordinator, logger, node } = this.#context;
     const isOver =
-      this.#hasBegun && coordinator.isIdle && arrivals.isEmpty && !this.#hasRepairBacklog();
+      this.#hasBegun && coordinator.isIdle && bootstrap.isEmpty && !this.#hasRepairBacklog();
     if (isOver && !this.#isLogged) {
       this.#isLogged = true;
       logger.info(`${node} holds nothing and owes nothing: stop it`);

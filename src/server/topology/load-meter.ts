@@ -53,12 +53,12 @@ export class LoadMeter {
 
   /** Waits for the current slice. */
   async stop(): Promise<void> {
-    this.#pause.end();
+    this.#pause.stop();
     await this.#running;
   }
 
   async #run(): Promise<void> {
-    while (!this.#pause.isEnded) {
+    while (!this.#pause.isStopped) {
       if (this.#isOutdated()) await this.#count();
       const calls = Array.from(this.#context.coordinator.calls);
       this.#calls = this.#calls.map((decayed, token) => {
@@ -68,7 +68,7 @@ export class LoadMeter {
       this.#packed = packLoads(
         this.#sizes.map((size, token) => ({ ...size, calls: this.#calls[token] ?? 0 })),
       );
-      await this.#pause.rest(sampleIntervalMs);
+      await this.#pause.sleep(sampleIntervalMs);
     }
   }
 
@@ -84,7 +84,7 @@ export class LoadMeter {
     const { partitioner } = ring.current;
     const sizes = emptySizes();
     this.#entries = storage.entryCount();
-    for (let start: Uint8Array | undefined = new Uint8Array(); start && !this.#pause.isEnded; ) {
+    for (let start: Uint8Array | undefined = new Uint8Array(); start && !this.#pause.isStopped; ) {
       const beganMs = clock.monotonicMs();
       let passed = 0;
       let next: Uint8Array | undefined;

@@ -22,7 +22,7 @@ export interface RangeHandoffContext extends NodeContext {
   readonly replicas: ReplicaDirectory;
   readonly storage: Storage;
   readonly bootstrapStates: BootstrapStates;
-  readonly floors: Pick<GcThresholdStore, 'flushBarrier' | 'gcThresholdOf'>;
+  readonly gcThresholds: Pick<GcThresholdStore, 'flushBarrier' | 'gcThresholdOf'>;
   /** Ended on shutdown. */
   readonly pause: Pause;
 }
@@ -61,7 +61,7 @@ export class RangeHandoff {
 
   /** Hands off and deletes as much as currently possible. The caller retries while data remains. */
   async delete(): Promise<void> {
-    const { floors, logger, node, pause, storage, bootstrapStates } = this.#context;
+    const { gcThresholds, logger, node, pause, storage, bootstrapStates } = this.#context;
     const ring = this.#context.ring.current;
     const tokens = this.#tokens();
     if (tokens.length === 0) return;
@@ -69,7 +69,7 @@ export class RangeHandoff {
     const isReleased = (key: Uint8Array) => released.has(ring.partitioner.tokenOf(key));
     const isPlacementFinal = areTokensSettled(ring);
     // A write that was admitted before the token moved is invisible until it is durable.
-    if (isPlacementFinal) await floors.flushBarrier();
+    if (isPlacementFinal) await gcThresholds.flushBarrier();
     await removeProposals(storage, isReleased);
     if (!isPlacementFinal) return;
     await abandonCorruptKeys(storage, isReleased);
@@ -92,7 +92,7 @@ export class RangeHandoff {
         deleted += batch.length;
       }
     }
-    if (pause.isEnded) return;
+    if (pause.isStopped) return;
     await bootstrapStates.set(tokens, () => undefined);
     logger.info('handoff complete: local copies deleted', { tokens: tokens.length, keys: deleted });
   }
@@ -155,10 +155,11 @@ export class RangeHandoff {
       const record = storage.get(key);
       if (record === undefined) return true;
       reached('ring: handoff sends a record');
-      const spread = { operation: 'spread', key, record } as const;
-      const response = await askReplica(this.#context, node, spread);
+      const replicate = { operation: 'replicate', key, record } as const;
+      const response = await askReplica(this.#context, node, replicate);
       // A record rejected as below the GC threshold is obsolete, and no replica may store it again.
-      const isCollected = response.outcome === 'refused' && response.reason === 'below-floor';
+      const isCollected =
+        response.outcome === 'refused' && response.reason === 'below-gc-threshold';
       return response.outcome === 'ok' || isCollected;
     });
     return (await Promise.all(sent)).every(Boolean);
@@ -182,7 +183,7 @@ export async function* keySlices(
   { clock, pause, storage }: Pick<RangeHandoffContext, 'clock' | 'pause' | 'storage'>,
   times: number,
 ): AsyncIterable<{ readonly keys: readonly Uint8Array[]; readonly range: KeyRange }> {
-  for (let start: Uint8Array = new Uint8Array(); !pause.isEnded; ) {
+  for (let start: Uint8Array = new Uint8Array(); !pause.isStopped; ) {
     const beganMs = clock.monotonicMs();
     const keys = storage.keys({ start, end: undefined }, sliceKeys);
     const last = keys.at(-1);
@@ -199,22 +200,23 @@ export async function* keySlices(
  * readable, so that it can be compared and deleted.
  */
 export async function abandonCorruptKeys(
-  storage: Pick<Storage, 'damagedKeys' | 'heal'>,
+  storage: Pick<Storage, 'corruptKeys' | 'repair'>,
   isAbandoned: (key: Uint8Array) => boolean,
 ): Promise<void> {
-  for (const key of storage.damagedKeys()) if (isAbandoned(key)) await storage.heal(key, undefined);
+  for (const key of storage.corruptKeys())
+    if (isAbandoned(key)) await storage.repair(key, undefined);
 }
 
 /** Deletes records, including corrupt ones. */
 export async function removeKeys(
-  storage: Pick<Storage, 'heal' | 'remove' | 'versionOf'>,
+  storage: Pick<Storage, 'repair' | 'remove' | 'versionOf'>,
   keys: readonly Uint8Array[],
 ): Promise<void> {
   const intact: KeyedVersion[] = [];
   for (const key of keys) {
     const version = versionOf(storage, key);
     if (version !== undefined) intact.push({ key, version });
-    else await storage.heal(key, undefined);
+    else await storage.repair(key, undefined);
   }
   await storage.remove(intact);
 }

@@ -72,7 +72,7 @@ export class RingChanges {
 
   /** Waits for the current step. Other nodes continue the change. */
   async stop(): Promise<void> {
-    this.#pause.end();
+    this.#pause.stop();
     await this.#running;
   }
 
@@ -90,7 +90,7 @@ export class RingChanges {
     for (;;) {
       const next = update(ring.current);
       if (next === undefined || (await this.#proposer.propose(next))) return;
-      if (clock.monotonicMs() >= untilMs || this.#pause.isEnded) break;
+      if (clock.monotonicMs() >= untilMs || this.#pause.isStopped) break;
       const backoffMs = 1 + random.fraction() * backoffMsMax;
       await sleep(clock, backoffMs);
     }
@@ -101,7 +101,7 @@ export class RingChanges {
 
   get #isNeeded(): boolean {
     const { ring } = this.#context;
-    return !this.#pause.isEnded && (ring.current.change !== undefined || !ring.hasVote);
+    return !this.#pause.isStopped && (ring.current.change !== undefined || !ring.hasVote);
   }
 
   #ensureRunning(): void {
@@ -114,7 +114,7 @@ export class RingChanges {
 
   async #run(): Promise<void> {
     while (this.#isNeeded) {
-      await this.#pause.rest(pollIntervalMs);
+      await this.#pause.sleep(pollIntervalMs);
       await this.#step().catch((error: unknown) => {
         // The storage layer reports a failed write of the ring, which ends the process.
         if (!(error instanceof QuorateError)) throw error;
@@ -129,7 +129,7 @@ export class RingChanges {
       reached('ring: no-op epoch restores a vote');
       await this.#proposer.propose(nextEpoch(current, {}));
     }
-    if (current.change === undefined || this.#pause.isEnded || !this.#isDriver()) return;
+    if (current.change === undefined || this.#pause.isStopped || !this.#isDriver()) return;
     const copied = await this.#copied(current);
     const next = (await this.#canRemoveLeaver(current))
       ? endChange(current)
@@ -147,10 +147,12 @@ export class RingChanges {
   /** Whether this node needs a no-op epoch to regain its vote, and its peers can form a quorum. */
   #needsNoOpEpoch({ owners }: Ring): boolean {
     const { node, replicas, ring } = this.#context;
-    if (ring.hasVote || ring.isUncertain || this.#pause.isEnded) return false;
-    const voters = [...new Set(owners)];
-    const available = voters.filter((voter) => voter !== node && replicas.servesReads(voter));
-    return available.length >= requiredAcks('QUORUM', voters.length);
+    if (ring.hasVote || ring.isUncertain || this.#pause.isStopped) return false;
+    const acceptors = [...new Set(owners)];
+    const available = acceptors.filter(
+      (acceptor) => acceptor !== node && replicas.servesReads(acceptor),
+    );
+    return available.length >= requiredAcks('QUORUM', acceptors.length);
   }
 
   #isDriver(): boolean {
@@ -167,7 +169,7 @@ export class RingChanges {
     const { leaver, without = [] } = ring.change ?? {};
     if (leaver === undefined || !areTokensSettled(ring)) return false;
     if (without.includes(leaver)) return true;
-    const request = { operation: 'hand-over', epoch: ring.epoch } as const;
+    const request = { operation: 'handoff-status', epoch: ring.epoch } as const;
     const reply = await askReplica(this.#context, leaver, request);
     return reply.outcome === 'copying' && reply.isDone;
   }
@@ -184,11 +186,11 @@ export class RingChanges {
         bootstrapping.set(node, [...(bootstrapping.get(node) ?? []), token]);
       }
     }
-    const request = { operation: 'read-arrivals', epoch: ring.epoch } as const;
+    const request = { operation: 'read-bootstrapped', epoch: ring.epoch } as const;
     const areBootstrapped = await Promise.all(
       [...bootstrapping].map(async ([node, tokens]) => {
         const reply = await askReplica(this.#context, node, request);
-        if (reply.outcome !== 'arrived') return false;
+        if (reply.outcome !== 'bootstrapped') return false;
         const complete = TokenSet.fromBytes(reply.tokens);
         return tokens.every((token) => complete.has(token));
       }),

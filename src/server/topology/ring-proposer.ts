@@ -62,7 +62,7 @@ export class RingProposer {
       (acceptor, reply) => {
         if (reply.outcome === 'ring-promised') proposer.addPromise(acceptor, reply.accepted);
         else proposer.addRefusal(acceptor);
-        if (reply.outcome === 'outvoted') {
+        if (reply.outcome === 'preempted') {
           this.#preemptedAt = laterClock(this.#preemptedAt, reply.promised.clock);
         }
       },
@@ -102,7 +102,7 @@ export class RingProposer {
       if (reply.outcome === 'refused' && reply.reason === 'not-now') {
         return { clock, node: drawId(random) };
       }
-      if (reply.outcome !== 'outvoted') return undefined;
+      if (reply.outcome !== 'preempted') return undefined;
       clock = reply.promised.clock + 1n;
     }
   }

@@ -58,7 +58,7 @@ export class ReplicaFollower {
    */
   async keysSince(position: ChangePosition, onKey: (mapKey: string) => boolean): Promise<boolean> {
     for (let since = position; !this.#context.hasEnded(); ) {
-      const reply = await this.#ask({ ...this.#pollRequest(since), isPatient: false });
+      const reply = await this.#ask({ ...this.#pollRequest(since), isLongPoll: false });
       if (reply?.outcome !== 'changes' || !reply.isComplete) return false;
       if (!reply.changes.every(({ key }) => onKey(bytesToMapKey(key)))) return false;
       if (!reply.hasMore) return true;
@@ -73,9 +73,9 @@ export class ReplicaFollower {
    */
   async retainsExpiriesSince(timeMs: number): Promise<boolean> {
     const { ring, tokens } = this.#context;
-    const reply = await this.#ask({ operation: 'read-seals' });
-    if (reply?.outcome !== 'floors') return false;
-    const closed = GcThresholds.fromBytes(reply.floors);
+    const reply = await this.#ask({ operation: 'read-closed-timestamps' });
+    if (reply?.outcome !== 'thresholds') return false;
+    const closed = GcThresholds.fromBytes(reply.thresholds);
     const watched = ring.current.tokensHeld(this.node).common(tokens).tokens();
     return watched.every((token) => clockToMs(closed.of(token)) <= timeMs);
   }
@@ -115,7 +115,7 @@ export class ReplicaFollower {
 
   #pollRequest(since: ChangePosition | undefined) {
     const { start: key, end } = this.#context.range;
-    return { operation: 'watch', key, end, since, isPatient: true } as const;
+    return { operation: 'watch', key, end, since, isLongPoll: true } as const;
   }
 
   async #ask(

@@ -8,7 +8,7 @@ import type { ChangePosition } from '../protocol/watch-messages.ts';
  * The resume position of a watch: for each replica, the offset in its change log up to which all
  * changes are settled. It is valid at every node.
  *
- * The encoding, `1 RANGE TIME NODE:MEMORY:NUMBER …`, is opaque to clients.
+ * The encoding, `1 RANGE TIME NODE:RUN:NUMBER …`, is opaque to clients.
  */
 export interface WatchPosition {
   readonly places: ReadonlyMap<string, ChangePosition>;
@@ -20,7 +20,7 @@ const formatVersion = '1';
 
 export function encodePosition(range: KeyRange, position: WatchPosition): Uint8Array {
   const places = [...position.places].map(
-    ([node, { memory, number }]) => `${node}:${memory.toString(16)}:${number}`,
+    ([node, { runId, number }]) => `${node}:${runId.toString(16)}:${number}`,
   );
   const timeMs = Math.floor(position.timeMs);
   return encodeText([formatVersion, rangeHash(range), timeMs, ...places].join(' '));
@@ -40,9 +40,9 @@ export function decodePosition(range: KeyRange, bytes: Uint8Array): WatchPositio
 }
 
 function parsePlace(place: string): readonly [string, ChangePosition] {
-  const [, node, memory, number] = /^([^:]+):([0-9a-f]{1,16}):(\d{1,15})$/.exec(place) ?? [];
+  const [, node, runId, number] = /^([^:]+):([0-9a-f]{1,16}):(\d{1,15})$/.exec(place) ?? [];
   if (node === undefined) throw invalidPosition('was not returned by a watch');
-  return [node, { memory: BigInt(`0x${memory}`), number: Number(number) }];
+  return [node, { runId: BigInt(`0x${runId}`), number: Number(number) }];
 }
 
 function invalidPosition(problem: string): QuorateError {

@@ -95,7 +95,7 @@ describe('the waiters of a lock', () => {
 
   it('exclude clients that ignore the queue, and overwrite a malformed queue', async () => {
     const keys = new MemoryKeys();
-    const options = { ttlMs: 30_000, patienceMs: 10_000, signal: undefined };
+    const options = { ttlMs: 30_000, retryForMs: 10_000, signal: undefined };
     const malformed = { tickets: [null], stalledMs: 0 };
     await keys.time.settle(
       keys.process('x').keys.put(queueKey, malformed, { ifAbsent: true, ttlMs: 60_000 }),

@@ -8,7 +8,7 @@ async function isFrozenAt(bytesPerMs: number): Promise<boolean> {
   const time = new SimulatedTime();
   const detector = new FailureDetector({
     clock: new SimulatedHost(time),
-    patienceMs: () => 50,
+    silenceMsMax: () => 50,
     silentSinceMs: () => 0,
     receivedBytes: () => time.nowMs * bytesPerMs,
     probe: () => new Promise(() => undefined),

@@ -41,7 +41,7 @@ describe('a write of an existing version', () => {
         stores.map(({ node, request }) => [node, request]),
         ['a', 'b', 'c'].map((node) => [
           node,
-          { operation: 'spread', epoch: 1, key: numberKey(0), record: { version, value } },
+          { operation: 'replicate', epoch: 1, key: numberKey(0), record: { version, value } },
         ]),
       );
       stores[0]?.reply(replicas.holds(version));
@@ -64,7 +64,7 @@ describe('a write of an existing version', () => {
 
   it('fails below the GC threshold and reports the reason', async () => {
     for (const { reply } of bringBack(undefined)) {
-      reply({ outcome: 'refused', reason: 'below-floor' });
+      reply({ outcome: 'refused', reason: 'below-gc-threshold' });
     }
     await settlePromises();
     assert.equal(outcome, 'REPLICA_FAILURE older than deletes that were forgotten');

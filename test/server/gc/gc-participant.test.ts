@@ -22,9 +22,9 @@ describe('GcParticipant', () => {
   let time: SimulatedTime;
   let clock: SimulatedHost;
   let disk: PowerCutTables;
-  let floors: GcThresholdStore;
+  let gcThresholds: GcThresholdStore;
   let member: GcParticipant;
-  let standing: { servesReads: boolean; takesWrites: boolean };
+  let status: { servesReads: boolean; takesWrites: boolean };
   let isClear: boolean;
   let doubted: Uint8Array[];
   let compared: number;
@@ -37,16 +37,16 @@ describe('GcParticipant', () => {
   let copies: string[];
 
   const restart = (isDurable = true, node = 'replica0') => {
-    floors = new GcThresholdStore(disk.tables);
+    gcThresholds = new GcThresholdStore(disk.tables);
     member = new GcParticipant({
       ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),
       node,
       tombstoneAgeMs: 60_000,
       isDurable,
       gcVotes: new GcVotes(disk.tables),
-      arrivals: noArrivals,
+      bootstrap: noArrivals,
       leases: { isAnyRunningBelow: () => false },
-      floors,
+      gcThresholds,
       storage: { versionOf: ([key = 0]) => versions.get(key), doubtedKeys: () => doubted },
       streamer: {
         copyFrom: () => assert.fail('the disk is not full'),
@@ -65,18 +65,18 @@ describe('GcParticipant', () => {
           send: ({ operation }, _deadlineMs, onReply) => {
             asked.push(`${node} ${operation}`);
             const theirs = floorsElsewhere.get(node);
-            onReply(theirs ? { outcome: 'floors', floors: theirs.toBytes() } : notNow);
+            onReply(theirs ? { outcome: 'thresholds', thresholds: theirs.toBytes() } : notNow);
           },
         }),
       },
       replica: {
-        get standing() {
-          return standing;
+        get status() {
+          return status;
         },
       },
       backlog: { isClear: () => isClear },
       onRaised: () => raised++,
-      compareFloors: async () => void compared++,
+      compareThresholds: async () => void compared++,
     });
   };
 
@@ -85,7 +85,7 @@ describe('GcParticipant', () => {
     clock = new SimulatedHost(time);
     startMs = clock.realtimeMs();
     disk = new PowerCutTables(clock);
-    standing = { servesReads: true, takesWrites: true };
+    status = { servesReads: true, takesWrites: true };
     isClear = true;
     doubted = [];
     compared = 0;
@@ -100,27 +100,27 @@ describe('GcParticipant', () => {
     restart();
   });
 
-  const ask = (request: GcRequest) => time.settle(member.answer(request));
+  const ask = (request: GcRequest) => time.settle(member.handle(request));
   const at = (ms: number) => clockAtMs(startMs + ms);
   const notNow: ReplicaReply = { outcome: 'refused', reason: 'not-now' };
   const join = (round: bigint, ms = -60_000, token = 7) =>
     ask({
-      operation: 'join-reclaim',
+      operation: 'gc-join',
       round,
       tokens: TokenSet.of([token]).toBytes(),
       clock: at(ms),
     });
   const open = (round: bigint, before = 0n) =>
     ask({
-      operation: 'open-reclaim',
+      operation: 'gc-open',
       round,
-      floors: noThresholds.with([7], () => before).toBytes(),
+      thresholds: noThresholds.with([7], () => before).toBytes(),
     });
-  const seal = (round: bigint) => ask({ operation: 'seal-reclaim', round });
-  const raise = (round: bigint) => ask({ operation: 'raise-reclaim', round });
-  const isDone = (reply: ReplicaReply) => reply.outcome === 'floors';
+  const seal = (round: bigint) => ask({ operation: 'gc-close', round });
+  const raise = (round: bigint) => ask({ operation: 'gc-raise', round });
+  const isDone = (reply: ReplicaReply) => reply.outcome === 'thresholds';
   const floorIn = (reply: ReplicaReply) =>
-    reply.outcome === 'floors' ? GcThresholds.fromBytes(reply.floors).of(7) : undefined;
+    reply.outcome === 'thresholds' ? GcThresholds.fromBytes(reply.thresholds).of(7) : undefined;
   const sealAt = async (round: bigint, ms: number) => {
     for (const reply of [await join(round, ms), await open(round), await seal(round)]) {
       assert.ok(isDone(reply));
@@ -130,17 +130,26 @@ describe('GcParticipant', () => {
   it('persists the closed timestamp and then the raised threshold', async () => {
     const clockWanted = at(-60_000);
     await sealAt(1n, -60_000);
-    assert.deepEqual([floors.closedTimestampOf(7), floors.gcThresholdOf(7)], [clockWanted, 0n]);
+    assert.deepEqual(
+      [gcThresholds.closedTimestampOf(7), gcThresholds.gcThresholdOf(7)],
+      [clockWanted, 0n],
+    );
     disk.cut();
     restart();
-    assert.deepEqual([floors.closedTimestampOf(7), floors.gcThresholdOf(7)], [clockWanted, 0n]);
+    assert.deepEqual(
+      [gcThresholds.closedTimestampOf(7), gcThresholds.gcThresholdOf(7)],
+      [clockWanted, 0n],
+    );
     await sealAt(2n, -60_000);
     assert.equal(floorIn(await raise(2n)), at(-60_000));
     assert.equal(raised, 1);
     disk.cut();
     restart();
-    assert.equal(floorIn(await ask({ operation: 'read-floors' })), floors.closedTimestampOf(7));
-    assert.notEqual(floors.gcThresholdOf(7), 0n);
+    assert.equal(
+      floorIn(await ask({ operation: 'read-gc-thresholds' })),
+      gcThresholds.closedTimestampOf(7),
+    );
+    assert.notEqual(gcThresholds.gcThresholdOf(7), 0n);
   });
 
   it('rejects steps that are out of order or belong to an unknown round', async () => {
@@ -154,7 +163,7 @@ describe('GcParticipant', () => {
     disk.cut();
     restart();
     assert.deepEqual(await raise(1n), notNow);
-    assert.equal(floors.gcThresholdOf(7), 0n);
+    assert.equal(gcThresholds.gcThresholdOf(7), 0n);
   });
 
   it('ends a round when an overlapping one begins, even if it was ready to raise', async () => {
@@ -169,14 +178,14 @@ describe('GcParticipant', () => {
   it('reports a threshold that was being raised when the next round began', async () => {
     const clockWanted = at(-60_000);
     await sealAt(1n, -60_000);
-    const raising = member.answer({ operation: 'raise-reclaim', round: 1n });
+    const raising = member.handle({ operation: 'gc-raise', round: 1n });
     const joined = await join(2n);
     await time.settle(raising);
     assert.equal(floorIn(joined), clockWanted);
   });
 
   it('lists the keys of its tokens written below the new threshold during an open round', async () => {
-    const list = (key: Uint8Array) => ask({ operation: 'list-reclaim', round: 1n, key });
+    const list = (key: Uint8Array) => ask({ operation: 'gc-list', round: 1n, key });
     await join(1n);
     member.trackWrite(7, Uint8Array.of(1));
     assert.deepEqual(await list(none), notNow);
@@ -198,14 +207,14 @@ describe('GcParticipant', () => {
     assert.ok(second.outcome === 'listed' && second.next !== undefined);
     assert.deepEqual(second.keys, [{ key: Buffer.of(5), version: versionAt(5) }]);
     const last = await list(second.next);
-    assert.deepEqual(last, { outcome: 'listed', keys: [], damaged: [], next: second.next });
+    assert.deepEqual(last, { outcome: 'listed', keys: [], corrupt: [], next: second.next });
   });
 
   it('lists only durable writes, including those from the same batch', async () => {
     await join(1n);
     await open(1n);
-    const listed = member.answer({ operation: 'list-reclaim', round: 1n, key: none });
-    const listedLater = member.answer({ operation: 'list-reclaim', round: 1n, key: none });
+    const listed = member.handle({ operation: 'gc-list', round: 1n, key: none });
+    const listedLater = member.handle({ operation: 'gc-list', round: 1n, key: none });
     const stored = disk.tables.write([{ table: 'data', key: none9, value: none }]);
     void stored.then(() => versions.set(9, versionAt(9)));
     assert.ok((await time.settle(listed)).outcome === 'listed');
@@ -218,12 +227,12 @@ describe('GcParticipant', () => {
     await open(1n);
     for (let count = 0; count <= 250_000; count++) member.trackWrite(7, Uint8Array.of(1));
     assert.deepEqual(await seal(1n), notNow);
-    assert.equal(floors.closedTimestampOf(7), 0n);
+    assert.equal(gcThresholds.closedTimestampOf(7), 0n);
   });
 
   it('copies the tracked keys of all peers and resumes at its cursors', async () => {
     await sealAt(1n, -60_000);
-    const settle = () => ask({ operation: 'settle-reclaim', round: 1n });
+    const settle = () => ask({ operation: 'gc-settle', round: 1n });
     assert.ok(isDone(await settle()));
     assert.ok(isDone(await settle()));
     assert.deepEqual(copies, ['replica1 1 ', 'replica2 1 ', 'replica1 1 01', 'replica2 1 02']);
@@ -238,7 +247,7 @@ describe('GcParticipant', () => {
     assert.ok(ended !== undefined);
     let floorAtEnd: bigint | undefined;
     void ended.then(() => {
-      floorAtEnd = floors.gcThresholdOf(7);
+      floorAtEnd = gcThresholds.gcThresholdOf(7);
     });
     await raise(1n);
     assert.equal(floorAtEnd, at(-60_000));
@@ -252,8 +261,8 @@ describe('GcParticipant', () => {
 
   it('reopens its timestamp when the leader aborts', async () => {
     await sealAt(1n, -60_000);
-    assert.ok(isDone(await ask({ operation: 'end-reclaim', round: 1n })));
-    assert.equal(floors.closedTimestampOf(7), 0n);
+    assert.ok(isDone(await ask({ operation: 'gc-end', round: 1n })));
+    assert.equal(gcThresholds.closedTimestampOf(7), 0n);
     assert.deepEqual(await raise(1n), notNow);
   });
 
@@ -262,12 +271,12 @@ describe('GcParticipant', () => {
     floorsElsewhere.set('replica2', undefined);
     await sealAt(1n, -60_000);
     await time.advance(4_000);
-    assert.notEqual(floors.closedTimestampOf(7), 0n);
+    assert.notEqual(gcThresholds.closedTimestampOf(7), 0n);
     assert.deepEqual(await raise(1n), notNow);
     floorsElsewhere.set('replica2', noThresholds);
     await time.advance(4_000);
-    assert.equal(floors.closedTimestampOf(7), 0n);
-    assert.deepEqual(new Set(asked), new Set(['replica2 leave-reclaim']));
+    assert.equal(gcThresholds.closedTimestampOf(7), 0n);
+    assert.deepEqual(new Set(asked), new Set(['replica2 gc-leave']));
   });
 
   it('raises its threshold after a leader timeout if another replica has raised', async () => {
@@ -278,15 +287,15 @@ describe('GcParticipant', () => {
       noThresholds.with([7], () => at(-60_000)),
     );
     await time.advance(4_000);
-    assert.equal(floors.gcThresholdOf(7), at(-60_000));
+    assert.equal(gcThresholds.gcThresholdOf(7), at(-60_000));
     assert.equal(raised, 1);
   });
 
   it('rejects further steps after a peer made it leave the round', async () => {
     await sealAt(1n, -60_000);
-    assert.equal(floorIn(await ask({ operation: 'leave-reclaim', round: 1n })), 0n);
+    assert.equal(floorIn(await ask({ operation: 'gc-leave', round: 1n })), 0n);
     assert.deepEqual(await raise(1n), notNow);
-    assert.equal(floorIn(await ask({ operation: 'leave-reclaim', round: 9n })), 0n);
+    assert.equal(floorIn(await ask({ operation: 'gc-leave', round: 9n })), 0n);
   });
 
   it('reopens a closed timestamp that no replica has raised to', async () => {
@@ -294,7 +303,7 @@ describe('GcParticipant', () => {
     await join(2n);
     await open(2n, at(-90_000));
     assert.deepEqual(
-      [floors.closedTimestampOf(7), floors.gcThresholdOf(7)],
+      [gcThresholds.closedTimestampOf(7), gcThresholds.gcThresholdOf(7)],
       [at(-90_000), at(-90_000)],
     );
   });
@@ -304,7 +313,7 @@ describe('GcParticipant', () => {
     await raise(1n);
     await join(2n);
     await open(2n, 0n);
-    assert.equal(floors.closedTimestampOf(7), at(-60_000));
+    assert.equal(gcThresholds.closedTimestampOf(7), at(-60_000));
   });
 
   it('rejects a threshold above its closed timestamp and checks with its peers', async () => {
@@ -313,14 +322,14 @@ describe('GcParticipant', () => {
     assert.equal(compared, 1);
     assert.equal(await time.settle(member.raiseTo(7, at(-90_000))), false);
     assert.equal(compared, 2);
-    assert.equal(floors.gcThresholdOf(7), 0n);
+    assert.equal(gcThresholds.gcThresholdOf(7), 0n);
   });
 
   it('adopts a threshold from a peer if it has closed that timestamp', async () => {
     await sealAt(1n, -60_000);
-    const sealed = floors.closedTimestampOf(7);
+    const sealed = gcThresholds.closedTimestampOf(7);
     assert.equal(await time.settle(member.raiseTo(7, sealed)), true);
-    assert.equal(floors.gcThresholdOf(7), sealed);
+    assert.equal(gcThresholds.gcThresholdOf(7), sealed);
     assert.equal(compared, 0);
   });
 
@@ -339,11 +348,11 @@ describe('GcParticipant', () => {
 
   it('refuses a round as a rebuilding, full or in-memory replica', async () => {
     for (const change of [{ servesReads: false }, { takesWrites: false }]) {
-      standing = { servesReads: true, takesWrites: true, ...change };
+      status = { servesReads: true, takesWrites: true, ...change };
       assert.deepEqual(await join(1n), notNow);
       assert.ok(isDone(await join(1n, -60_000, 70)));
     }
-    standing = { servesReads: true, takesWrites: true };
+    status = { servesReads: true, takesWrites: true };
     restart(false);
     assert.deepEqual(await join(1n), notNow);
   });
@@ -360,7 +369,7 @@ describe('GcParticipant', () => {
     await open(1n);
     disk.isFull = true;
     assert.deepEqual(await seal(1n), notNow);
-    assert.equal(floors.gcThresholdOf(7), 0n);
+    assert.equal(gcThresholds.gcThresholdOf(7), 0n);
   });
 
   it('reports a threshold that a full disk rejected, because the next write persists it', async () => {
@@ -368,12 +377,12 @@ describe('GcParticipant', () => {
     await sealAt(1n, -60_000);
     disk.isFull = true;
     assert.deepEqual(await raise(1n), notNow);
-    assert.equal(floors.gcThresholdOf(7), 0n);
+    assert.equal(gcThresholds.gcThresholdOf(7), 0n);
     disk.isFull = false;
     await time.advance(2_000);
     assert.equal(floorIn(await join(2n)), clockWanted);
     await open(2n, clockWanted);
-    assert.equal(floors.gcThresholdOf(7), clockWanted);
+    assert.equal(gcThresholds.gcThresholdOf(7), clockWanted);
   });
 
   it('has no thresholds if their stored form is corrupt', async () => {
@@ -385,6 +394,6 @@ describe('GcParticipant', () => {
     entry.value[100] = (entry.value[100] ?? 0) ^ 1;
     tables.writeNow([{ table: 'meta', ...entry }]);
     restart();
-    assert.deepEqual([floors.gcThresholdOf(7), floors.closedTimestampOf(7)], [0n, 0n]);
+    assert.deepEqual([gcThresholds.gcThresholdOf(7), gcThresholds.closedTimestampOf(7)], [0n, 0n]);
   });
 });

@@ -130,7 +130,7 @@ describe('the import of a sorted batch', () => {
   it('stores nothing below the GC threshold of an empty range', async () => {
     const { cluster, engine, version, run } = await prepare();
     await cluster.time.settle(
-      cluster.engine('replica2').floors.raise([7], () => version.clock + 1n),
+      cluster.engine('replica2').gcThresholds.raise([7], () => version.clock + 1n),
     );
     assert.deepEqual(await run(), Array(3).fill(Outcome.BELOW_FLOOR));
     assert.equal(engine.storage.entryCount(), 0);

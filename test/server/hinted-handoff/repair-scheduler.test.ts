@@ -63,7 +63,7 @@ class Target implements ReplicaClient {
   /** The tokens and round of the last streaming request. */
   lastCopy() {
     const request = this.requests.at(-1);
-    assert.ok(request?.operation === 'copy');
+    assert.ok(request?.operation === 'repair-tokens');
     return { tokens: TokenSet.fromBytes(request.tokens).tokens(), round: request.round };
   }
 }
@@ -135,7 +135,7 @@ describe('RepairScheduler', () => {
     scheduler.wake();
     await time.advance(1_000);
     const [request] = target.requests;
-    assert.ok(request?.operation === 'spread' && target.requests.length === 1);
+    assert.ok(request?.operation === 'replicate' && target.requests.length === 1);
     assert.equal(formatHex(request.key), formatHex(keyOf(0)));
     assert.deepEqual(
       encodeRecord(request.key, request.record),
@@ -463,7 +463,7 @@ describe('RepairScheduler', () => {
     await target.answer();
     assert.deepEqual(
       target.requests.map(({ operation }) => operation),
-      ['spread', 'copy', 'spread'],
+      ['replicate', 'copy', 'replicate'],
     );
   });
 

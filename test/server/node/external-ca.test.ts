@@ -71,7 +71,7 @@ describe('certificates from an external CA', { skip: skipWithoutOpenssl }, () =>
           replicas,
           usersFile,
           tls: { ...own, isRequired: true },
-          doors: Number(node === 'b'),
+          workers: Number(node === 'b'),
         };
         const opened = await QuorateNode.open(
           { logger: silentLogger },

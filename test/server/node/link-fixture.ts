@@ -213,12 +213,12 @@ export class LinkFixture {
     const session = new PeerSession(
       realClock,
       {
-        service: { standing: healthyStatus, handle: () => undefined },
+        service: { status: healthyStatus, handle: () => undefined },
         ring: keeperOf(ringOf('a', 'b')),
         onHello: () => session.welcome(helloOf('b'), []),
         isOwnStream: () => true,
         mark: () => 0n,
-        news: () => sampleStats,
+        heartbeatStats: () => sampleStats,
         maySendRing: () => false,
         onEnded: () => {
           end.reason = 'ended';

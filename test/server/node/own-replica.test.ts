@@ -20,7 +20,7 @@ describe('OwnReplica', () => {
     const handled: (readonly ReplicaRequest[])[] = [];
     const replies: (readonly [number, ReplicaReply])[] = [];
     const own = new OwnReplica({
-      standing: { servesReads: true, takesWrites: true },
+      status: { servesReads: true, takesWrites: true },
       handle: (requests, respond) => {
         handled.push(requests);
         for (const [index, request] of requests.entries()) {

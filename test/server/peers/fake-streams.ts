@@ -17,7 +17,7 @@ export const healthyStatus = { servesReads: true, takesWrites: true } as const;
 export const sampleStats = {
   entries: 5,
   loads: Uint8Array.of(7),
-  debts: [{ node: 'c', count: 2, dirtyTokens: 0, sinceMs: 1 }],
+  backlogs: [{ node: 'c', count: 2, dirtyTokens: 0, sinceMs: 1 }],
   activity: [],
 } as const;
 
@@ -32,7 +32,7 @@ export function helloOf(node: string, change: Partial<Hello> = {}): Hello {
     epoch: 1,
     clockMs: 0,
     data: dataOf(''),
-    standing: healthyStatus,
+    status: healthyStatus,
     ...change,
   };
 }
@@ -120,7 +120,14 @@ export class FakeDialer implements FrameDialer {
   /** Responds to pending pings. */
   pong(clockMs = 0, mark = 0n): void {
     for (const { id } of this.stream.channel.take('ping')) {
-      this.answer({ kind: 'pong', id, clockMs, standing: healthyStatus, mark, news: sampleStats });
+      this.answer({
+        kind: 'pong',
+        id,
+        clockMs,
+        status: healthyStatus,
+        mark,
+        heartbeatStats: sampleStats,
+      });
     }
   }
 }

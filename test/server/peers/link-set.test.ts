@@ -76,8 +76,8 @@ describe('LinkSet', () => {
       incarnation: 100n,
       membership,
       clockMonitor,
-      service: { standing: healthyStatus, handle: () => undefined },
-      news: () => sampleStats,
+      service: { status: healthyStatus, handle: () => undefined },
+      heartbeatStats: () => sampleStats,
       ownData: own,
       peerData: {
         capabilitiesOf: () => [],
@@ -321,7 +321,7 @@ describe('LinkSet', () => {
   it('reports the replica status from the latest hello or pong', () => {
     void links.start();
     const rebuilding = { servesReads: false, takesWrites: true };
-    dialerTo('b').answer(welcomeOf({ ...hello('b'), standing: rebuilding }));
+    dialerTo('b').answer(welcomeOf({ ...hello('b'), status: rebuilding }));
     assert.deepEqual(links.replicaStatusOf('b'), rebuilding);
     dialerTo('b').pong();
     assert.deepEqual(links.replicaStatusOf('b'), healthyStatus);

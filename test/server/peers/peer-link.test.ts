@@ -198,7 +198,7 @@ describe('PeerLink', () => {
     old?.handlers.onFrame(welcomeOf(helloOf('b')));
     assert.equal(link.isLive(), false);
     welcome();
-    old?.handlers.onClosed('late news');
+    old?.handlers.onClosed('late heartbeatStats');
     assert.equal(link.isLive(), true);
   });
 
@@ -282,9 +282,9 @@ describe('PeerLink', () => {
         kind: 'pong',
         id: 99,
         clockMs: 0,
-        standing: healthyStatus,
+        status: healthyStatus,
         mark,
-        news: sampleStats,
+        heartbeatStats: sampleStats,
       });
     }
     assert.deepEqual(

@@ -22,7 +22,7 @@ const options = {
   isOwnStream: (node: string, stream: bigint) => node === 'a' && stream === 8n,
   maySendRing: () => true,
   mark: () => 4n,
-  news: () => sampleStats,
+  heartbeatStats: () => sampleStats,
 };
 
 describe('PeerSession', () => {
@@ -43,7 +43,7 @@ describe('PeerSession', () => {
     ended = 0;
     onHello = (_hello, _stream, greeted) => greeted.welcome(helloOf('b'), []);
     const service = {
-      standing: healthyStatus,
+      status: healthyStatus,
       handle: (requests: readonly ReplicaRequest[], onReply: typeof respond) => {
         batches.push(requests);
         respond = onReply;
@@ -116,9 +116,9 @@ describe('PeerSession', () => {
         kind: 'pong',
         id: 9,
         clockMs: clock.realtimeMs(),
-        standing: healthyStatus,
+        status: healthyStatus,
         mark: 4n,
-        news: sampleStats,
+        heartbeatStats: sampleStats,
       },
     ]);
   });
@@ -159,8 +159,8 @@ describe('PeerSession', () => {
   const long = textRecord(versionAt(1), 'x'.repeat(600_000));
   const key = new Uint8Array(1_024);
   const proposal = { ballot: versionAt(1), record: long };
-  const prepared = { isPromised: true, isWhole: true, known: undefined } as const;
-  const position = { memory: 1n, number: 9 };
+  const prepared = { isPromised: true, hasFullValue: true, known: undefined } as const;
+  const position = { runId: 1n, number: 9 };
   const keyed = Array.from({ length: 600 }, () => ({ key, version: versionAt(1) }));
   for (const reply of [
     { ...done, record: long },
@@ -168,7 +168,7 @@ describe('PeerSession', () => {
     { outcome: 'prepared', ...prepared, version: undefined, record: undefined, proposal },
     { outcome: 'proposals', promised: 1n, proposals: [{ key, ...proposal }], next: undefined },
     { outcome: 'changes', changes: keyed, position, isComplete: true, hasMore: false },
-    { outcome: 'listed', keys: keyed, damaged: [], next: undefined },
+    { outcome: 'listed', keys: keyed, corrupt: [], next: undefined },
   ] as const) {
     it(`splits replies into frames of at most 1 MiB: ${reply.outcome}`, async () => {
       greet();
@@ -250,7 +250,7 @@ describe('PeerSession', () => {
     const reply = { outcome: 'ok', version: versionAt(1), record, clockMs: 0 } as const;
     let valuesRead = 0;
     const service = {
-      standing: healthyStatus,
+      status: healthyStatus,
       handle: (requests: readonly ReplicaRequest[], answer: typeof respond) => {
         for (const index of requests.keys()) {
           valuesRead++;
@@ -283,7 +283,7 @@ describe('PeerSession', () => {
     const reply = { outcome: 'ok', version: versionAt(1), record, clockMs: 0 } as const;
     let valuesRead = 0;
     const service = {
-      standing: healthyStatus,
+      status: healthyStatus,
       handle: (requests: readonly ReplicaRequest[], answer: typeof respond) => {
         valuesRead += requests.length;
         for (const index of requests.keys()) answer(index, reply);

@@ -18,7 +18,7 @@ describe('AntiEntropy', () => {
   let tables: MemoryTables;
   let compared: string[];
   let away: Set<string>;
-  let found: Pick<CopyProgress, 'copied' | 'damaged'>;
+  let found: Pick<CopyProgress, 'copied' | 'corrupt'>;
   let comparison: AntiEntropy;
 
   const begin = () => {
@@ -50,7 +50,7 @@ describe('AntiEntropy', () => {
     time = new SimulatedTime();
     clock = new SimulatedHost(time);
     tables = new MemoryTables({ clock: new SystemClock() });
-    [compared, away, found] = [[], new Set(), { copied: 0, damaged: [] }];
+    [compared, away, found] = [[], new Set(), { copied: 0, corrupt: [] }];
     begin();
     await time.advance(hourMs);
   });
@@ -97,7 +97,7 @@ describe('AntiEntropy', () => {
   });
 
   it('retries a comparison that found a corrupt record', async () => {
-    found = { copied: 0, damaged: [Uint8Array.of(1)] };
+    found = { copied: 0, corrupt: [Uint8Array.of(1)] };
     await time.advance(24 * hourMs);
     const after = compared.length;
     await time.advance(hourMs);

@@ -30,7 +30,7 @@ const ring = new Ring({
 /** Each key is on three of four nodes; a compares itself with the others. */
 describe('GroupComparison', () => {
   const clock = new SimulatedHost(new SimulatedTime());
-  const context = { ...contextOf(clock, ring), floors: { gcThresholdOf: () => 0n } };
+  const context = { ...contextOf(clock, ring), gcThresholds: { gcThresholdOf: () => 0n } };
   let storages: ReadonlyMap<string, DurableStorage>;
   let digests: ReadonlyMap<string, SharedDigests>;
   /** The number of key scans. */
@@ -86,7 +86,7 @@ describe('GroupComparison', () => {
       send: (request, _deadlineMs, onReply) => {
         questions++;
         assert.ok(request.operation === 'digest');
-        onReply(node === away ? refused('not-sent') : digestsOf(node).answer(request));
+        onReply(node === away ? refused('not-sent') : digestsOf(node).handle(request));
       },
     }),
   };

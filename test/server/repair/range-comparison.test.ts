@@ -29,7 +29,7 @@ const ring = new Ring({
 /** Two replicas that hold 9,000 keys; the first compares itself with the second. */
 describe('RangeComparison', () => {
   const clock = new SimulatedHost(new SimulatedTime());
-  const context = { ...contextOf(clock, ring), floors: { gcThresholdOf: () => 0n } };
+  const context = { ...contextOf(clock, ring), gcThresholds: { gcThresholdOf: () => 0n } };
   let own: DurableStorage;
   let other: DurableStorage;
   let questions: number;

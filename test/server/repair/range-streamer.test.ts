@@ -113,10 +113,10 @@ describe('RangeStreamer', () => {
 
   it('accepts records below the closed timestamp only from a source with that GC threshold', async () => {
     const [key, clock] = [keyOf(5, 1), at(-10).clock];
-    const thresholdExchange = (node: string) => cluster.engine(node).floors;
+    const thresholdExchange = (node: string) => cluster.engine(node).gcThresholds;
     await give('replica1', key, 'lost here', at(-20));
     await give('replica2', key, 'lost here', at(-20));
-    await cluster.time.settle(thresholdExchange('replica0').seal([5], () => clock));
+    await cluster.time.settle(thresholdExchange('replica0').setClosedTimestamps([5], () => clock));
     assert.equal(await copied(7n, [5]), true);
     assert.equal(held(key), undefined);
     await cluster.time.settle(thresholdExchange('replica2').raise([5], () => clock));
@@ -131,15 +131,15 @@ describe('RangeStreamer', () => {
   });
 
   it('copies accepted proposals except for locally corrupt keys', async () => {
-    const [damaged, whole] = [keyOf(5, 1), keyOf(5, 2)];
-    const origin = { madeAt: at(-10).clock, requestId: 'a', restsOn: undefined };
+    const [corrupt, whole] = [keyOf(5, 1), keyOf(5, 2)];
+    const origin = { madeAt: at(-10).clock, requestId: 'a', keyAbsentSince: undefined };
     const record = { version: { ...at(-20), number: 1 }, value: undefined, origin };
     const source = cluster.engine('replica1').storage;
-    for (const key of [damaged, whole]) {
+    for (const key of [corrupt, whole]) {
       await cluster.time.settle(source.propose(key, { ballot: at(-10), record }));
     }
     const { streamer, storage } = cluster.engine('replica0');
-    await cluster.time.settle(storage.markCorrupt([damaged]));
+    await cluster.time.settle(storage.markCorrupt([corrupt]));
     const copied = streamer.copyProposals('replica1', TokenSet.of([5]));
     assert.notEqual(await cluster.time.settle(copied), undefined);
     assert.deepEqual(storage.proposalOf(whole)?.record.version, record.version);

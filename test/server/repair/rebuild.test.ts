@@ -24,7 +24,7 @@ class Node {
   readonly events: string[] = [];
   epoch = 1;
   copyFrom: CopyFrom = async (_source, _tokens, { onProgress } = {}) => {
-    await onProgress?.({ next: undefined, copied: 1, damaged: [] });
+    await onProgress?.({ next: undefined, copied: 1, corrupt: [] });
     return true;
   };
   saveFails = 0;
@@ -189,7 +189,7 @@ describe('Rebuild', () => {
     const node = new Node();
     node.copyFrom = async (source, _tokens, { onProgress } = {}) => {
       const next = source === 'b' ? undefined : encodeText('m');
-      await onProgress?.({ next, copied: 5, damaged: [] });
+      await onProgress?.({ next, copied: 5, corrupt: [] });
       return source === 'b';
     };
     const first = node.rebuild();

@@ -16,12 +16,12 @@ describe('advisory leases', () => {
   });
 
   const take = (round: bigint, key = numberKey(1)) => {
-    void Promise.resolve(turns.answer({ operation: 'take-turn', key, round })).then(({ outcome }) =>
-      log.push(`${round} ${outcome}`),
+    void Promise.resolve(turns.handle({ operation: 'acquire-advisory-lease', key, round })).then(
+      ({ outcome }) => log.push(`${round} ${outcome}`),
     );
   };
   const end = (round: bigint) => {
-    turns.answer({ operation: 'end-turn', key: numberKey(1), round });
+    turns.handle({ operation: 'release-advisory-lease', key: numberKey(1), round });
     return settlePromises();
   };
 

@@ -35,15 +35,15 @@ describe('KeyAcceptor', () => {
     storage = new DurableStorage(tables);
     replica = new Replica({
       leases: { isRunning: () => undefined, note: () => {} },
-      arrivals: noArrivals,
+      bootstrap: noArrivals,
       ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),
       hybridClock: new HybridClock(),
       storage,
       changes: new RecentChanges({ clock, storage, incarnation: 1n }),
       copies: { want: () => assert.fail('nothing is copied'), fetch: async () => {} },
-      floors: new GcThresholdStore(tables),
-      reclaim: {
-        answer: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),
+      gcThresholds: new GcThresholdStore(tables),
+      gcRounds: {
+        handle: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),
         trackedBelow: () => 0n,
         trackWrite: () => {},
         untilReopened: () => undefined,
@@ -52,7 +52,7 @@ describe('KeyAcceptor', () => {
       promises: new PromisedBallots(tables, 0n),
       outcomes: new OutcomeCache(0n),
       knowsThresholds: () => true,
-      sharedDigests: { answer: () => assert.fail('nothing is compared') },
+      sharedDigests: { handle: () => assert.fail('nothing is compared') },
       hasHandedOver: () => false,
     });
     await time.settle(storage.applyBatch([{ key, record: textRecord(at(1)) }]));
@@ -80,7 +80,7 @@ describe('KeyAcceptor', () => {
       ballot,
       proposal: {
         ...textRecord(version),
-        origin: { madeAt: ballot.clock, requestId, restsOn: undefined },
+        origin: { madeAt: ballot.clock, requestId, keyAbsentSince: undefined },
       },
     });
 
@@ -122,11 +122,11 @@ describe('KeyAcceptor', () => {
   it('commits a proposal with the same flush that accepts it', async () => {
     const record = {
       ...textRecord(versionAfter(at(1))),
-      origin: { madeAt: at(20).clock, requestId: 'r', restsOn: undefined },
+      origin: { madeAt: at(20).clock, requestId: 'r', keyAbsentSince: undefined },
     };
     const outcomes: string[] = [];
     const accepted = { operation: 'accept', key, ballot: at(20), proposal: record } as const;
-    const stored = { operation: 'spread', key, record } as const;
+    const stored = { operation: 'replicate', key, record } as const;
     replica.handle([accepted, stored], (_index, { outcome }) => outcomes.push(outcome));
     assert.deepEqual(outcomes, []);
     await time.advance(50);
@@ -144,7 +144,7 @@ describe('KeyAcceptor', () => {
         ballot: at(20),
         proposal: {
           ...textRecord(version),
-          origin: { madeAt: at(madeAtMs).clock, requestId: 'r', restsOn: undefined },
+          origin: { madeAt: at(madeAtMs).clock, requestId: 'r', keyAbsentSince: undefined },
         },
         isDecisive: true,
       });
@@ -159,7 +159,7 @@ describe('KeyAcceptor', () => {
   it('rejects a ballot below its promise and reports the promise', async () => {
     await prepare(at(20));
     const next = versionAfter(at(1));
-    assert.deepEqual(await accept(at(10), next), { outcome: 'outvoted', promised: at(20) });
+    assert.deepEqual(await accept(at(10), next), { outcome: 'preempted', promised: at(20) });
     assert.equal((await accept(at(20), next)).outcome, 'ok');
     const reply = await prepare(at(30));
     assert.ok(reply.outcome === 'prepared');

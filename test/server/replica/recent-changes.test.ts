@@ -45,9 +45,9 @@ describe('RecentChanges', () => {
     held.set(key, versionAt(number));
     changes.note(encodeText(key), versionAt(number));
   };
-  const ask = async (prefix: string, since: ChangePosition | undefined, isPatient = false) => {
+  const ask = async (prefix: string, since: ChangePosition | undefined, isLongPoll = false) => {
     const { start: key, end } = rangeOfPrefix(encodeText(prefix));
-    return changes.answer({ operation: 'watch', key, end, since, isPatient });
+    return changes.handle({ operation: 'watch', key, end, since, isLongPoll });
   };
   const told = ({ changes: keyed }: ChangesReply) =>
     keyed.map(({ key }) => Buffer.from(key).toString());
@@ -84,8 +84,8 @@ describe('RecentChanges', () => {
 
   it('holds a long poll for one key until that key changes', async () => {
     const { start: key, end } = rangeOfKey(encodeText('a'));
-    const question = { operation: 'watch', key, end, since: start, isPatient: true } as const;
-    const answer = Promise.resolve(changes.answer(question));
+    const question = { operation: 'watch', key, end, since: start, isLongPoll: true } as const;
+    const answer = Promise.resolve(changes.handle(question));
     store('ab', 1);
     store('a', 2);
     assert.deepEqual(told(await time.settle(answer, 1)), ['a']);
@@ -107,7 +107,7 @@ describe('RecentChanges', () => {
 
   it('reports a position that is no longer in the log', async () => {
     const { position } = await ask('', start);
-    assert.equal((await ask('', { ...position, memory: 6n })).isComplete, false);
+    assert.equal((await ask('', { ...position, runId: 6n })).isComplete, false);
     assert.equal((await ask('', { ...position, number: position.number + 1 })).isComplete, false);
     for (let number = 0; number <= 128 * 1024; number++) store('x', number);
     assert.equal((await ask('', position)).isComplete, false);

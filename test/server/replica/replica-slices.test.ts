@@ -27,7 +27,7 @@ describe('listing one token with a hash partitioner', () => {
   it('finds all its keys without reading the records of other tokens', async () => {
     const clock = new SimulatedHost(new SimulatedTime());
     const storage = new CountedStorage(new MemoryTables({ clock: new SystemClock() }));
-    const floors = new GcThresholdStore(new MemoryTables({ clock }));
+    const gcThresholds = new GcThresholdStore(new MemoryTables({ clock }));
     const ring = new Ring({
       epoch: 1,
       partitioner: hashPartitioner,
@@ -37,7 +37,7 @@ describe('listing one token with a hash partitioner', () => {
     const replica = new ReplicaSlices({
       ...contextOf(clock, ring),
       storage,
-      floors,
+      gcThresholds,
     });
     const version = { clock: 1n, node: 'a' };
     const value = { kind: 'text', bytes: encodeText('x') } as const;

@@ -39,13 +39,13 @@ class SlowStorage extends DurableStorage {
   readonly batches: (readonly KeyedRecord[])[] = [];
   readonly flushes: (() => void)[] = [];
   failure: Error | undefined;
-  damaged: Uint8Array | undefined;
+  corrupt: Uint8Array | undefined;
   isClockKnown = true;
   /** The version that is written but not yet durable. */
   onTheWay: Version | undefined;
 
   override get(key: Uint8Array): VersionedValue | undefined {
-    if (this.damaged?.[0] === key[0]) throw new QuorateError('RECORD_DAMAGED');
+    if (this.corrupt?.[0] === key[0]) throw new QuorateError('RECORD_DAMAGED');
     const record = super.get(key);
     const { value } = record ?? {};
     return (
@@ -65,8 +65,8 @@ class SlowStorage extends DurableStorage {
     return this.isClockKnown ? super.newestClock() : undefined;
   }
 
-  override damagedKeys(): readonly Uint8Array[] {
-    return this.damaged === undefined ? [] : [this.damaged];
+  override corruptKeys(): readonly Uint8Array[] {
+    return this.corrupt === undefined ? [] : [this.corrupt];
   }
 
   override async applyBatch(records: readonly KeyedRecord[]): Promise<readonly Version[]> {
@@ -92,8 +92,8 @@ describe('Replica', () => {
   let replica: Replica;
   let replies: [number, ReplicaReply][];
   let wishes: number[][];
-  let floors: GcThresholdStore;
-  let reclaim: GcRounds;
+  let gcThresholds: GcThresholdStore;
+  let gcRounds: GcRounds;
   let watched: bigint;
   let noted: number[];
   let isFloorKnown: boolean;
@@ -125,17 +125,17 @@ describe('Replica', () => {
     };
     fetches = 0;
     heldElsewhere = undefined;
-    floors = new GcThresholdStore(new MemoryTables({ clock }));
+    gcThresholds = new GcThresholdStore(new MemoryTables({ clock }));
     watched = 0n;
     noted = [];
-    reclaim = {
-      answer: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),
+    gcRounds = {
+      handle: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),
       trackedBelow: () => watched,
       trackWrite: (token) => noted.push(token),
       untilReopened: () => undefined,
       raiseTo: async (token, floor) => {
-        if (floor > floors.closedTimestampOf(token)) return false;
-        await floors.raise([token], () => floor);
+        if (floor > gcThresholds.closedTimestampOf(token)) return false;
+        await gcThresholds.raise([token], () => floor);
         return true;
       },
     };
@@ -151,15 +151,15 @@ describe('Replica', () => {
       hybridClock,
       storage,
       copies,
-      floors,
-      reclaim,
+      gcThresholds,
+      gcRounds,
       changes,
       ...votes,
       knowsThresholds,
     };
     replica = new Replica({
       leases: { isRunning: () => undefined, note: () => {} },
-      arrivals: noArrivals,
+      bootstrap: noArrivals,
       ...context,
       logger: { ...silentLogger, warn: (event) => warnings.push(event) },
       ...parts,
@@ -173,7 +173,7 @@ describe('Replica', () => {
   const handle = (...requests: ReplicaRequest[]) =>
     replica.handle(requests, (index, reply) => replies.push([index, reply]));
   const aheadBy = (ms: number) => ({ clock: clockAtMs(clock.realtimeMs() + ms), node: 'b' });
-  const storing = (operation: 'store' | 'spread', version: Version, key = 7) =>
+  const storing = (operation: 'store' | 'replicate', version: Version, key = 7) =>
     ({ operation, key: numberKey(key), record: textRecord(version) }) as const;
   const answered = (version: Version) => ({
     outcome: 'ok' as const,
@@ -249,7 +249,7 @@ describe('Replica', () => {
 
   it('applies all stores that arrive together in one batch', async () => {
     const [older, newer] = [aheadBy(0), aheadBy(1)];
-    handle(storing('store', newer, 1), storing('spread', older, 2), storing('store', older, 1));
+    handle(storing('store', newer, 1), storing('replicate', older, 2), storing('store', older, 1));
     assert.equal(storage.batches.length, 1);
     await storage.flush();
     assert.deepEqual(replies, [
@@ -280,7 +280,7 @@ describe('Replica', () => {
 
   it('accepts an existing version up to a day ahead of its clock', async () => {
     const version = aheadBy(dayMs);
-    handle(storing('spread', version));
+    handle(storing('replicate', version));
     await storage.flush();
     assert.deepEqual(replies, [[0, answered(version)]]);
     assert.equal(fetches, 0);
@@ -288,19 +288,19 @@ describe('Replica', () => {
 
   it('accepts a version further ahead only if another replica holds it', async () => {
     const version = aheadBy(dayMs + 1);
-    const spread = storing('spread', version);
-    handle(spread);
+    const replicate = storing('replicate', version);
+    handle(replicate);
     await settlePromises();
     assert.deepEqual(replies, [[0, { outcome: 'refused', reason: 'clock-ahead' }]]);
     assert.equal(storage.get(numberKey(7)), undefined);
     heldElsewhere = version;
-    handle(spread);
+    handle(replicate);
     // One flush for the copy, one for what follows it.
     await storage.flush();
     await storage.flush();
     assert.deepEqual(replies.at(-1), [0, answered(version)]);
     assert.equal(fetches, 2);
-    handle(spread);
+    handle(replicate);
     await settlePromises();
     assert.deepEqual(replies.at(-1), [0, answered(version)]);
     assert.equal(fetches, 2);
@@ -309,7 +309,7 @@ describe('Replica', () => {
   it('refuses all requests for a token that it does not own', async () => {
     const key = numberKey(64);
     handle({ operation: 'read-value', key }, { operation: 'query-version', key });
-    handle(storing('spread', aheadBy(0), 64));
+    handle(storing('replicate', aheadBy(0), 64));
     const refused = { outcome: 'refused', reason: 'not-a-replica' };
     assert.deepEqual(replies, [
       [0, refused],
@@ -331,9 +331,9 @@ describe('Replica', () => {
   });
 
   it('advances its clock to stored versions, unless they are too far ahead', () => {
-    handle(storing('spread', aheadBy(400)));
+    handle(storing('replicate', aheadBy(400)));
     assert.equal(hybridClock.next(clock.realtimeMs()), aheadBy(400).clock + 1n);
-    handle(storing('spread', aheadBy(3_600_000)));
+    handle(storing('replicate', aheadBy(3_600_000)));
     assert.equal(hybridClock.next(clock.realtimeMs()), aheadBy(400).clock + 2n);
   });
 
@@ -348,7 +348,7 @@ describe('Replica', () => {
       { operation: 'list', key, tokens: TokenSet.of([7]).toBytes() },
       { operation: 'compare', compared: [{ key, version }] },
       { operation: 'query-clock' },
-      storing('spread', version),
+      storing('replicate', version),
     );
     await storage.flush();
     const refused = { outcome: 'refused', reason: 'rebuilding' };
@@ -370,17 +370,17 @@ describe('Replica', () => {
     replica.setStatus({ takesWrites: true });
     replies = [];
     storage.failure = new StorageError('NO_SPACE');
-    handle(storing('spread', aheadBy(0)));
+    handle(storing('replicate', aheadBy(0)));
     await storage.flush();
     assert.deepEqual(replies, [[0, refused]]);
   });
 
   it('never reports a corrupt record as absent', () => {
-    storage.damaged = numberKey(7);
+    storage.corrupt = numberKey(7);
     for (const operation of ['read-value', 'read-version', 'query-version'] as const) {
       handle({ operation, key: numberKey(7) }, { operation, key: numberKey(8) });
       assert.deepEqual(replies.splice(0), [
-        [0, { outcome: 'refused', reason: 'damaged' }],
+        [0, { outcome: 'refused', reason: 'corrupt' }],
         [1, { ...answered(aheadBy(0)), version: undefined }],
       ]);
     }
@@ -389,15 +389,15 @@ describe('Replica', () => {
     list(7);
     list(8);
     assert.deepEqual(replies, [
-      [0, { outcome: 'listed', keys: [], damaged: [numberKey(7)], next: undefined }],
-      [0, { outcome: 'listed', keys: [], damaged: [], next: undefined }],
+      [0, { outcome: 'listed', keys: [], corrupt: [numberKey(7)], next: undefined }],
+      [0, { outcome: 'listed', keys: [], corrupt: [], next: undefined }],
     ]);
   });
 
   it('refuses hints during a rebuild until the GC thresholds are known', async () => {
     replica.setStatus({ servesReads: false });
     isFloorKnown = false;
-    handle(storing('spread', aheadBy(0), 1), storing('store', aheadBy(0), 2));
+    handle(storing('replicate', aheadBy(0), 1), storing('store', aheadBy(0), 2));
     await storage.flush();
     assert.deepEqual(replies, [
       [0, { outcome: 'refused', reason: 'rebuilding' }],
@@ -418,13 +418,13 @@ describe('Replica', () => {
       }
       return replies.splice(0).map(([, reply]) => reply);
     };
-    const belowFloor = { outcome: 'refused', reason: 'below-floor' };
+    const belowFloor = { outcome: 'refused', reason: 'below-gc-threshold' };
     const below = () => aheadBy(-10_001);
     const above = () => aheadBy(-9_999);
 
     beforeEach(async () => {
-      await time.settle(floors.seal([7], () => floor().clock));
-      await time.settle(floors.raise([7], () => floor().clock));
+      await time.settle(gcThresholds.setClosedTimestamps([7], () => floor().clock));
+      await time.settle(gcThresholds.raise([7], () => floor().clock));
     });
 
     it('reports an absent key with the threshold of its own token', () => {
@@ -438,7 +438,7 @@ describe('Replica', () => {
       assert.deepEqual(ask(7), [answered(floor()), answered(floor()), answered(floor())]);
       handle({ operation: 'list', key: numberKey(0), tokens: TokenSet.of([7]).toBytes() });
       assert.deepEqual(replies, [
-        [0, { outcome: 'listed', keys: [], damaged: [], next: undefined }],
+        [0, { outcome: 'listed', keys: [], corrupt: [], next: undefined }],
       ]);
     });
 
@@ -466,7 +466,11 @@ describe('Replica', () => {
 
     it('refuses unknown records below the threshold from any source, and accepts newer ones', async () => {
       await hold(7, { version: aheadBy(-20_000), value: undefined });
-      handle(storing('store', below()), storing('spread', below()), storing('spread', above()));
+      handle(
+        storing('store', below()),
+        storing('replicate', below()),
+        storing('replicate', above()),
+      );
       await storage.flush();
       assert.deepEqual(replies, [
         [0, belowFloor],
@@ -477,7 +481,7 @@ describe('Replica', () => {
 
     it('acknowledges a record that it already holds, even below the threshold', async () => {
       await hold(7, textRecord(below()));
-      handle(storing('spread', below()), storing('spread', aheadBy(-20_000)));
+      handle(storing('replicate', below()), storing('replicate', aheadBy(-20_000)));
       await storage.flush();
       assert.deepEqual(replies, [
         [0, answered(below())],
@@ -499,21 +503,21 @@ describe('Replica', () => {
 
     it('adopts the threshold of another replica if it has closed that timestamp', async () => {
       const gcThresholdOf = (ms: number) => ({ clock: aheadBy(ms).clock, node: '!' });
-      const spread = async (ms: number) => {
+      const replicate = async (ms: number) => {
         const record = { version: gcThresholdOf(ms), value: undefined };
-        handle({ operation: 'spread', key: numberKey(7), record });
+        handle({ operation: 'replicate', key: numberKey(7), record });
         await time.advance(0);
         return replies.pop()?.[1];
       };
       const rebuilding = { outcome: 'refused', reason: 'rebuilding' };
-      assert.deepEqual(await spread(-9_000), rebuilding);
-      await time.settle(floors.seal([7], () => gcThresholdOf(-9_000).clock));
-      assert.deepEqual(await spread(-9_000), answered(gcThresholdOf(-9_000)));
-      assert.equal(floors.gcThresholdOf(7), gcThresholdOf(-9_000).clock);
+      assert.deepEqual(await replicate(-9_000), rebuilding);
+      await time.settle(gcThresholds.setClosedTimestamps([7], () => gcThresholdOf(-9_000).clock));
+      assert.deepEqual(await replicate(-9_000), answered(gcThresholdOf(-9_000)));
+      assert.equal(gcThresholds.gcThresholdOf(7), gcThresholdOf(-9_000).clock);
       assert.equal(storage.entryCount(), 0);
       await hold(7, textRecord(above()));
-      await time.settle(floors.seal([7], () => gcThresholdOf(0).clock));
-      assert.deepEqual(await spread(0), { outcome: 'refused', reason: 'damaged' });
+      await time.settle(gcThresholds.setClosedTimestamps([7], () => gcThresholdOf(0).clock));
+      assert.deepEqual(await replicate(0), { outcome: 'refused', reason: 'corrupt' });
       assert.notEqual(storage.get(numberKey(7))?.value, undefined);
     });
 
@@ -523,7 +527,7 @@ describe('Replica', () => {
       const expireTimeMs = clock.realtimeMs() - 1;
       await hold(7, { version, value: { ...value, expireTimeMs } });
       handle({
-        operation: 'spread',
+        operation: 'replicate',
         key: numberKey(7),
         record: { version: floor(), value: undefined },
       });
@@ -562,10 +566,10 @@ describe('Replica', () => {
 
     it('tracks writes below the target of a GC round', async () => {
       watched = aheadBy(-1_000).clock;
-      handle(storing('spread', above()), storing('spread', aheadBy(-1_000), 8));
+      handle(storing('replicate', above()), storing('replicate', aheadBy(-1_000), 8));
       await storage.flush();
       assert.deepEqual(noted, [7]);
-      handle(storing('spread', above()));
+      handle(storing('replicate', above()));
       await storage.flush();
       assert.deepEqual(noted, [7], 'a record that is already held is not tracked');
     });
@@ -578,7 +582,7 @@ describe('Replica', () => {
       [2, same],
       [3, newer],
     ] as const) {
-      handle(storing('spread', version, key));
+      handle(storing('replicate', version, key));
     }
     await storage.flush();
     replies = [];
@@ -596,10 +600,10 @@ describe('Replica', () => {
     ]);
     assert.deepEqual(compare([2, undefined]), [{ index: 0, version: same }]);
     const notHeld = 100;
-    storage.damaged = numberKey(6);
+    storage.corrupt = numberKey(6);
     assert.deepEqual(compare([notHeld, same], [6, same]), []);
-    await time.settle(floors.seal([7], () => same.clock));
-    await time.settle(floors.raise([7], () => same.clock));
+    await time.settle(gcThresholds.setClosedTimestamps([7], () => same.clock));
+    await time.settle(gcThresholds.raise([7], () => same.clock));
     const floor = { clock: same.clock, node: '!' };
     assert.deepEqual(compare([7, older], [7, floor], [7, undefined]), [
       { index: 0, version: floor },
@@ -609,7 +613,7 @@ describe('Replica', () => {
 
   it('is not stale while the version that was read is being flushed', async () => {
     const [older, newer] = [aheadBy(1), aheadBy(2)];
-    handle(storing('spread', older));
+    handle(storing('replicate', older));
     await storage.flush();
     replies = [];
     const request: ReplicaRequest = {
@@ -652,8 +656,8 @@ describe('Replica', () => {
 
   it('forwards copy requests with their tokens', () => {
     const tokens = TokenSet.of([0, 9, 255]);
-    handle({ operation: 'copy', round: 5n, tokens: tokens.toBytes() });
-    handle({ operation: 'copy', round: 6n, tokens: tokens.toBytes() });
+    handle({ operation: 'repair-tokens', round: 5n, tokens: tokens.toBytes() });
+    handle({ operation: 'repair-tokens', round: 6n, tokens: tokens.toBytes() });
     assert.deepEqual(
       replies.map(([, reply]) => reply),
       [false, true].map((isDone) => ({ outcome: 'copying', isDone })),
@@ -667,23 +671,23 @@ describe('Replica', () => {
   it('keeps the proposal with the greater ballot, whatever its source', async () => {
     const nowMs = clock.realtimeMs();
     const root = { clock: clockAtMs(nowMs - 100), node: 'replica1' };
-    const origin = { madeAt: clockAtMs(nowMs - 90), requestId: 'a', restsOn: undefined };
+    const origin = { madeAt: clockAtMs(nowMs - 90), requestId: 'a', keyAbsentSince: undefined };
     const proposal = { ...textRecord({ ...root, number: 1 }), origin };
     const ballotAt = (ms: number) => ({ clock: clockAtMs(nowMs + ms), node: 'replica1' });
     // Store the proposal directly, as repair does.
     await storage.propose(numberKey(7), { ballot: ballotAt(0), record: proposal });
     const accept = { operation: 'accept', key: numberKey(7), proposal } as const;
     handle({ ...accept, ballot: ballotAt(-50) });
-    assert.deepEqual(replies, [[0, { outcome: 'outvoted', promised: ballotAt(0) }]]);
+    assert.deepEqual(replies, [[0, { outcome: 'preempted', promised: ballotAt(0) }]]);
     assert.deepEqual(storage.proposalOf(numberKey(7))?.ballot, ballotAt(0));
   });
 
   it('reports a version that orders a put after the write time of the record it replaces', async () => {
     const nowMs = clock.realtimeMs();
     const version = { clock: clockAtMs(nowMs - 9_000), node: 'replica1', number: 3 };
-    const origin = { madeAt: clockAtMs(nowMs + 300), requestId: 'a', restsOn: undefined };
+    const origin = { madeAt: clockAtMs(nowMs + 300), requestId: 'a', keyAbsentSince: undefined };
     handle({
-      operation: 'spread',
+      operation: 'replicate',
       key: numberKey(7),
       record: { ...textRecord(version), origin },
     });

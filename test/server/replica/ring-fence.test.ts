@@ -59,6 +59,6 @@ describe('a replica whose ring has changed', () => {
       end: undefined,
       since: undefined,
     } as const;
-    assert.equal(isFencedOff(ring, { ...watch, isPatient: true, epoch: 2 }), true);
+    assert.equal(isFencedOff(ring, { ...watch, isLongPoll: true, epoch: 2 }), true);
   });
 });

@@ -141,7 +141,7 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
   [
     seen({}, { damagedKeys: 2 }),
     'healing',
-    'replica0 found 2 damaged keys · the other copies are good, and heal it',
+    'replica0 found 2 corrupt keys · the other copies are good, and heal it',
   ],
 
   [
@@ -222,9 +222,9 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
 ];
 
 describe('the health summary', () => {
-  for (const [sight, tone, summary] of cases) {
+  for (const [cluster, tone, summary] of cases) {
     it(`says "${summary}"`, () => {
-      const headline = summarizeHealth(sight);
+      const headline = summarizeHealth(cluster);
       assert.equal(`${headline.state} · ${headline.effect}`, summary);
       assert.equal(headline.tone, tone);
     });
@@ -249,8 +249,8 @@ describe('the health summary', () => {
     ],
     [seen({ replica1: full }), 'Free some space for replica1. Until then, no other node may fail.'],
   ];
-  for (const [sight, advice] of advices) {
+  for (const [cluster, advice] of advices) {
     it(`advises: ${advice ?? 'nothing'}`, () =>
-      assert.equal(summarizeHealth(sight).advice, advice));
+      assert.equal(summarizeHealth(cluster).advice, advice));
   }
 });

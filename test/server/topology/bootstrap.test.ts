@@ -30,25 +30,25 @@ describe('Bootstrap', () => {
   async function start(ring = ringOf('a', 'b', 'c')): Promise<Bootstrap> {
     const tables = new MemoryTables({ clock });
     const bootstrapStates = new BootstrapStates('a', tables, ring);
-    await time.settle(bootstrapStates.set([7], () => ({ enteredAt: 3, isWhole: true })));
+    await time.settle(bootstrapStates.set([7], () => ({ enteredAt: 3, isBootstrapped: true })));
     const storage = new DurableStorage(tables);
     storage.keys = ({ start: [first = 0] }) => {
       looks++;
       return first < slices ? [Uint8Array.of(first + 1)] : [];
     };
-    const arrivals = new Bootstrap({
+    const bootstrap = new Bootstrap({
       ...contextOf(clock, ring),
       node: 'a',
       storage,
       bootstrapStates,
-      floors: new GcThresholdStore(tables),
+      gcThresholds: new GcThresholdStore(tables),
       promises: new PromisedBallots(tables, 0n),
       outcomes: new OutcomeCache(0n),
       backlog: { mark: async () => undefined },
     });
     const send = (_: unknown, _deadlineMs: number, onReply: (reply: ReplicaReply) => void) =>
       onReply(refused('not-sent'));
-    arrivals.start({
+    bootstrap.start({
       replicas: {
         clientOf: () => ({ send, hasCapacity: () => true }),
         servesReads: () => true,
@@ -57,7 +57,7 @@ describe('Bootstrap', () => {
       },
       streamer: { copyFrom: async () => false, copyProposals: async () => undefined },
     });
-    return arrivals;
+    return bootstrap;
   }
 
   for (const [what, ring] of [
@@ -65,13 +65,13 @@ describe('Bootstrap', () => {
     ['that it hands off', ringOf('b', 'c', 'd')],
   ] as const) {
     it(`throttles the scan for tokens ${what}, and stops on request`, async () => {
-      const arrivals = await start(ring);
+      const bootstrap = await start(ring);
       for (let turn = 0; looks < 5; turn++) {
         assert.ok(turn < 100);
         await time.advance(1);
       }
       assert.ok(looks < slices, 'nobody else had a turn');
-      await time.settle(arrivals.stop());
+      await time.settle(bootstrap.stop());
       assert.ok(looks < slices, 'it went on to the end');
     });
   }

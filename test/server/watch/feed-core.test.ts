@@ -9,7 +9,7 @@ import { versionAt } from '../../model/samples.ts';
 const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];
 const waitMs = 100;
 const startMs = 60_000;
-const place = { memory: 1n, number: 0 };
+const place = { runId: 1n, number: 0 };
 
 describe('FeedCore', () => {
   let core: FeedCore;
@@ -81,7 +81,7 @@ describe('FeedCore', () => {
   });
 
   it('tracks the position of the oldest pending change of a replica', () => {
-    const [first, second] = [1, 2].map((number) => ({ memory: 1n, number }));
+    const [first, second] = [1, 2].map((number) => ({ runId: 1n, number }));
     const hearFrom = (mapKey: string, version: Version, since = first) =>
       core.hear(mapKey, { node: 'a', version, since, generation: 1 }, nowMs);
     hearFrom('k', v1);

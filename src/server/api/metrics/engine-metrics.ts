@@ -19,7 +19,7 @@ export async function writeEngine(text: PrometheusText, engine: EngineService): 
   const [cluster, hints, stats] = await Promise.all([
     handlers.describeCluster({}, context),
     handlers.listHints({}, context),
-    engine.numbers(),
+    engine.stats(),
   ]);
   const version = programVersion();
   const { node, clusterName, storage, mode, membership } = cluster;

@@ -38,7 +38,7 @@ export class Metrics {
       },
       unavailability: (level) => engine.unavailability(level),
       relativeUnavailability: (level) => engine.relativeUnavailability(level),
-      numbers: () => engine.numbers(),
+      stats: () => engine.stats(),
       exchangeActivity: (recent) => engine.exchangeActivity(recent),
       onHealth: (listener) => engine.onHealth(listener),
     };

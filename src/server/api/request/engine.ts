@@ -20,7 +20,7 @@ export interface EngineService {
   /** Why a load balancer should avoid this node, given its peers; `undefined` if it should not. */
   relativeUnavailability(level: ConsistencyLevel): QuorateError | undefined;
   /** Statistics that no handler exposes. */
-  numbers(): Promise<EngineStats>;
+  stats(): Promise<EngineStats>;
   /** Publishes this node's recent traffic to its peers and returns their latest reports. */
   exchangeActivity(recent: readonly Activity[]): readonly PeerActivity[];
   /** Subscribes to health changes. */

@@ -74,7 +74,7 @@ export class BatchWriter {
       return { index, key, token: this.#ring.partitioner.tokenOf(key), record };
     });
     if (!(await this.#cover(items, 0n))) return noResult;
-    return { isStored: await this.#spread(items), mayHaveApplied: true };
+    return { isStored: await this.#replicate(items), mayHaveApplied: true };
   }
 
   /** Stores each value whose key has no record, not even a tombstone. The keys must be distinct. */
@@ -99,7 +99,7 @@ export class BatchWriter {
       return { operation: 'accept-batch', ballot, records };
     });
     if (chosen.length < proposals.length) reached('import: batch leaves a proposal unfinished');
-    return { isStored: await this.#spread(chosen), mayHaveApplied: true, requestId };
+    return { isStored: await this.#replicate(chosen), mayHaveApplied: true, requestId };
   }
 
   /** The records that `if_absent` writes would propose, given the GC thresholds as their bases. */
@@ -111,24 +111,24 @@ export class BatchWriter {
   ): readonly RecordItem[] {
     const realtimeMs = this.#context.clock.realtimeMs();
     return items.map(({ index, key, token, value }) => {
-      const restsOn = thresholds.of(token);
+      const keyAbsentSince = thresholds.of(token);
       const change = { kind: 'write', condition: { kind: 'absent' }, value } as const;
       const origin = {
         madeAt: writeTimeOf({ key, change }, clock, realtimeMs),
         requestId,
-        restsOn,
+        keyAbsentSince,
       };
-      const record = { version: versionAfter(thresholdVersion(restsOn)), value, origin };
+      const record = { version: versionAfter(thresholdVersion(keyAbsentSince)), value, origin };
       return { index, key, token, record: raiseRecord(record, this.#ring.versionBaseline) };
     });
   }
 
   /** Stores the records, and keeps hints for the replicas that miss one. */
-  async #spread(items: readonly RecordItem[]): Promise<BatchResult['isStored']> {
+  async #replicate(items: readonly RecordItem[]): Promise<BatchResult['isStored']> {
     const { hints, mode } = this.#context;
     const { passed } = await this.#askAll(
       items,
-      (records) => ({ operation: 'spread-batch', records }),
+      (records) => ({ operation: 'replicate-batch', records }),
       (node, { key, record }) => keepsHints(mode) && hints.keep(node, key, record),
     );
     const isStored: true[] = [];
@@ -178,7 +178,8 @@ export const noResult: BatchResult = { isStored: [], mayHaveApplied: false };
 
 function highestThresholds(replies: readonly BatchReply[]): GcThresholds {
   return replies.reduce(
-    (highest, { floors }) => (floors ? highest.latest(GcThresholds.fromBytes(floors)) : highest),
+    (highest, { thresholds }) =>
+      thresholds ? highest.latest(GcThresholds.fromBytes(thresholds)) : highest,
     noThresholds,
   );
 }

@@ -30,10 +30,10 @@ export async function probeEmptyRange(
       ...{ isReverse: false, isOutline: true, limit: 1, bytesMax: 1 },
     });
     if (slice.outcome !== 'slice' || slice.last !== undefined) return undefined;
-    if (slice.records.entries.length + slice.damaged.length > 0) return undefined;
+    if (slice.records.entries.length + slice.corrupt.length > 0) return undefined;
     // Read the thresholds last, so that they cover every tombstone purged before the scan.
-    const reply = await ask(node, { operation: 'read-floors' });
-    return reply.outcome === 'floors' ? GcThresholds.fromBytes(reply.floors) : undefined;
+    const reply = await ask(node, { operation: 'read-gc-thresholds' });
+    return reply.outcome === 'thresholds' ? GcThresholds.fromBytes(reply.thresholds) : undefined;
   };
   const found = await Promise.all(owners.map(probe));
   if (!found.every((thresholds) => thresholds !== undefined)) return undefined;

@@ -13,12 +13,12 @@ export interface AcceptanceOptions {
   /** The local node's name. */
   readonly own: string;
   readonly plan: ReplicaPlan;
-  readonly voters: AcceptorGroup;
+  readonly acceptors: AcceptorGroup;
   /** How long to wait for a single replica before asking all of them. */
-  readonly patienceMs: number;
+  readonly hedgeAfterMs: number;
   readonly proposer: Proposer<Proposal>;
   /** Whether the key appears uncontended. Otherwise another write may soon supersede the record. */
-  readonly isAlone: boolean;
+  readonly isUncontended: boolean;
   /** The earlier ballots under which this record was proposed. */
   readonly ballots: OwnBallots;
   /** Whether the reply aborts this phase because the key's replicas have changed. */
@@ -64,15 +64,15 @@ export class Acceptance {
     this.#acceptances = options.proposer.propose();
     this.#stored = new NodeMap(options.plan.replicas);
     this.#decisive = new NodeSet(options.plan.replicas);
-    this.#unasked = options.voters.nodes;
+    this.#unasked = options.acceptors.nodes;
   }
 
   start(): void {
-    const { ballots, isAlone, own, voters } = this.#options;
+    const { ballots, isUncontended, own, acceptors } = this.#options;
     ballots.add(this.#acceptances);
     const mayDecide =
-      voters.nodes.includes(own) && voters.nodes.some((node) => this.#decides(node));
-    this.#ask(isAlone && mayDecide ? [own] : voters.nodes);
+      acceptors.nodes.includes(own) && acceptors.nodes.some((node) => this.#decides(node));
+    this.#ask(isUncontended && mayDecide ? [own] : acceptors.nodes);
   }
 
   /** Whether `node` and the local replica form a majority. */
@@ -85,7 +85,7 @@ export class Acceptance {
     this.#unasked = this.#unasked.filter((node) => !nodes.includes(node));
     this.#hasReply = false;
     const isDecisive = (node: string) => this.#hasOwn && this.#decides(node);
-    this.#options.voters.ask(
+    this.#options.acceptors.ask(
       nodes,
       (node) => {
         if (!isDecisive(node)) return this.#request;
@@ -120,7 +120,7 @@ export class Acceptance {
 
   #count(node: string, reply: ReplicaReply): void {
     const { ballots, own, onDecisive } = this.#options;
-    const isRefused = reply.outcome === 'refused' || reply.outcome === 'outvoted';
+    const isRefused = reply.outcome === 'refused' || reply.outcome === 'preempted';
     if (isRefused && this.#decisive.has(node)) onDecisive(false);
     ballots.count(this.#acceptances, node, reply);
     if (reply.outcome !== 'ok') return;
@@ -129,16 +129,16 @@ export class Acceptance {
   }
 
   #decide(): void {
-    const { patienceMs, proposer, voters, onOutcome } = this.#options;
+    const { hedgeAfterMs, proposer, acceptors, onOutcome } = this.#options;
     const outcome = proposer.acceptanceOutcome();
     const next = this.#hasOwn ? this.#unasked.find((node) => this.#decides(node)) : undefined;
     if (outcome !== 'pending' || this.#unasked.length === 0) onOutcome(outcome, this.#stored);
-    else if (!this.#hasReply) voters.wakeIn(patienceMs, () => this.#ask(this.#unasked));
+    else if (!this.#hasReply) acceptors.wakeIn(hedgeAfterMs, () => this.#ask(this.#unasked));
     else this.#ask(next === undefined ? this.#unasked : [next]);
   }
 }
 
 /** The ballot that preempted the request, if any. */
 export function promisedIn(reply: ReplicaReply): Version | undefined {
-  return reply.outcome === 'outvoted' ? reply.promised : undefined;
+  return reply.outcome === 'preempted' ? reply.promised : undefined;
 }

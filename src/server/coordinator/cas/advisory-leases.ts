@@ -5,7 +5,7 @@ import type { ReplicaClient } from '../../protocol/ports.ts';
 import type { OperationContext } from '../plan/context.ts';
 
 /**
- * Acquires an advisory lease (a "turn" on the wire) from a key's first live replica before a
+ * Acquires an advisory lease from a key's first live replica before a
  * conditional write, if other coordinators recently competed for the key. Uncontended keys skip
  * this step.
  *
@@ -65,20 +65,20 @@ export class AdvisoryLeases {
     onAcquired: (release: () => void) => void,
   ): void {
     const { clock, deadlines, random } = this.#context;
-    const turn = { key, round: random.uint64() };
+    const lease = { key, round: random.uint64() };
     let isWaiting = true;
     const begin = () => {
       if (!isWaiting) return;
       isWaiting = false;
       deadlines.remove(deadline);
       onAcquired(() => {
-        const request = { operation: 'end-turn', ...turn } as const;
+        const request = { operation: 'release-advisory-lease', ...lease } as const;
         grantor.send(request, clock.monotonicMs() + releaseTimeoutMs, () => undefined);
       });
     };
     // The local replica does not enforce deadlines.
     const deadline = deadlines.add({ onDeadline: begin }, untilMs);
-    grantor.send({ operation: 'take-turn', ...turn }, untilMs, begin);
+    grantor.send({ operation: 'acquire-advisory-lease', ...lease }, untilMs, begin);
   }
 
   /** Releases the lease, unless the next local write has inherited it. */

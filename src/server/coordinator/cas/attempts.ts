@@ -7,7 +7,7 @@ import { numberIn, numberValue } from './change.ts';
 
 /** Reconstructs the record that an earlier attempt of the request proposed. */
 export function recordOfAttempt(
-  { version, requestId, restsOn, sum, ...made }: Attempt,
+  { version, requestId, keyAbsentSince, sum, ...made }: Attempt,
   change: ConditionalChange,
   expireTimeMs: number | undefined,
 ): VersionedValue {
@@ -18,7 +18,7 @@ export function recordOfAttempt(
   return {
     version,
     value: value && expiringValue(value, expiry.expireTimeMs),
-    origin: { madeAt: made.madeAt, requestId, restsOn },
+    origin: { madeAt: made.madeAt, requestId, keyAbsentSince },
   };
 }
 
@@ -35,7 +35,7 @@ export function attemptOf(
     version,
     requestId: origin?.requestId ?? requestId,
     madeAt: firstAttemptClock(record, retried),
-    restsOn: origin?.restsOn,
+    keyAbsentSince: origin?.keyAbsentSince,
     expireTimeMs: value?.expireTimeMs,
     sum: number === undefined || value === undefined ? undefined : { kind: value.kind, number },
   });

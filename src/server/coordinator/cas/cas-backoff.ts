@@ -1,7 +1,7 @@
 import type { OperationContext } from '../plan/context.ts';
 
-const patienceMsMin = 50;
-const patienceDoublingsMax = 4;
+const roundTimeoutMsMin = 50;
+const timeoutDoublingsMax = 4;
 /** Backoff stops growing after this many ballots. */
 const growingTriesMax = 6;
 /** Retrying a blocked write sooner would only preempt the other writers of its key. */
@@ -25,10 +25,10 @@ export class CasBackoff {
    * How long a ballot that one acceptor has rejected waits for the others. It includes their round
    * trip: a faulty replica that rejects quickly must not cancel every ballot of a slower majority.
    */
-  patienceMs(acceptors: readonly string[]): number {
+  roundTimeoutMs(acceptors: readonly string[]): number {
     const roundTripsMs = acceptors.map((node) => this.#context.replicas.distanceMs(node));
     const slowestMs = Math.max(0, ...roundTripsMs.filter(Number.isFinite));
-    return 1.5 * slowestMs + patienceMsMin * 2 ** Math.min(this.#tries, patienceDoublingsMax);
+    return 1.5 * slowestMs + roundTimeoutMsMin * 2 ** Math.min(this.#tries, timeoutDoublingsMax);
   }
 
   /**

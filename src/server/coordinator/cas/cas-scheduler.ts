@@ -41,7 +41,7 @@ export class CasScheduler {
   /** The last entry of each key's queue, until it starts. */
   readonly #openBatches = new ChurnMap<string, IncrementBatch>();
   /** Sequence number of the latest queued write. */
-  #arrivals = 0;
+  #sequence = 0;
 
   constructor(context: OperationContext, host: CasHost) {
     this.#context = context;
@@ -62,7 +62,7 @@ export class CasScheduler {
     const { deadlineMs } = write;
     const { key } = write.request;
     const mapKey = bytesToMapKey(key);
-    const arrival = ++this.#arrivals;
+    const sequence = ++this.#sequence;
     const batch = new IncrementBatch(write);
     this.#openBatches.set(mapKey, batch);
     const closeBatch = () => {
@@ -87,7 +87,7 @@ export class CasScheduler {
           };
         };
         const listener = { onResult: end(resolve), onError: end(reject), onBlocked: release };
-        this.#start({ arrival, ...request }, deadlineMs, listener);
+        this.#start({ sequence, ...request }, deadlineMs, listener);
       });
     };
     const onOverdue = () =>
@@ -98,7 +98,7 @@ export class CasScheduler {
   }
 
   #start(
-    request: ConditionalRequest & { readonly arrival: number },
+    request: ConditionalRequest & { readonly sequence: number },
     deadlineMs: number,
     {
       onResult,
@@ -115,10 +115,10 @@ export class CasScheduler {
       const lastWrite = this.#lastWrites.get(mapKey);
       const current =
         lastWrite &&
-        rejectFromLastWrite(lastWrite, request, request.arrival, trustedTimeMs(this.#context));
+        rejectFromLastWrite(lastWrite, request, request.sequence, trustedTimeMs(this.#context));
       if (current !== undefined) return onResult({ isApplied: false, current });
       this.#lastWrites.delete(mapKey);
-      let shownAt = 0;
+      let visibleAfterSequence = 0;
       let doubts = 0;
       const end = <Outcome>(settle: (outcome: Outcome) => void) => {
         return (outcome: Outcome) => {
@@ -136,16 +136,17 @@ export class CasScheduler {
           onResult: end(onResult),
           onError: end(onError),
           onDecisive: (mayStore) => {
-            if (mayStore && doubts === 0) shownAt = this.#arrivals;
+            if (mayStore && doubts === 0) visibleAfterSequence = this.#sequence;
             doubts += mayStore ? 1 : -1;
           },
           onStore: (isStored) => {
             this.#host.onWriteStart();
             doubts = 0;
-            if (!isStored) shownAt = this.#arrivals;
+            if (!isStored) visibleAfterSequence = this.#sequence;
           },
           onStored: this.#host.onWriteEnd,
-          onBallotCached: (ballot) => this.#lastWrites.set(mapKey, { shownAt, ...ballot }),
+          onBallotCached: (ballot) =>
+            this.#lastWrites.set(mapKey, { visibleAfterSequence, ...ballot }),
           onPreempted: (ballot) => this.#leases.notePreemption(request.key, ballot),
           onBlocked,
         },

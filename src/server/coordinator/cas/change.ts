@@ -10,14 +10,14 @@ export type Outcome =
       readonly kind: 'write';
       readonly value: Value | undefined;
       /** The clock of the absence that the write relies on, if any; see Origin. */
-      readonly restsOn: bigint | undefined;
+      readonly keyAbsentSince: bigint | undefined;
       /** The result of an increment. */
       readonly sum: bigint | undefined;
     }
   /** The condition does not hold, or there is no number to add to. */
   | { readonly kind: 'unmet' }
   /** The result depends on an expiry, and the local clock is not trusted. */
-  | { readonly kind: 'unjudged' };
+  | { readonly kind: 'expiry-unknown' };
 
 export type WriteOutcome = Extract<Outcome, { readonly kind: 'write' }>;
 
@@ -38,13 +38,13 @@ export function applyChange(
   const { condition, value } = change;
   const isMet = holds(condition, version, record, judgedAtMs, base.isLeaseRunning);
   const isAllowed = isMet && (!change.requiresLiveValue || isPresent(record, judgedAtMs));
-  if (isAllowed === undefined) return { kind: 'unjudged' };
+  if (isAllowed === undefined) return { kind: 'expiry-unknown' };
   if (!isAllowed) return { kind: 'unmet' };
   const isOnAbsence = condition.kind === 'absent' || record?.value === undefined;
   return {
     kind: 'write',
     value: value && expiringValue(value, expireTimeMs),
-    restsOn: isOnAbsence ? absenceOf(base) : undefined,
+    keyAbsentSince: isOnAbsence ? absenceOf(base) : undefined,
     sum: undefined,
   };
 }
@@ -57,18 +57,18 @@ function add(
 ): Outcome {
   const { record } = base;
   const exists = isPresent(record, judgedAtMs);
-  if (exists === undefined) return { kind: 'unjudged' };
+  if (exists === undefined) return { kind: 'expiry-unknown' };
   const found = exists ? record?.value : undefined;
   if (found === undefined) {
     const value = expiringValue(numberValue(by, 'text'), expireTimeMs);
-    return { kind: 'write', value, restsOn: absenceOf(base), sum: by };
+    return { kind: 'write', value, keyAbsentSince: absenceOf(base), sum: by };
   }
-  const number = base.isWhole ? numberIn(found) : undefined;
+  const number = base.hasFullValue ? numberIn(found) : undefined;
   if (number === undefined) return { kind: 'unmet' };
   const sum = number + by;
   if (![sum, number - headroom, number + headroom].every(fitsInt64)) return { kind: 'unmet' };
   const value = expiringValue(numberValue(sum, found.kind), found.expireTimeMs);
-  return { kind: 'write', value, restsOn: undefined, sum };
+  return { kind: 'write', value, keyAbsentSince: undefined, sum };
 }
 
 /** Parses a value as a signed 64-bit decimal integer; `undefined` if it is not one. */

@@ -16,7 +16,7 @@ import { byVersion, type Proposal } from '../../protocol/paxos-messages.ts';
 import { isStale, type ReplicaReply } from '../../protocol/replica-messages.ts';
 import { expectsStaleVersion, raiseRecord } from '../../protocol/version-baseline.ts';
 import type { OperationContext } from '../plan/context.ts';
-import { expireTimeAfter, trustedTimeMs, unjudged } from '../plan/expiry.ts';
+import { expireTimeAfter, expiryUnknown, trustedTimeMs } from '../plan/expiry.ts';
 import { isCutOff, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import { ReadOperation } from '../quorum/read-operation.ts';
 import { WriteOperation } from '../quorum/write-operation.ts';
@@ -74,9 +74,9 @@ export class ConditionalOperation {
   #greaterBallot: Version | undefined;
   /** Ring epoch in which the current ballot was promised. */
   #epoch = 0;
-  #isInsisting: boolean;
+  #forcesPromise: boolean;
   readonly #backoff: CasBackoff;
-  #isAlone = false;
+  #isUncontended = false;
 
   /** @param deadlineMs monotonic; queueing may have used part of the timeout. */
   constructor(
@@ -92,18 +92,18 @@ export class ConditionalOperation {
     this.#acceptors = new AcceptorGroup(context, plan, deadlineMs, () =>
       this.#fail('WRITE_TIMEOUT'),
     );
-    this.#isInsisting = request.isInsisting ?? false;
+    this.#forcesPromise = request.forcesPromise ?? false;
     this.#listener = listener;
     this.#backoff = new CasBackoff(context);
   }
 
   /**
    * @param cached the ballot of the key's last write, if it is reusable.
-   * @param isAlone whether the key appears uncontended.
+   * @param isUncontended whether the key appears uncontended.
    */
-  start(cached: CachedBallot | undefined, isAlone: boolean): void {
+  start(cached: CachedBallot | undefined, isUncontended: boolean): void {
     assert(this.#phase === 'new', 'a conditional write starts only once');
-    this.#isAlone = isAlone;
+    this.#isUncontended = isUncontended;
     const { attempt, change } = this.#request;
     if (change.ttlMs !== undefined) {
       // An increment's attempt carries the old counter's expiry, which a new counter must not
@@ -113,7 +113,7 @@ export class ConditionalOperation {
       if (this.#expireTimeMs === undefined) return this.#failUntrustedClock();
     }
     if (attempt !== undefined) this.#own = recordOfAttempt(attempt, change, this.#expireTimeMs);
-    if (cached === undefined || attempt !== undefined || this.#isInsisting) this.#prepare();
+    if (cached === undefined || attempt !== undefined || this.#forcesPromise) this.#prepare();
     else this.#proposeWithCachedBallot(cached);
   }
 
@@ -141,7 +141,7 @@ export class ConditionalOperation {
       const request = { operation: 'read-value', key: this.#plan.key } as const;
       replicas.clientOf(node).send(request, Number.POSITIVE_INFINITY, (reply) => {
         if (reply.outcome !== 'ok' || compareVersions(reply.version, base.version) <= 0) return;
-        newest = { isWhole: true, ...reply };
+        newest = { hasFullValue: true, ...reply };
       });
     }
     const outcome = this.#outcomeOn(presumedRunning(this.#plan.key, newest));
@@ -167,7 +167,7 @@ export class ConditionalOperation {
     this.#askedAtMs = this.#context.clock.monotonicMs();
     const { change } = this.#request;
     const own = this.#own;
-    const sendsCondition = own === undefined && !this.#isInsisting && change.kind === 'write';
+    const sendsCondition = own === undefined && !this.#forcesPromise && change.kind === 'write';
     const request = {
       operation: 'prepare',
       epoch: this.#epoch,
@@ -231,7 +231,7 @@ export class ConditionalOperation {
   /** The condition failed at some replicas, but they may be stale. */
   #onUnpromised(base: Base): void {
     if (this.#outcomeOn(base).kind === 'unmet') return this.#confirmUnmet(base);
-    this.#isInsisting = true;
+    this.#forcesPromise = true;
     this.#prepare();
   }
 
@@ -240,7 +240,7 @@ export class ConditionalOperation {
     if (this.#isOwn(base.record)) return this.#confirm(base.record);
     const outcome = this.#outcomeOn(base);
     if (outcome.kind === 'write') this.#write(base, outcome);
-    else if (outcome.kind === 'unjudged') this.#failUntrustedClock();
+    else if (outcome.kind === 'expiry-unknown') this.#failUntrustedClock();
     else this.#confirmUnmet(base);
   }
 
@@ -259,10 +259,10 @@ export class ConditionalOperation {
   }
 
   /** Proposes the new record as the successor of `base`. */
-  #write(base: Base, { value, restsOn }: WriteOutcome): void {
+  #write(base: Base, { value, keyAbsentSince }: WriteOutcome): void {
     const made = this.#writeTimeAfter(base);
     if (made === undefined) return this.#retry();
-    const origin = { madeAt: made, requestId: this.#request.requestId, restsOn };
+    const origin = { madeAt: made, requestId: this.#request.requestId, keyAbsentSince };
     const record = { version: versionAfter(base.version), value, origin };
     this.#own = raiseRecord(record, this.#context.ring.current.versionBaseline);
     this.#ownBallots = new OwnBallots(false);
@@ -316,10 +316,10 @@ export class ConditionalOperation {
     new Acceptance(request, {
       own: this.#context.node,
       plan: this.#plan,
-      voters: this.#acceptors,
-      patienceMs: this.#context.hedgingDelay.ms * acceptDelayFactor,
+      acceptors: this.#acceptors,
+      hedgeAfterMs: this.#context.hedgingDelay.ms * acceptDelayFactor,
       proposer,
-      isAlone: this.#isAlone && this.#prepared === undefined,
+      isUncontended: this.#isUncontended && this.#prepared === undefined,
       ballots,
       isOver: (reply) => this.#restartIfRingChanged(reply),
       isLateMajorityRelevant: () => ballots === this.#ownBallots,
@@ -347,7 +347,7 @@ export class ConditionalOperation {
     const isOpen = this.#enter('commit');
     const { key, level } = this.#plan;
     const { isExplained } = this.#request;
-    const base = { version: record.version, record, isWhole: true };
+    const base = { version: record.version, record, hasFullValue: true };
     this.#listener.onStore(stored.size > 0);
     const store = new WriteOperation(
       this.#context,
@@ -400,10 +400,10 @@ export class ConditionalOperation {
     );
     const answers = this.#prepared?.answers() ?? [];
     read.resume(
-      answers.map(([node, { version, record, isWhole }]) => ({
+      answers.map(([node, { version, record, hasFullValue }]) => ({
         node,
         version,
-        record: isWhole ? record : undefined,
+        record: hasFullValue ? record : undefined,
       })),
       this.#askedAtMs,
     );
@@ -426,7 +426,7 @@ export class ConditionalOperation {
     if (this.#isOwn(record)) return this.#succeed(record, explanation);
     if (lease !== undefined) return this.#end({ isApplied: false, current: lease });
     // The read has already evaluated expiry.
-    const base = { version: record?.version, record, isWhole: true };
+    const base = { version: record?.version, record, hasFullValue: true };
     if (applyChange(change, base, 0, undefined).kind !== 'unmet') return this.#prepare();
     if (change.kind === 'write') return this.#end({ isApplied: false, current });
     this.#fail('NOT_A_NUMBER', {}, incrementProblem(record?.value));
@@ -434,7 +434,7 @@ export class ConditionalOperation {
 
   /** Waits for more replies, but only briefly once an acceptor has refused. */
   #awaitReplies(proposer: Proposer<Proposal>, remainingMs?: number): void {
-    const waitMs = remainingMs ?? this.#backoff.patienceMs(this.#acceptors.nodes);
+    const waitMs = remainingMs ?? this.#backoff.roundTimeoutMs(this.#acceptors.nodes);
     // Also wake just after half of the timeout, when a partitioned coordinator gives up.
     const untilHalfMs = this.#acceptors.leftMs - this.#request.timeoutMs / 2;
     const delayMs = untilHalfMs < 0 ? waitMs : Math.min(waitMs, untilHalfMs + 1);
@@ -474,7 +474,7 @@ export class ConditionalOperation {
   }
 
   #failUntrustedClock(): void {
-    this.#fail('CLOCK_SKEW', {}, unjudged(this.#context.node));
+    this.#fail('CLOCK_SKEW', {}, expiryUnknown(this.#context.node));
   }
 
   #failForgotten(): void {

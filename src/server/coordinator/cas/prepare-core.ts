@@ -34,7 +34,7 @@ export interface Base {
   readonly version: Version | undefined;
   readonly record: VersionedValue | undefined;
   /** `false` if a large value was omitted from the record. */
-  readonly isWhole: boolean;
+  readonly hasFullValue: boolean;
   /** See `Leases.isRunning`. */
   readonly isLeaseRunning?: boolean | undefined;
 }

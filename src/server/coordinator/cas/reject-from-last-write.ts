@@ -4,11 +4,11 @@ import { applyChange } from './change.ts';
 import type { CachedBallot } from './prepare-core.ts';
 
 /**
- * A key's last conditional write. Requests numbered up to `shownAt` arrived before it became
+ * A key's last conditional write. Requests numbered up to `visibleAfterSequence` arrived before it became
  * visible.
  */
 export interface LastWrite extends CachedBallot {
-  readonly shownAt: number;
+  readonly visibleAfterSequence: number;
 }
 
 /**
@@ -19,19 +19,19 @@ export interface LastWrite extends CachedBallot {
  * lifetime. A put visible by then would have kept the previous write from being cached as the
  * newest.
  *
- * @param arrival the request's sequence number.
+ * @param sequence the request's sequence number.
  * @returns the record to report, or `undefined` if the replicas must be consulted.
  */
 export function rejectFromLastWrite(
-  { base, shownAt }: LastWrite,
-  { change, level, attempt, requestId, isExplained, isInsisting }: ConditionalRequest,
-  arrival: number,
+  { base, visibleAfterSequence }: LastWrite,
+  { change, level, attempt, requestId, isExplained, forcesPromise }: ConditionalRequest,
+  sequence: number,
   judgedAtMs: number | undefined,
 ): ReadResult | undefined {
-  const { record, isWhole } = base;
-  if (arrival > shownAt || record === undefined || !isWhole) return undefined;
+  const { record, hasFullValue } = base;
+  if (sequence > visibleAfterSequence || record === undefined || !hasFullValue) return undefined;
   if (level !== 'QUORUM' || isExplained || change.kind !== 'write') return undefined;
-  if (isInsisting === true) return undefined;
+  if (forcesPromise === true) return undefined;
   // A retry needs the outcome of its earlier attempt.
   if (attempt !== undefined) return undefined;
   if (record.origin?.requestId === requestId) return undefined;

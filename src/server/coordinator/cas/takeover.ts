@@ -39,5 +39,5 @@ export function outlastingLease(
   if (!isTakeover || !base.isLeaseRunning || current.record?.value !== undefined) return undefined;
   if (compareVersions(current.record?.version, base.version) !== 0) return undefined;
   reached('cas: lease outlasts its expiry time');
-  return base.isWhole ? { ...current, record: base.record } : current;
+  return base.hasFullValue ? { ...current, record: base.record } : current;
 }

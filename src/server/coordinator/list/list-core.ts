@@ -66,8 +66,8 @@ export class ListCore {
   isAgreed(lane: ListLane): boolean {
     const { source, witnesses } = lane;
     // Digests do not cover corrupt records.
-    const isWhole = (node: string) => this.#slices.get(node)?.damaged.length === 0;
-    if (![source, ...witnesses].every(isWhole)) return false;
+    const isIntact = (node: string) => this.#slices.get(node)?.corrupt.length === 0;
+    if (![source, ...witnesses].every(isIntact)) return false;
     const digest = this.#digestOf(source, lane);
     return witnesses.every((node) => compareBytes(this.#digestOf(node, lane), digest) === 0);
   }
@@ -143,9 +143,9 @@ export function compareSlices(
     return found.get(mapKey) ?? found.set(mapKey, new Map()).get(mapKey);
   };
   const corrupt = new Map<string, readonly string[]>();
-  for (const [node, { records, damaged }] of slices) {
-    for (const record of records.entries) holdersOf(record.key)?.set(node, record);
-    for (const key of damaged) {
+  for (const [node, slice] of slices) {
+    for (const record of slice.records.entries) holdersOf(record.key)?.set(node, record);
+    for (const key of slice.corrupt) {
       holdersOf(key);
       corrupt.set(bytesToMapKey(key), [...(corrupt.get(bytesToMapKey(key)) ?? []), node]);
     }

@@ -17,7 +17,7 @@ import { askReplica } from '../../protocol/ask-replica.ts';
 import { isOverdue, isStale } from '../../protocol/replica-messages.ts';
 import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
 import type { CoordinatorContext } from '../plan/context.ts';
-import { hadExpired, trustedTimeMs, unjudged } from '../plan/expiry.ts';
+import { expiryUnknown, hadExpired, trustedTimeMs } from '../plan/expiry.ts';
 import { type ComparedKey, compareSlices, ListCore, mergeRecords } from './list-core.ts';
 import { groupByNode, type ListLane, planList } from './list-plan.ts';
 
@@ -159,7 +159,7 @@ export class PageReader {
     if (record.value === undefined || omits === 'deleted') return record.value === undefined;
     const isExpired = record.value.isDropped ?? hadExpired(this.#context, record, askedAtMs);
     if (isExpired !== undefined) return isExpired;
-    throw new QuorateError('CLOCK_SKEW', {}, unjudged(this.#context.node));
+    throw new QuorateError('CLOCK_SKEW', {}, expiryUnknown(this.#context.node));
   }
 
   /** Queries the nodes until all slices cover the same range. */

@@ -11,7 +11,7 @@ import {
   type ReplicaRequest,
 } from '../../protocol/replica-messages.ts';
 import type { Operation, OperationContext } from '../plan/context.ts';
-import { hadExpired, unjudged } from '../plan/expiry.ts';
+import { expiryUnknown, hadExpired } from '../plan/expiry.ts';
 import { describeReplicas, ResponseTimes } from '../plan/explanation.ts';
 import { firstAsked, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import type { ReadRepair } from '../read-repair/read-repair.ts';
@@ -207,7 +207,7 @@ export class ReadOperation implements Operation {
           this.#context.counts.writeBacks++;
           const { isHeld, record } = step;
           const { key, ringEpoch: epoch } = this.#plan;
-          this.#send(node, { operation: 'spread', epoch, key, record, isHeld }, (reply) =>
+          this.#send(node, { operation: 'replicate', epoch, key, record, isHeld }, (reply) =>
             this.#onReply(node, reply),
           );
         }
@@ -251,7 +251,7 @@ export class ReadOperation implements Operation {
     );
     if (stale.length > 0 || unheard.length > 0) {
       const holder = this.#core.holderOfNewest();
-      repair.heal({ key, newest, holder, stale, unheard, readable });
+      repair.repair({ key, newest, holder, stale, unheard, readable });
     }
     return stale.length;
   }
@@ -271,7 +271,7 @@ export class ReadOperation implements Operation {
   }
 
   #failUntrustedClock(): void {
-    this.#fail('CLOCK_SKEW', {}, unjudged(this.#context.node));
+    this.#fail('CLOCK_SKEW', {}, expiryUnknown(this.#context.node));
   }
 
   #fail(code: QuorateErrorCode, details: Record<string, number | boolean>, message?: string): void {

@@ -129,7 +129,7 @@ export class WriteOperation implements Operation {
     node: string,
     request: ReplicaRequest,
     onReply: (reply: ReplicaReply) => void,
-    urgency?: 'urgent' | 'patient',
+    urgency?: 'urgent' | 'linger',
   ): void {
     this.#times?.asked(node, this.#context.clock.monotonicMs());
     const core = this.#core;
@@ -192,12 +192,12 @@ export class WriteOperation implements Operation {
   }
 
   #send(record: VersionedValue): void {
-    const operation = this.#request.version === undefined ? 'store' : 'spread';
+    const operation = this.#request.version === undefined ? 'store' : 'replicate';
     const { key, ringEpoch: epoch, writable } = this.#plan;
     const request = { operation, epoch, key, record } as const;
     const stored = this.#stored;
     // The decisive acceptor and the local replica form a quorum, so the other requests may linger.
-    const urgency = stored === undefined || stored.size === 0 ? 'urgent' : 'patient';
+    const urgency = stored === undefined || stored.size === 0 ? 'urgent' : 'linger';
     for (const node of writable) {
       const reply = stored?.get(node);
       if (reply !== undefined) this.#onStoreReply(node, reply);
@@ -258,7 +258,7 @@ export class WriteOperation implements Operation {
     } else if (reply.outcome === 'refused') {
       if (this.#queueResend(node, reply.reason)) return;
       this.#core.addRefused(node);
-      if (reply.reason === 'below-floor') this.#refusal = olderThanForgotten;
+      if (reply.reason === 'below-gc-threshold') this.#refusal = olderThanForgotten;
       if (reply.reason === 'clock-ahead') this.#refusal = aheadOfClocks;
     } else this.#core.addUnknown(node);
     this.#resendIfHeld();
@@ -274,7 +274,7 @@ export class WriteOperation implements Operation {
    */
   #queueResend(node: string, reason: RefusalReason): boolean {
     const [old, next] = this.#plan.quorums;
-    const isTooOld = reason === 'below-floor' || reason === 'not-now';
+    const isTooOld = reason === 'below-gc-threshold' || reason === 'not-now';
     const mayWait =
       next !== undefined && !old?.nodes.includes(node) && !this.#resent.includes(node);
     if (!isTooOld || !mayWait) return false;
@@ -290,7 +290,7 @@ export class WriteOperation implements Operation {
     if (!isMet([old], (node) => this.#core.heldBy(node) !== undefined)) return;
     const { key, ringEpoch: epoch } = this.#plan;
     const request = {
-      operation: 'spread',
+      operation: 'replicate',
       epoch,
       key,
       record: this.#record,

@@ -84,8 +84,8 @@ export class ReadRepair {
   }
 
   /** Repairs the stale replicas of a read, and soon compares those that did not answer. */
-  heal({ key, newest, holder, stale, unheard, readable }: ReadFinding): void {
-    if (newest !== undefined) for (const node of stale) this.#spread(node, key, newest);
+  repair({ key, newest, holder, stale, unheard, readable }: ReadFinding): void {
+    if (newest !== undefined) for (const node of stale) this.#replicate(node, key, newest);
     const comparison = { key, version: newest?.version, holder, readable, isFollowUp: false };
     for (const node of unheard) this.#compare(node, comparison);
   }
@@ -145,21 +145,21 @@ export class ReadRepair {
   /** Fetches the record and sends it to a replica that is behind. */
   #fetchAndRepair(node: string, { key, version, holder }: Comparison): void {
     const threshold = thresholdTombstone(version);
-    if (threshold !== undefined) return this.#spread(node, key, threshold);
+    if (threshold !== undefined) return this.#replicate(node, key, threshold);
     if (holder === undefined || !this.#takeBudget()) return;
     const request = { operation: 'read-value', key } as const;
     this.#replicas.clientOf(holder).send(request, this.#deadlineMs(), (reply) => {
       this.#repairsInFlight--;
       if (reply.outcome !== 'ok') return;
       const record = reply.record ?? thresholdTombstone(reply.version);
-      if (record !== undefined) this.#spread(node, key, record);
+      if (record !== undefined) this.#replicate(node, key, record);
     });
   }
 
-  #spread(node: string, key: Uint8Array, record: VersionedValue): void {
+  #replicate(node: string, key: Uint8Array, record: VersionedValue): void {
     if (!this.#replicas.takesWrites(node) || !this.#takeBudget()) return;
     this.#sent++;
-    const request = { operation: 'spread', key, record } as const;
+    const request = { operation: 'replicate', key, record } as const;
     this.#replicas.clientOf(node).send(request, this.#deadlineMs(), () => {
       this.#repairsInFlight--;
     });

@@ -26,7 +26,7 @@ export function batchRequestOf(
   batch: Batch | undefined,
 ): BatchRequest {
   check(batch !== undefined, 'a batch request without a batch');
-  if (operation === 'spread-batch') return { operation, records: unpack(batch.records) };
+  if (operation === 'replicate-batch') return { operation, records: unpack(batch.records) };
   const ballot = batch.ballot && versionOf(batch.ballot.clock, batch.ballot.node, 0);
   check(ballot !== undefined, 'a vote without a ballot');
   if (operation === 'prepare-batch') {

@@ -2,7 +2,7 @@
 
 import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
 
-/** PeerRequest. `floors` holds GC thresholds. */
+/** PeerRequest. */
 export const requestTags = {
   id: varint(1),
   operation: varint(2),
@@ -12,7 +12,7 @@ export const requestTags = {
   tokens: bytes(6),
   round: fixed64(7),
   clock: fixed64(8),
-  floors: bytes(9),
+  thresholds: bytes(9),
   compared: bytes(10),
   vote: bytes(11),
   epoch: varint(12),
@@ -36,8 +36,8 @@ export const replyTags = {
   record: bytes(5),
   keys: bytes(6),
   nextKey: bytes(7),
-  floors: bytes(8),
-  damagedKeys: bytes(9),
+  thresholds: bytes(8),
+  corruptKeys: bytes(9),
   differences: bytes(10),
   versionNumber: varint(11),
   promise: bytes(12),
@@ -59,7 +59,7 @@ export const recordTags = {
   number: varint(6),
   madeAt: fixed64(7),
   requestId: bytes(8),
-  restsOn: fixed64(9),
+  keyAbsentSince: fixed64(9),
 } as const;
 
 export const versionTags = { clock: fixed64(1), node: bytes(2), number: varint(3) } as const;
@@ -91,7 +91,7 @@ export const promiseTags = {
 export const sliceTags = {
   records: bytes(1),
   digests: bytes(2),
-  damagedKeys: bytes(3),
+  corruptKeys: bytes(3),
   lastKey: bytes(4),
 } as const;
 

@@ -97,9 +97,9 @@ export function decodeResponseFrame(bytes: Buffer): ResponseFrame {
         kind: 'pong',
         id: frame.value.id,
         clockMs: Number(frame.value.clockMs),
-        standing: frame.value.standing ?? unavailableStatus,
+        status: frame.value.standing ?? unavailableStatus,
         mark: frame.value.mark,
-        news: statsFromWire(frame.value.news),
+        heartbeatStats: statsFromWire(frame.value.news),
       };
     default:
       throw malformedFrame();
@@ -216,8 +216,14 @@ function responseToWire(
       return { $case: 'refusal', value: { reason: refusalReasons[reason], message } };
     }
     case 'pong': {
-      const { id, clockMs, standing, mark, news } = frame;
-      const value = { id, clockMs: msToWire(clockMs), standing, mark, news: statsToWire(news) };
+      const { id, clockMs, status, mark, heartbeatStats } = frame;
+      const value = {
+        id,
+        clockMs: msToWire(clockMs),
+        standing: status,
+        mark,
+        news: statsToWire(heartbeatStats),
+      };
       return { $case: 'pong', value };
     }
   }
@@ -225,7 +231,7 @@ function responseToWire(
 
 function statsToWire({
   entries,
-  debts,
+  backlogs,
   activity,
   loads,
   health,
@@ -237,7 +243,7 @@ function statsToWire({
     loads: asBuffer(loads),
     activity: activity as WireStats['activity'],
     entries: BigInt(entries),
-    hints: debts.map(({ count, sinceMs, ...same }) => {
+    hints: backlogs.map(({ count, sinceMs, ...same }) => {
       return { ...same, count: BigInt(count), sinceMs: msToWire(sinceMs) };
     }),
   };
@@ -253,7 +259,7 @@ function statsFromWire(wire: WireStats | undefined): HeartbeatStats {
     activity,
     loads,
     entries: Number(entries),
-    debts: hints.map(({ node, count, dirtyTokens, sinceMs }) => {
+    backlogs: hints.map(({ node, count, dirtyTokens, sinceMs }) => {
       return { node, count: Number(count), dirtyTokens, sinceMs: Number(sinceMs) };
     }),
   };
@@ -273,9 +279,10 @@ const refusalReasons = {
 
 const reasonsByNumber = invert<HandshakeRefusalReason>(refusalReasons);
 
-function helloToWire({ data, ringOrigin, release, ...hello }: Hello): WireHello {
+function helloToWire({ data, ringOrigin, release, status, ...hello }: Hello): WireHello {
   return {
     ...hello,
+    standing: status,
     ringDigest: ringOrigin,
     isRestored: hello.isRestored ?? false,
     clockMs: msToWire(hello.clockMs),
@@ -301,7 +308,7 @@ function helloFromWire(wire: WireHello): Hello {
     epoch: wire.epoch,
     clockMs: Number(wire.clockMs),
     data: { id, isRebuilding, replaced, marks },
-    standing: wire.standing ?? unavailableStatus,
+    status: wire.standing ?? unavailableStatus,
     ...(wire.release && { release: wire.release }),
     ...(wire.versionBaseline !== undefined && { versionBaseline: wire.versionBaseline }),
     ...(wire.isRestored && { isRestored: true }),

@@ -10,8 +10,7 @@ import type {
 
 /**
  * The frames of the peer protocol, and the channel abstraction that carries them: a socket or a gRPC
- * stream in production, a simulated stream in tests. In frames, `standing` is the sender's replica
- * status and `news` its heartbeat stats.
+ * stream in production, a simulated stream in tests.
  */
 
 /** The handshake message: the sender's identity and its view of the cluster. */
@@ -28,7 +27,7 @@ export interface Hello {
   readonly epoch: number;
   readonly clockMs: number;
   readonly data: DataOrigin;
-  readonly standing: ReplicaStatus;
+  readonly status: ReplicaStatus;
   /** Absent from the handshake of version 0.1.0. */
   readonly release?: Release;
   /** The baseline of the sender's current ring. Absent from version 0.2.0 and earlier. */
@@ -115,10 +114,10 @@ export type ResponseFrame =
       readonly kind: 'pong';
       readonly id: number;
       readonly clockMs: number;
-      readonly standing: ReplicaStatus;
+      readonly status: ReplicaStatus;
       /** The latest mark of the sender's data; 0 if there is none. */
       readonly mark: bigint;
-      readonly news: HeartbeatStats;
+      readonly heartbeatStats: HeartbeatStats;
     }
   | { readonly kind: 'replies'; readonly replies: readonly LinkReply[] }
   | RingFrame;

@@ -35,7 +35,7 @@ import {
 
 type Ballot = Extract<VoteRequest, { readonly ballot: Version }>;
 type Prepare = Extract<VoteRequest, { readonly operation: 'prepare' }>;
-type Promised = Extract<ReplicaReply, { readonly outcome: 'prepared' | 'outvoted' }>;
+type Promised = Extract<ReplicaReply, { readonly outcome: 'prepared' | 'preempted' }>;
 
 const requirements = enumWords(Vote_Requires);
 const knowledge = enumWords(Promise_Known);
@@ -116,16 +116,16 @@ function conditionOf({ requires, version, olderThan }: Vote): Condition | undefi
 
 export function writePromise(writer: BinaryWriter, reply: Promised): void {
   writer.fork();
-  if (reply.outcome === 'outvoted')
+  if (reply.outcome === 'preempted')
     writeVersionMessage(writer.uint32(promiseTags.ballot), reply.promised);
   else {
-    const { isPromised, proposal, known, isWhole, isLeaseRunning } = reply;
+    const { isPromised, proposal, known, hasFullValue, isLeaseRunning } = reply;
     if (proposal !== undefined) {
       writeRecord(writer.uint32(promiseTags.proposal), proposal.record);
       writeVersionMessage(writer.uint32(promiseTags.proposalBallot), proposal.ballot);
     }
     if (known !== undefined) writer.uint32(promiseTags.known).uint32(knowledge.values[known]);
-    if (!isWhole) writer.uint32(promiseTags.isPartial).bool(true);
+    if (!hasFullValue) writer.uint32(promiseTags.isPartial).bool(true);
     if (isPromised) writer.uint32(promiseTags.isPromised).bool(true);
     if (isLeaseRunning !== undefined)
       writer.uint32(promiseTags.isLeaseRunning).bool(isLeaseRunning);
@@ -139,7 +139,7 @@ export interface PromiseParts {
   readonly promised: Version | undefined;
   readonly proposal: { readonly ballot: Version; readonly record: VersionedValue } | undefined;
   readonly known: AttemptKnowledge | undefined;
-  readonly isWhole: boolean;
+  readonly hasFullValue: boolean;
   readonly isLeaseRunning?: boolean | undefined;
 }
 
@@ -148,7 +148,7 @@ export const noPromise: PromiseParts = {
   promised: undefined,
   proposal: undefined,
   known: undefined,
-  isWhole: true,
+  hasFullValue: true,
 };
 
 export function readPromise(reader: PeerReader): PromiseParts {
@@ -172,7 +172,7 @@ export function readPromise(reader: PeerReader): PromiseParts {
         parts.known = knowledge.words[reader.uint32()];
         break;
       case promiseTags.isPartial:
-        parts.isWhole = !reader.bool();
+        parts.hasFullValue = !reader.bool();
         break;
       case promiseTags.isPromised:
         parts.isPromised = reader.bool();

@@ -65,7 +65,8 @@ export function writeRecord(writer: BinaryWriter, record: VersionedValue): void 
     writer.uint32(recordTags.number).uint64(version.number ?? 0);
     writer.uint32(recordTags.madeAt).fixed64(origin.madeAt);
     writer.uint32(recordTags.requestId).string(origin.requestId);
-    if (origin.restsOn !== undefined) writer.uint32(recordTags.restsOn).fixed64(origin.restsOn);
+    if (origin.keyAbsentSince !== undefined)
+      writer.uint32(recordTags.keyAbsentSince).fixed64(origin.keyAbsentSince);
   }
   writer.join();
 }
@@ -86,7 +87,7 @@ export function readRecord(reader: PeerReader): VersionedValue {
     else if (tag === recordTags.value) value = reader.bytes();
     else if (tag === recordTags.expireTimeMs) expireTimeMs = Number(reader.fixed64());
     else {
-      origin ??= { number: 0, madeAt: 0n, requestId: '', restsOn: undefined };
+      origin ??= { number: 0, madeAt: 0n, requestId: '', keyAbsentSince: undefined };
       readOriginPart(tag, reader, origin);
     }
   }
@@ -110,7 +111,7 @@ function readOriginPart(tag: number, reader: PeerReader, origin: NumberedOrigin)
   if (tag === recordTags.number) origin.number = readNumber(reader);
   else if (tag === recordTags.madeAt) origin.madeAt = BigInt(reader.fixed64());
   else if (tag === recordTags.requestId) origin.requestId = reader.string();
-  else if (tag === recordTags.restsOn) origin.restsOn = BigInt(reader.fixed64());
+  else if (tag === recordTags.keyAbsentSince) origin.keyAbsentSince = BigInt(reader.fixed64());
   else reader.skip(tag & 7, tag >>> 3);
 }
 

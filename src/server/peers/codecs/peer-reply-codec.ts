@@ -41,8 +41,8 @@ const refusals = {
   'not-a-replica': PeerReply_Outcome.NOT_A_REPLICA,
   rebuilding: PeerReply_Outcome.REBUILDING,
   'read-only': PeerReply_Outcome.READ_ONLY,
-  damaged: PeerReply_Outcome.DAMAGED,
-  'below-floor': PeerReply_Outcome.BELOW_FLOOR,
+  corrupt: PeerReply_Outcome.DAMAGED,
+  'below-gc-threshold': PeerReply_Outcome.BELOW_FLOOR,
   'not-now': PeerReply_Outcome.NOT_NOW,
   superseded: PeerReply_Outcome.SUPERSEDED,
   'stale-ring': PeerReply_Outcome.STALE_RING,
@@ -59,7 +59,7 @@ export function writeReply(writer: BinaryWriter, { id, reply }: LinkReply): void
   else if (reply.outcome === 'prepared') {
     writeRecordOrVersion(writer, reply);
     writePromise(writer.uint32(replyTags.promise), reply);
-  } else if (reply.outcome === 'outvoted') writePromise(writer.uint32(replyTags.promise), reply);
+  } else if (reply.outcome === 'preempted') writePromise(writer.uint32(replyTags.promise), reply);
   else if (reply.outcome === 'proposals') {
     writer.uint32(replyTags.versionClock).fixed64(reply.promised);
     for (const proposal of reply.proposals)
@@ -79,7 +79,7 @@ function writeRare(writer: BinaryWriter, reply: ReplicaReply): void {
   else if (reply.outcome === 'digested') writeDigests(writer, reply.digests);
   else if (reply.outcome === 'batch') {
     writer.uint32(replyTags.succeeded).bytes(reply.succeeded);
-    if (reply.floors !== undefined) writer.uint32(replyTags.floors).bytes(reply.floors);
+    if (reply.thresholds !== undefined) writer.uint32(replyTags.thresholds).bytes(reply.thresholds);
   } else if (reply.outcome === 'compared') {
     for (const difference of reply.differences) {
       writeDifference(writer.uint32(replyTags.differences), difference);
@@ -107,11 +107,11 @@ function writeNext(writer: BinaryWriter, next: Uint8Array | undefined): void {
 
 function writeListed(
   writer: BinaryWriter,
-  { keys, damaged, next }: Extract<ReplicaReply, { outcome: 'listed' }>,
+  { keys, corrupt, next }: Extract<ReplicaReply, { outcome: 'listed' }>,
 ): void {
   for (const keyed of keys) writeKeyedVersion(writer.uint32(replyTags.keys), keyed);
   writeNext(writer, next);
-  for (const key of damaged) writer.uint32(replyTags.damagedKeys).bytes(key);
+  for (const key of corrupt) writer.uint32(replyTags.corruptKeys).bytes(key);
 }
 
 /**
@@ -176,9 +176,10 @@ function readParts(reader: PeerReader, end: number, clockMs: number): LinkReply 
     return { id, reply: { outcome: 'ok', version, record, clockMs } };
   }
   if (outcome === PeerReply_Outcome.PREPARED) {
-    const { isPromised, proposal, known, isWhole, isLeaseRunning } = rare?.promise ?? noPromise;
+    const { isPromised, proposal, known, hasFullValue, isLeaseRunning } =
+      rare?.promise ?? noPromise;
     const lease = isLeaseRunning !== undefined && { isLeaseRunning };
-    const promise = { isPromised, isWhole, proposal, known, ...lease };
+    const promise = { isPromised, hasFullValue, proposal, known, ...lease };
     return { id, reply: { outcome: 'prepared', version, record, ...promise } };
   }
   return { id, reply: rareReplyOf(outcome, clock, rare ?? noRareReply()) };
@@ -187,9 +188,9 @@ function readParts(reader: PeerReader, end: number, clockMs: number): LinkReply 
 /** Fields that plain reads and writes do not use, allocated only when one is present. */
 interface RareReply {
   next: Uint8Array | undefined;
-  floors: Uint8Array;
+  thresholds: Uint8Array;
   readonly keys: KeyedVersion[];
-  readonly damaged: Uint8Array[];
+  readonly corrupt: Uint8Array[];
   readonly differences: VersionDifference[];
   readonly proposals: KeyedProposal[];
   promise: PromiseParts;
@@ -204,9 +205,9 @@ interface RareReply {
 function noRareReply(): RareReply {
   return {
     next: undefined,
-    floors: noBytes,
+    thresholds: noBytes,
     keys: [],
-    damaged: [],
+    corrupt: [],
     differences: [],
     proposals: [],
     promise: noPromise,
@@ -222,8 +223,8 @@ function noRareReply(): RareReply {
 function readRareReplyPart(tag: number, reader: PeerReader, rare: RareReply): void {
   if (tag === replyTags.keys) rare.keys.push(readKeyedVersion(reader));
   else if (tag === replyTags.nextKey) rare.next = reader.bytes();
-  else if (tag === replyTags.floors) rare.floors = reader.bytes();
-  else if (tag === replyTags.damagedKeys) rare.damaged.push(reader.bytes());
+  else if (tag === replyTags.thresholds) rare.thresholds = reader.bytes();
+  else if (tag === replyTags.corruptKeys) rare.corrupt.push(reader.bytes());
   else if (tag === replyTags.differences) rare.differences.push(readDifference(reader));
   else if (tag === replyTags.promise) rare.promise = readPromise(reader);
   else if (tag === replyTags.proposals) rare.proposals.push(readKeyedProposal(reader));
@@ -237,17 +238,17 @@ function readRareReplyPart(tag: number, reader: PeerReader, rare: RareReply): vo
 }
 
 function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaReply {
-  const { keys, damaged, next, floors, differences } = rare;
+  const { keys, corrupt, next, thresholds, differences } = rare;
   switch (outcome) {
     case PeerReply_Outcome.LISTED:
-      return { outcome: 'listed', keys, damaged, next };
+      return { outcome: 'listed', keys, corrupt, next };
     case PeerReply_Outcome.FLOORS:
-      check(floors.length === thresholdsBytes, 'floors of invalid length');
-      return { outcome: 'floors', floors };
+      check(thresholds.length === thresholdsBytes, 'thresholds of invalid length');
+      return { outcome: 'thresholds', thresholds };
     case PeerReply_Outcome.BATCH:
-      if (floors.length === 0) return { outcome: 'batch', succeeded: rare.succeeded };
-      check(floors.length === thresholdsBytes, 'floors of invalid length');
-      return { outcome: 'batch', succeeded: rare.succeeded, floors };
+      if (thresholds.length === 0) return { outcome: 'batch', succeeded: rare.succeeded };
+      check(thresholds.length === thresholdsBytes, 'thresholds of invalid length');
+      return { outcome: 'batch', succeeded: rare.succeeded, thresholds };
     case PeerReply_Outcome.COMPARED:
       return { outcome: 'compared', differences };
     case PeerReply_Outcome.CHANGES:
@@ -255,7 +256,7 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
       return { outcome: 'changes', changes: keys, ...rare.changes };
     case PeerReply_Outcome.ARRIVED:
       check(rare.tokens.length === tokenSetBytes, 'tokens of invalid length');
-      return { outcome: 'arrived', tokens: rare.tokens };
+      return { outcome: 'bootstrapped', tokens: rare.tokens };
     case PeerReply_Outcome.RING_PROMISED:
       return { outcome: 'ring-promised', accepted: rare.accepted };
     case PeerReply_Outcome.PROPOSALS:
@@ -268,7 +269,7 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
     case PeerReply_Outcome.OUTVOTED: {
       const { promised } = rare.promise;
       check(promised !== undefined, 'a refusal without the greater ballot');
-      return { outcome: 'outvoted', promised };
+      return { outcome: 'preempted', promised };
     }
     case PeerReply_Outcome.GC_COMMIT:
     case PeerReply_Outcome.GC_ABORT:
@@ -290,14 +291,14 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
 const outcomes = {
   ok: PeerReply_Outcome.OK,
   listed: PeerReply_Outcome.LISTED,
-  floors: PeerReply_Outcome.FLOORS,
+  thresholds: PeerReply_Outcome.FLOORS,
   compared: PeerReply_Outcome.COMPARED,
   prepared: PeerReply_Outcome.PREPARED,
-  outvoted: PeerReply_Outcome.OUTVOTED,
+  preempted: PeerReply_Outcome.OUTVOTED,
   proposals: PeerReply_Outcome.PROPOSALS,
   changes: PeerReply_Outcome.CHANGES,
   slice: PeerReply_Outcome.SLICE,
-  arrived: PeerReply_Outcome.ARRIVED,
+  bootstrapped: PeerReply_Outcome.ARRIVED,
   'ring-promised': PeerReply_Outcome.RING_PROMISED,
   digested: PeerReply_Outcome.DIGESTED,
   batch: PeerReply_Outcome.BATCH,

@@ -11,7 +11,6 @@ import { Batch, PeerRequest_Operation } from '../../../../generated/quorate/inte
 import { keyBytesMax } from '../../../base/limits.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
-import { enumWords } from '../../../wire/enum-words.ts';
 import { type BatchRequest, isBatch } from '../../protocol/batch-messages.ts';
 import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
 import type { ComparedVersion } from '../../protocol/repair-messages.ts';
@@ -24,6 +23,7 @@ import { readVote, type VoteParts, writeVote } from './paxos-codec.ts';
 import {
   check,
   endOf,
+  invert,
   noBytes,
   type PeerReader,
   readComparedVersion,
@@ -36,12 +36,50 @@ import { readRingVote, writeRingParts } from './ring-codec.ts';
 import { readSliceRequest, type SliceParts, writeSliceRequest } from './slice-codec.ts';
 import { readWatched, type WatchedParts, writeWatched } from './watch-codec.ts';
 
-const operations = enumWords(PeerRequest_Operation);
 type ReadableOperation = Exclude<ReplicaRequest['operation'], 'unreadable'>;
 const numbers: Readonly<Record<ReplicaRequest['operation'], number>> = {
-  ...operations.values,
+  'read-value': PeerRequest_Operation.READ_VALUE,
+  'read-version': PeerRequest_Operation.READ_VERSION,
+  'query-version': PeerRequest_Operation.QUERY_VERSION,
+  store: PeerRequest_Operation.STORE,
+  replicate: PeerRequest_Operation.SPREAD,
+  list: PeerRequest_Operation.LIST,
+  'repair-tokens': PeerRequest_Operation.COPY,
+  'read-gc-thresholds': PeerRequest_Operation.READ_FLOORS,
+  'gc-join': PeerRequest_Operation.JOIN_RECLAIM,
+  'gc-open': PeerRequest_Operation.OPEN_RECLAIM,
+  'gc-close': PeerRequest_Operation.SEAL_RECLAIM,
+  'gc-raise': PeerRequest_Operation.RAISE_RECLAIM,
+  compare: PeerRequest_Operation.COMPARE,
+  'query-clock': PeerRequest_Operation.QUERY_CLOCK,
+  prepare: PeerRequest_Operation.PREPARE,
+  accept: PeerRequest_Operation.ACCEPT,
+  'list-proposals': PeerRequest_Operation.LIST_PROPOSALS,
+  'gc-list': PeerRequest_Operation.LIST_RECLAIM,
+  'gc-settle': PeerRequest_Operation.SETTLE_RECLAIM,
+  'gc-end': PeerRequest_Operation.END_RECLAIM,
+  'gc-leave': PeerRequest_Operation.LEAVE_RECLAIM,
+  watch: PeerRequest_Operation.WATCH,
+  'read-slice': PeerRequest_Operation.READ_SLICE,
+  'promise-ring': PeerRequest_Operation.PROMISE_RING,
+  'accept-ring': PeerRequest_Operation.ACCEPT_RING,
+  'read-closed-timestamps': PeerRequest_Operation.READ_SEALS,
+  'read-bootstrapped': PeerRequest_Operation.READ_ARRIVALS,
+  'acquire-advisory-lease': PeerRequest_Operation.TAKE_TURN,
+  'release-advisory-lease': PeerRequest_Operation.END_TURN,
+  digest: PeerRequest_Operation.DIGEST,
+  'handoff-status': PeerRequest_Operation.HAND_OVER,
+  'gc-prepare': PeerRequest_Operation.PREPARE_RECLAIM,
+  'gc-promise': PeerRequest_Operation.PROMISE_RECLAIM,
+  'gc-commit': PeerRequest_Operation.COMMIT_RECLAIM,
+  'gc-abort': PeerRequest_Operation.ABORT_RECLAIM,
+  'prepare-batch': PeerRequest_Operation.PREPARE_BATCH,
+  'accept-batch': PeerRequest_Operation.ACCEPT_BATCH,
+  'replicate-batch': PeerRequest_Operation.SPREAD_BATCH,
   unreadable: PeerRequest_Operation.UNSPECIFIED,
 };
+const { unreadable: _, ...readable } = numbers;
+const names = invert<ReadableOperation>(readable);
 
 export function writeRequest(writer: BinaryWriter, { id, timeoutMs, request }: LinkRequest): void {
   writer.fork();
@@ -54,7 +92,7 @@ export function writeRequest(writer: BinaryWriter, { id, timeoutMs, request }: L
   if ('tokens' in request) writer.uint32(requestTags.tokens).bytes(request.tokens);
   if ('round' in request) writer.uint32(requestTags.round).fixed64(request.round);
   if ('clock' in request) writer.uint32(requestTags.clock).fixed64(request.clock);
-  if ('floors' in request) writer.uint32(requestTags.floors).bytes(request.floors);
+  if ('thresholds' in request) writer.uint32(requestTags.thresholds).bytes(request.thresholds);
   writeRangeParts(writer, request);
   writeRingParts(writer, request);
   if ('compared' in request) {
@@ -115,7 +153,7 @@ function readParts(reader: PeerReader, end: number): LinkRequest {
         id = reader.uint32();
         break;
       case requestTags.operation:
-        operation = operations.words[reader.uint32()];
+        operation = names[reader.uint32()];
         break;
       case requestTags.timeoutMs:
         timeoutMs = reader.uint32();
@@ -145,7 +183,7 @@ interface RareParts {
   tokens: Uint8Array;
   round: bigint;
   clock: bigint;
-  floors: Uint8Array;
+  thresholds: Uint8Array;
   readonly compared: ComparedVersion[];
   vote: VoteParts | undefined;
   watched: WatchedParts | undefined;
@@ -163,7 +201,7 @@ function noRareParts(): RareParts {
     tokens: noBytes,
     round: 0n,
     clock: 0n,
-    floors: noBytes,
+    thresholds: noBytes,
     compared: [],
     vote: undefined,
     watched: undefined,
@@ -181,7 +219,7 @@ function readRarePart(tag: number, reader: PeerReader, rare: RareParts): void {
   if (tag === requestTags.tokens) rare.tokens = reader.bytes();
   else if (tag === requestTags.round) rare.round = BigInt(reader.fixed64());
   else if (tag === requestTags.clock) rare.clock = BigInt(reader.fixed64());
-  else if (tag === requestTags.floors) rare.floors = reader.bytes();
+  else if (tag === requestTags.thresholds) rare.thresholds = reader.bytes();
   else if (tag === requestTags.compared) rare.compared.push(readComparedVersion(reader));
   else if (tag === requestTags.vote) rare.vote = readVote(reader);
   else if (tag === requestTags.watched) rare.watched = readWatched(reader);
@@ -209,9 +247,9 @@ function requestOf(
     case 'read-version':
     case 'read-value':
     case 'store':
-    case 'spread':
+    case 'replicate':
       checkKey(key);
-      if (operation !== 'store' && operation !== 'spread') return { operation, epoch, key };
+      if (operation !== 'store' && operation !== 'replicate') return { operation, epoch, key };
       check(record !== undefined, 'a store without a record');
       return { operation, epoch, key, record, isHeld };
     case 'prepare':
@@ -221,7 +259,7 @@ function requestOf(
       return voteOf(operation, epoch, key, record, rare.vote);
     case 'prepare-batch':
     case 'accept-batch':
-    case 'spread-batch':
+    case 'replicate-batch':
       return { epoch, ...batchRequestOf(operation, rare?.batch) };
     default:
       return { epoch, ...rareRequestOf(operation, key, rare ?? noRareParts()) };
@@ -247,13 +285,13 @@ function checkKey(key: Uint8Array): void {
 function rareRequestOf(
   operation: Exclude<ReadableOperation, CallOperation>,
   key: Uint8Array,
-  { tokens, round, clock, floors, compared, watched, slice, ringVote, ...rest }: RareParts,
+  { tokens, round, clock, thresholds, compared, watched, slice, ringVote, ...rest }: RareParts,
 ): ReplicaRequest {
   switch (operation) {
-    case 'read-floors':
-    case 'read-seals':
-    case 'read-arrivals':
-    case 'hand-over':
+    case 'read-gc-thresholds':
+    case 'read-closed-timestamps':
+    case 'read-bootstrapped':
+    case 'handoff-status':
     case 'query-clock':
       return { operation };
     case 'promise-ring':
@@ -269,32 +307,32 @@ function rareRequestOf(
     case 'watch':
       check(watched !== undefined && key.length <= keyBytesMax, 'a watch without a valid range');
       return { operation, key, ...watched };
-    case 'promise-reclaim':
-    case 'commit-reclaim':
-    case 'abort-reclaim':
+    case 'gc-promise':
+    case 'gc-commit':
+    case 'gc-abort':
       return { operation, round, clock };
-    case 'prepare-reclaim':
-    case 'settle-reclaim':
-    case 'seal-reclaim':
-    case 'raise-reclaim':
-    case 'end-reclaim':
-    case 'leave-reclaim':
+    case 'gc-prepare':
+    case 'gc-settle':
+    case 'gc-close':
+    case 'gc-raise':
+    case 'gc-end':
+    case 'gc-leave':
       return { operation, round };
-    case 'take-turn':
-    case 'end-turn':
+    case 'acquire-advisory-lease':
+    case 'release-advisory-lease':
       checkKey(key);
       return { operation, key, round };
-    case 'list-reclaim':
+    case 'gc-list':
       check(key.length <= keyBytesMax, 'a list cursor that is too long');
       return { operation, round, key };
-    case 'open-reclaim':
-      check(floors.length === thresholdsBytes, 'floors of invalid length');
-      return { operation, round, floors };
+    case 'gc-open':
+      check(thresholds.length === thresholdsBytes, 'thresholds of invalid length');
+      return { operation, round, thresholds };
     default:
   }
   check(tokens.length === tokenSetBytes, 'tokens of invalid length');
-  if (operation === 'copy') return { operation, tokens, round };
-  if (operation === 'join-reclaim') return { operation, tokens, round, clock };
+  if (operation === 'repair-tokens') return { operation, tokens, round };
+  if (operation === 'gc-join') return { operation, tokens, round, clock };
   if (operation === 'read-slice') {
     check(slice !== undefined, 'a slice request without a range');
     return { operation, tokens, ...slice };
@@ -315,7 +353,7 @@ type CallOperation =
   | 'read-version'
   | 'read-value'
   | 'store'
-  | 'spread'
+  | 'replicate'
   | 'prepare'
   | 'accept'
   | BatchRequest['operation'];

@@ -22,10 +22,10 @@ function writeRingVote(writer: BinaryWriter, { ballot, ring }: RingVote): void {
   WireVote.encode(vote, writer.fork()).join();
 }
 
-/** Writes a reply with GC thresholds (`floors`), bootstrapped tokens or a ring promise. */
+/** Writes a reply with GC thresholds, bootstrapped tokens or a ring promise. */
 export function writeTokensReply(writer: BinaryWriter, reply: ReplicaReply): void {
-  if (reply.outcome === 'floors') writer.uint32(replyTags.floors).bytes(reply.floors);
-  if (reply.outcome === 'arrived') writer.uint32(replyTags.tokens).bytes(reply.tokens);
+  if (reply.outcome === 'thresholds') writer.uint32(replyTags.thresholds).bytes(reply.thresholds);
+  if (reply.outcome === 'bootstrapped') writer.uint32(replyTags.tokens).bytes(reply.tokens);
   if (reply.outcome !== 'ring-promised' || reply.accepted === undefined) return;
   writeRingVote(writer.uint32(replyTags.ringVote), reply.accepted);
 }

@@ -41,7 +41,7 @@ export function writeSlice(writer: BinaryWriter, slice: SliceReply): void {
   writer.fork();
   writer.uint32(sliceTags.records).bytes(slice.records.bytes);
   for (const digest of slice.digests) writer.uint32(sliceTags.digests).bytes(digest);
-  for (const key of slice.damaged) writer.uint32(sliceTags.damagedKeys).bytes(key);
+  for (const key of slice.corrupt) writer.uint32(sliceTags.corruptKeys).bytes(key);
   if (slice.last !== undefined) writer.uint32(sliceTags.lastKey).bytes(slice.last);
   writer.join();
 }
@@ -49,20 +49,20 @@ export function writeSlice(writer: BinaryWriter, slice: SliceReply): void {
 export function readSlice(reader: PeerReader): SliceReply {
   const end = endOf(reader);
   const digests: Uint8Array[] = [];
-  const damaged: Uint8Array[] = [];
+  const corrupt: Uint8Array[] = [];
   let packed: Uint8Array = noBytes;
   let last: Uint8Array | undefined;
   while (reader.pos < end) {
     const tag = reader.uint32();
     if (tag === sliceTags.records) packed = reader.bytes();
     else if (tag === sliceTags.digests) digests.push(reader.bytes());
-    else if (tag === sliceTags.damagedKeys) damaged.push(reader.bytes());
+    else if (tag === sliceTags.corruptKeys) corrupt.push(reader.bytes());
     else if (tag === sliceTags.lastKey) last = reader.bytes();
     else reader.skip(tag & 7, tag >>> 3);
   }
   const records = PackedRecords.from(asBuffer(packed));
   check(records !== undefined, 'malformed packed records');
-  return { outcome: 'slice', records, digests, damaged, last };
+  return { outcome: 'slice', records, digests, corrupt, last };
 }
 
 export function writeDigests(writer: BinaryWriter, digests: readonly RangeDigest[]): void {

@@ -16,23 +16,23 @@ export type WatchedParts = Omit<WatchPoll, 'operation' | 'key'>;
 /** The fields of a poll reply, apart from the changed keys. */
 export type ChangesParts = Omit<ChangesReply, 'outcome' | 'changes'>;
 
-export function writeWatched(writer: BinaryWriter, { end, since, isPatient }: WatchedParts): void {
+export function writeWatched(writer: BinaryWriter, { end, since, isLongPoll }: WatchedParts): void {
   const watched = {
     end: Buffer.from(end ?? noBytes),
     since: since && positionToWire(since),
-    isPatient,
+    isPatient: isLongPoll,
   };
   Watched.encode(watched, writer.fork()).join();
 }
 
 export function readWatched(reader: PeerReader): WatchedParts {
-  const { end, since, isPatient } = Watched.decode(reader, reader.uint32());
+  const { end, since, isPatient: isLongPoll } = Watched.decode(reader, reader.uint32());
   // A bound can be the successor of a key, which is one byte longer.
   check(end.length <= keyBytesMax + 1, 'the end of a range that is too long');
   return {
     end: end.length === 0 ? undefined : end,
     since: since && positionFromWire(since),
-    isPatient,
+    isLongPoll,
   };
 }
 
@@ -50,11 +50,11 @@ export function readChanges(reader: PeerReader): ChangesParts {
   return { position: positionFromWire(position), isComplete: !isIncomplete, hasMore };
 }
 
-function positionToWire({ memory, number }: ChangePosition): WirePosition {
-  return { memory, number: BigInt(number) };
+function positionToWire({ runId, number }: ChangePosition): WirePosition {
+  return { memory: runId, number: BigInt(number) };
 }
 
 function positionFromWire({ memory, number }: WirePosition): ChangePosition {
   check(number <= Number.MAX_SAFE_INTEGER, 'a position that is out of range');
-  return { memory, number: Number(number) };
+  return { runId: memory, number: Number(number) };
 }

@@ -75,8 +75,8 @@ function encode({ runs, first, entries }: SavedChanges): Buffer {
   header[sumBytes] = format;
   header.writeBigUInt64BE(BigInt(first), sumBytes + 1);
   header[headerBytes - 1] = runs.length;
-  for (const [index, { memory, number }] of runs.entries()) {
-    const at = header.writeBigUInt64BE(memory, headerBytes + index * runBytes);
+  for (const [index, { runId, number }] of runs.entries()) {
+    const at = header.writeBigUInt64BE(runId, headerBytes + index * runBytes);
     header.writeBigUInt64BE(BigInt(number), at);
   }
   const parts = [header];
@@ -97,7 +97,7 @@ function encode({ runs, first, entries }: SavedChanges): Buffer {
 function decode(bytes: Buffer): SavedChanges {
   const runs = Array.from({ length: bytes.readUInt8(headerBytes - 1) }, (_, index) => {
     const at = headerBytes + index * runBytes;
-    return { memory: bytes.readBigUInt64BE(at), number: Number(bytes.readBigUInt64BE(at + 8)) };
+    return { runId: bytes.readBigUInt64BE(at), number: Number(bytes.readBigUInt64BE(at + 8)) };
   });
   const first = Number(bytes.readBigUInt64BE(sumBytes + 1));
   return { runs, first, entries: decodeEntries(bytes, headerBytes + runs.length * runBytes) };

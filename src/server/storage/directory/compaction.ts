@@ -69,7 +69,7 @@ export async function compactDirectory(
     const path = join(directory, dataFileName);
     const { fault, identity } = await probe(path, components.clock);
     if (identity === undefined)
-      throw refusal.damaged(directory, `${dataFileName} ${fault ?? 'has no identity'}`);
+      throw refusal.corrupt(directory, `${dataFileName} ${fault ?? 'has no identity'}`);
     if (identity.format !== dataFormat)
       throw cannotCompact(
         directory,

@@ -27,7 +27,7 @@ const pollMs = 50;
 const holderFileName = 'holder';
 const retainedGenerations = 8;
 /** The link target of a released lock. */
-const nobody = 'nobody';
+const noHolder = 'nobody';
 
 /**
  * An exclusive lock on a data directory, in two parts.
@@ -118,7 +118,7 @@ export class DirectoryLock {
   release(): void {
     if (!heldHere.delete(join(this.#folder, String(this.#generation)))) return;
     try {
-      symlinkSync(nobody, join(this.#folder, String(this.#generation + 1)));
+      symlinkSync(noHolder, join(this.#folder, String(this.#generation + 1)));
     } catch {
       // The generation is then released when this process exits.
     }

@@ -7,7 +7,7 @@ import { metaRows, upgradeRow } from '../tables/meta-rows.ts';
 import type { TableChange } from '../tables/tables.ts';
 import type { Database, DiskComponents, FileSystem } from './file-system.ts';
 import { journalFileName } from './files.ts';
-import { damaged } from './refusal.ts';
+import { corrupt } from './refusal.ts';
 
 /** Creates an empty journal, replacing any existing one. The caller must fsync the directory. */
 export function createJournal(files: FileSystem, directory: string, dataId: string): void {
@@ -41,8 +41,8 @@ export async function openJournal(
   }
   await file?.close();
   await database.close();
-  const fault = file === undefined ? 'missing' : 'damaged';
-  throw damaged(directory, `the file ${journalFileName} is ${fault}`);
+  const fault = file === undefined ? 'missing' : 'corrupt';
+  throw corrupt(directory, `the file ${journalFileName} is ${fault}`);
 }
 
 function addMissingChecksums(database: Database): void {

@@ -91,11 +91,11 @@ class StructureCheck {
     this.#pageBytes = first.readUInt32LE(48);
     const isPower = (this.#pageBytes & (this.#pageBytes - 1)) === 0;
     if (this.#pageBytes < 512 || this.#pageBytes > 65_536 || !isPower) {
-      throw new Fault(`is damaged: it claims pages of ${this.#pageBytes} bytes`);
+      throw new Fault(`is corrupt: it claims pages of ${this.#pageBytes} bytes`);
     }
     const second = this.#readMetaPage(this.#pageBytes);
     if (second.readUInt32LE(48) !== this.#pageBytes) {
-      throw new Fault('is damaged: its two meta pages disagree on the page size');
+      throw new Fault('is corrupt: its two meta pages disagree on the page size');
     }
     this.#page = Buffer.alloc(this.#pageBytes);
     const head = second.readBigUInt64LE(152) > first.readBigUInt64LE(152) ? second : first;
@@ -107,9 +107,9 @@ class StructureCheck {
     if (readSync(this.#descriptor, head, 0, head.length, position) !== head.length) {
       throw new Fault(`is truncated: it has ${this.#fileBytes} bytes and no complete header`);
     }
-    if (head.every((byte) => byte === 0)) throw new Fault('is damaged: its header is all zeros');
+    if (head.every((byte) => byte === 0)) throw new Fault('is corrupt: its header is all zeros');
     if (head.readUInt32LE(24) !== magic || (head.readUInt16LE(18) & kindMeta) === 0) {
-      throw new Fault('is not a Quorate database, or its header is damaged');
+      throw new Fault('is not a Quorate database, or its header is corrupt');
     }
     const version = head.readUInt32LE(28) & 0xffff;
     if (version !== dataVersion) throw new Fault(`has unsupported LMDB format ${version}`);
@@ -119,7 +119,7 @@ class StructureCheck {
   /** Walks a tree breadth-first. @returns the named tables that its leaves reference. */
   #walk({ depth, root }: Tree): readonly Tree[] {
     if (root === noPage) return [];
-    if (depth < 1 || depth > depthMax) throw new Fault(`is damaged: a tree of ${depth} levels`);
+    if (depth < 1 || depth > depthMax) throw new Fault(`is corrupt: a tree of ${depth} levels`);
     let level: readonly number[] = [this.#locate(root)];
     for (let levels = depth; levels > 1; levels--) {
       const next: number[] = [];
@@ -127,7 +127,7 @@ class StructureCheck {
         if (this.#isOver()) return [];
         this.#readBranch(number, next);
         if (next.length * this.#pageBytes > this.#fileBytes) {
-          throw new Fault('is damaged: a tree has more pages than the file');
+          throw new Fault('is corrupt: a tree has more pages than the file');
         }
       }
       level = next;
@@ -212,7 +212,7 @@ class StructureCheck {
   }
 
   #locateRun(first: bigint, count: bigint): void {
-    if (first < 2n) throw new Fault('is damaged: a tree points to a meta page');
+    if (first < 2n) throw new Fault('is corrupt: a tree points to a meta page');
     const end = (first + count) * BigInt(this.#pageBytes);
     if (end > BigInt(this.#fileBytes)) throw this.#truncated(first);
   }
@@ -228,5 +228,5 @@ function treeAt(bytes: Buffer, offset: number): Tree {
 }
 
 function corruptPage(number: number, problem: string): Fault {
-  return new Fault(`is damaged at page ${number}: ${problem}`);
+  return new Fault(`is corrupt at page ${number}: ${problem}`);
 }

@@ -128,7 +128,7 @@ async function openExisting(
   }
   // Probe read-only first: opening a foreign database for writing would add tables to it.
   const { fault, identity } = await files.probe(join(path, dataFileName), clock);
-  if (fault !== undefined) throw refusal.damaged(path, `${dataFileName} ${fault}`);
+  if (fault !== undefined) throw refusal.corrupt(path, `${dataFileName} ${fault}`);
   if (identity === undefined) {
     throw refusal.lostIdentity(path, `${dataFileName} has no node identity`);
   }
@@ -188,7 +188,7 @@ async function openFile<State>(
   dataId: string,
 ): Promise<DiskStateFile<State>> {
   const file = await DiskStateFile.open(files, format, join(path, name), dataId);
-  if (typeof file === 'string') throw refusal.damaged(path, `the file ${name} is ${file}`);
+  if (typeof file === 'string') throw refusal.corrupt(path, `the file ${name} is ${file}`);
   return file;
 }
 

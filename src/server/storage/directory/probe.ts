@@ -53,7 +53,7 @@ interface ChildExit {
 }
 
 function parseResult(output: string, { code, signal, errors }: ChildExit): ProbeResult {
-  if (signal !== null) return { fault: `is damaged: the integrity check crashed with ${signal}` };
+  if (signal !== null) return { fault: `is corrupt: the integrity check crashed with ${signal}` };
   if (code === 0 && output !== '') return JSON.parse(output) as ProbeResult;
   const reason = /^\w*Error.*$/m.exec(Buffer.concat(errors).toString())?.[0];
   return { fault: `cannot be read: ${reason ?? `the integrity check exited with code ${code}`}` };

@@ -126,6 +126,6 @@ export function snapshot(directory: string, time: string): QuorateError {
 }
 
 /** @param what such as `data.mdb is truncated`. */
-export function damaged(directory: string, what: string): QuorateError {
+export function corrupt(directory: string, what: string): QuorateError {
   return refusal('damaged', directory, `cannot be trusted, ${what}: ${rebuild}.`);
 }

@@ -23,7 +23,7 @@ import { type DirectoryIdentity, encodeIdentity, metaKeys } from './directory-id
 import type { DiskComponents, FileSystem } from './file-system.ts';
 import { dataFileName, partFileName, ringFileName, stateFileName } from './files.ts';
 import { createJournal } from './journaled-data.ts';
-import { damaged } from './refusal.ts';
+import { corrupt } from './refusal.ts';
 
 /**
  * Writes online snapshots of a data directory and restores them.
@@ -123,7 +123,7 @@ export async function restoreSnapshot(
   const { files } = components;
   const statePath = join(directory, stateFileName);
   const salvaged = DiskStateFile.salvage(files, nodeStateFormat, statePath);
-  if (salvaged === undefined) throw damaged(directory, `the file ${stateFileName} is missing`);
+  if (salvaged === undefined) throw corrupt(directory, `the file ${stateFileName} is missing`);
   const dataId = drawId(components.random);
   const ringPath = join(directory, ringFileName);
   // Snapshots from older releases have no ring file.

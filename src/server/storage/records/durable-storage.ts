@@ -41,7 +41,7 @@ export class DurableStorage implements Storage {
     this.#tables = tables;
     this.#newestClock = new NewestClock(tables);
     this.#proposals = new Proposals(tables);
-    this.#corrupt = new CorruptKeys(tables, this.#known, this.#proposals.damagedKeys());
+    this.#corrupt = new CorruptKeys(tables, this.#known, this.#proposals.corruptKeys());
     this.#writer = new RecordWriter({
       tables,
       known: this.#known,
@@ -158,7 +158,7 @@ export class DurableStorage implements Storage {
     return this.#tables.count('data');
   }
 
-  damagedKeys(): readonly Uint8Array[] {
+  corruptKeys(): readonly Uint8Array[] {
     return this.#corrupt.keys();
   }
 
@@ -170,14 +170,14 @@ export class DurableStorage implements Storage {
     this.#corrupt.onFound(listener);
   }
 
-  heal(key: Uint8Array, newest: VersionedValue | undefined, proposal?: Proposal): Promise<void> {
-    return this.#writer.heal(key, newest, proposal);
+  repair(key: Uint8Array, newest: VersionedValue | undefined, proposal?: Proposal): Promise<void> {
+    return this.#writer.repair(key, newest, proposal);
   }
 
   proposalOf(key: Uint8Array): Proposal | undefined {
     this.#corrupt.checkIntact(key);
     const proposal = this.#proposals.of(key);
-    if (proposal === 'damaged') return this.#throwCorrupt(key);
+    if (proposal === 'corrupt') return this.#throwCorrupt(key);
     const isStored = proposal && this.#writer.isUnapplied(key, proposal.record.version);
     return isStored ? undefined : proposal;
   }
@@ -225,7 +225,7 @@ export class DurableStorage implements Storage {
 
   async dropProposal(key: Uint8Array, { ballot }: Proposal): Promise<void> {
     const current = this.#proposals.of(key);
-    const isSame = current !== 'damaged' && compareVersions(current?.ballot, ballot) === 0;
+    const isSame = current !== 'corrupt' && compareVersions(current?.ballot, ballot) === 0;
     if (current !== undefined && isSame) await this.#proposals.remove(key);
   }
 

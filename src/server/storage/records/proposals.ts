@@ -63,21 +63,21 @@ export class Proposals {
   }
 
   /** The keys whose proposals are corrupt. */
-  damagedKeys(): readonly Uint8Array[] {
+  corruptKeys(): readonly Uint8Array[] {
     return [...this.#index].flatMap(([mapKey, { version }]) =>
       version === undefined ? [mapKeyToBytes(mapKey)] : [],
     );
   }
 
-  /** Returns the key's proposal, or `damaged` if its row is corrupt. */
-  of(key: Uint8Array): Proposal | 'damaged' | undefined {
+  /** Returns the key's proposal, or `corrupt` if its row is corrupt. */
+  of(key: Uint8Array): Proposal | 'corrupt' | undefined {
     if (this.#index.size === 0) return undefined;
     const entry = this.#index.get(bytesToMapKey(key));
     if (entry === undefined) return undefined;
     if (entry.unflushed !== undefined) return entry.unflushed;
     const bytes = this.#tables.get('proposals', key);
     // The row may be gone already: a removal reaches the disk shortly before the index.
-    return bytes && (decodeProposal(key, bytes) ?? 'damaged');
+    return bytes && (decodeProposal(key, bytes) ?? 'corrupt');
   }
 
   /** Lists proposals from `start`, inclusive, skipping corrupt ones. */
@@ -86,7 +86,7 @@ export class Proposals {
     const last = keys.length < limit ? undefined : keys.at(-1);
     const found = keys.flatMap((key) => {
       const proposal = this.of(key);
-      return proposal === undefined || proposal === 'damaged' ? [] : { key, ...proposal };
+      return proposal === undefined || proposal === 'corrupt' ? [] : { key, ...proposal };
     });
     return { found, next: last && keyAfter(last) };
   }
@@ -153,9 +153,9 @@ export class Proposals {
   /**
    * The changes that repair a key from its peers' best proposal. Call {@link reload} afterwards.
    */
-  healing(key: Uint8Array, others: Proposal | undefined): readonly TableChange[] {
+  repairChanges(key: Uint8Array, others: Proposal | undefined): readonly TableChange[] {
     const own = this.of(key);
-    if (own !== 'damaged' && (others === undefined || !isSucceededBy(own, others, byVersion)))
+    if (own !== 'corrupt' && (others === undefined || !isSucceededBy(own, others, byVersion)))
       return [];
     return [{ table: 'proposals', key, value: others && encodeProposal(key, others) }];
   }

@@ -16,7 +16,7 @@ import { VersionSums } from './version-sums.ts';
 export interface RangeDigestsContext {
   readonly ring: RingView;
   readonly storage: Pick<RecordStore, 'isUnsettled' | 'skim'>;
-  readonly floors: Pick<GcThresholdStore, 'gcThresholdOf'>;
+  readonly gcThresholds: Pick<GcThresholdStore, 'gcThresholdOf'>;
 }
 
 /** Digests of the same range for several sets of tokens. */
@@ -133,7 +133,7 @@ export class RangeDigests {
 
   /** Whether a record was deleted or expired before its token's GC threshold. */
   #isPurgeable(token: Token, key: Uint8Array, bytes: Uint8Array): boolean {
-    const threshold = this.#context.floors.gcThresholdOf(token);
+    const threshold = this.#context.gcThresholds.gcThresholdOf(token);
     if (threshold === 0n || isLasting(bytes)) return false;
     const record = decodeRecord(key, bytes);
     return record !== undefined && isAbsentBefore(record, threshold);

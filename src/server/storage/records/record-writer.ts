@@ -113,7 +113,7 @@ export class RecordWriter {
     for (const key of keys) this.#corrupt.report(key);
   }
 
-  async heal(
+  async repair(
     key: Uint8Array,
     newest: VersionedValue | undefined,
     proposal?: Proposal,
@@ -134,7 +134,7 @@ export class RecordWriter {
     } else if (bytes !== undefined && held === undefined) {
       changes.push({ table: 'data', key, value: undefined });
     }
-    changes.push(...this.#proposals.healing(key, proposal));
+    changes.push(...this.#proposals.repairChanges(key, proposal));
     await this.#write(changes, staged);
     this.#proposals.reload(key);
     this.#corrupt.delete(key);

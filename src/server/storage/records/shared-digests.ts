@@ -86,7 +86,7 @@ export class SharedDigests {
   }
 
   /** Serves a peer's request. One with a `firstNumber` gets a single, possibly cached, digest. */
-  answer(request: DigestRequest): DigestReply {
+  handle(request: DigestRequest): DigestReply {
     const { key: start, end, round, firstNumber } = request;
     if (firstNumber === undefined) {
       return { outcome: 'digested', digests: this.#digests.make(request) };

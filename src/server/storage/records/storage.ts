@@ -122,7 +122,7 @@ export interface ProposalStore {
  */
 export interface CorruptionRegistry {
   /** The corrupt keys awaiting repair, unordered. */
-  damagedKeys(): readonly Uint8Array[];
+  corruptKeys(): readonly Uint8Array[];
   /**
    * Durably marks keys whose local records are lost and whose copies on another replica are corrupt.
    *
@@ -137,7 +137,7 @@ export interface CorruptionRegistry {
    *
    * @throws StorageError if the write fails; the key then remains corrupt.
    */
-  heal(key: Uint8Array, newest: VersionedValue | undefined, proposal?: Proposal): Promise<void>;
+  repair(key: Uint8Array, newest: VersionedValue | undefined, proposal?: Proposal): Promise<void>;
 }
 
 /** Bounds and direction of {@link RecordStore.visit}. */

@@ -32,7 +32,7 @@ interface Slot<State> {
 }
 
 /** Why a state file cannot be used. */
-type StateFileFault = 'missing' | 'damaged' | 'of-other-data';
+type StateFileFault = 'missing' | 'corrupt' | 'of-other-data';
 
 export class DiskStateFile<State> implements StateFile<State> {
   readonly #format: StateFormat<State>;
@@ -145,7 +145,7 @@ function readNewest<State>(
   files: FileAccess,
   format: StateFormat<State>,
   path: string,
-): Slot<State> | 'missing' | 'damaged' {
+): Slot<State> | 'missing' | 'corrupt' {
   const { slotBytes } = format;
   if (!files.exists(path)) return 'missing';
   const bytes = files.read(path);
@@ -154,5 +154,5 @@ function readNewest<State>(
   );
   const [newest] = slots.sort((left, right) => (left.sequence > right.sequence ? -1 : 1));
   // A shorter file has lost its reserved space.
-  return newest === undefined || bytes.length !== 2 * slotBytes ? 'damaged' : newest;
+  return newest === undefined || bytes.length !== 2 * slotBytes ? 'corrupt' : newest;
 }

@@ -8,9 +8,8 @@ import type { Tables } from '../tables/tables.ts';
 /**
  * Persists the two per-token clocks of tombstone GC.
  *
- * - The closed timestamp ("seal"): the replica rejects older versions that it does not already
- *   have.
- * - The GC threshold ("floor"): older tombstones may have been purged, so an absent key reports the
+ * - The closed timestamp: the replica rejects older versions that it does not already have.
+ * - The GC threshold: older tombstones may have been purged, so an absent key reports the
  *   threshold as its version. TombstoneGc ensures that it never decreases and never exceeds the
  *   closed timestamp of any replica of the token.
  *
@@ -48,7 +47,7 @@ export class GcThresholdStore {
     return this.#thresholds;
   }
 
-  get seals(): GcThresholds {
+  get closedTimestamps(): GcThresholds {
     return this.#closedTimestamps;
   }
 
@@ -65,7 +64,7 @@ export class GcThresholdStore {
    *
    * @throws StorageError.
    */
-  seal(tokens: Iterable<Token>, clockOf: (token: Token) => bigint): Promise<void> {
+  setClosedTimestamps(tokens: Iterable<Token>, clockOf: (token: Token) => bigint): Promise<void> {
     this.#closedTimestamps = this.#closedTimestamps.with(tokens, clockOf);
     return this.#write();
   }
@@ -88,7 +87,7 @@ export class GcThresholdStore {
   begin(tokens: readonly Token[], closedTimestampOf: (token: Token) => bigint): Promise<void> {
     this.#newest = this.#newest.with(tokens, () => 0n);
     this.#thresholds = this.#thresholds.with(tokens, () => 0n);
-    return this.seal(tokens, closedTimestampOf);
+    return this.setClosedTimestamps(tokens, closedTimestampOf);
   }
 
   /**

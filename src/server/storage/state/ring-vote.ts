@@ -19,7 +19,7 @@ export function voteOnRing(
   const isPrepare = vote.ring === undefined;
   const isAllowed = isPrepare ? mayPromise : mayAccept;
   if (promised !== undefined && !isAllowed(promised, vote.ballot)) {
-    return { state, reply: { outcome: 'outvoted', promised } };
+    return { state, reply: { outcome: 'preempted', promised } };
   }
   return {
     state: { ...state, promised: vote.ballot, accepted: isPrepare ? accepted : vote },

@@ -357,7 +357,7 @@ const spaceBytesMin = 1024 * 1024;
 /** Lookups in a misordered tree miss intact keys, so the whole file is unreliable. */
 function keysOutOfOrder(): Error {
   return new Error(
-    'the keys of the data file are out of order, so it is damaged: start this node with --rebuild',
+    'the keys of the data file are out of order, so it is corrupt: start this node with --rebuild',
   );
 }
 

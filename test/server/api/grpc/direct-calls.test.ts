@@ -150,11 +150,11 @@ describe('a call on the unary fast path', () => {
       const instead = { 'no time': slowly, 'an error with signs of all kinds': fail }[name];
       for (const engine of engines) engine.instead = instead;
       const answers = await Promise.all(sessions.map((session) => answerTo(session, sent)));
-      const [direct, byLibrary, byDoor] = answers;
+      const [direct, byLibrary, byWorker] = answers;
       const all = { ...direct?.headers, ...direct?.trailers } as Record<string, string>;
       assert.equal(all['grpc-status'], sent.status, all['grpc-message']);
       assert.deepEqual(direct, byLibrary);
-      assert.deepEqual(byDoor, byLibrary);
+      assert.deepEqual(byWorker, byLibrary);
     });
   }
 

@@ -12,7 +12,7 @@ describe('Metrics', () => {
     const cluster = await SimulatedCluster.start();
     const engine: EngineService = new HttpTestServer().engine;
     Object.defineProperty(engine, 'handlers', { value: handlersOf(cluster, 'replica0') });
-    const { mock } = t.mock.method(engine, 'numbers');
+    const { mock } = t.mock.method(engine, 'stats');
     const stats = () => ({ connections: 0, unreadBytes: 0, refused: 0 }) as ApiStats;
     const metrics = new Metrics(cluster.host('replica0'), engine, engine.handlers, stats);
     for (const text of await Promise.all([metrics.text(), metrics.text()])) {

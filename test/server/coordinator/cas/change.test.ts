@@ -14,11 +14,11 @@ import { textRecord, versionAt } from '../../../model/samples.ts';
 
 const version = versionAt(1);
 const value: Value = { kind: 'text', bytes: encodeText('new') };
-const nothing: Base = { version: undefined, record: undefined, isWhole: true };
+const nothing: Base = { version: undefined, record: undefined, hasFullValue: true };
 const nowMs = 5_000_000_000_000;
 
 function baseOf(record: VersionedValue): Base {
-  return { version: record.version, record, isWhole: true };
+  return { version: record.version, record, hasFullValue: true };
 }
 
 function holding(text: string, kind: Value['kind'] = 'text', expireTimeMs?: number): Base {
@@ -38,18 +38,18 @@ function textIn(outcome: Outcome): string | undefined {
 describe('a write with a condition', () => {
   it('creates an absent key and records the clock of its absence', () => {
     const absent = { kind: 'absent' } as const;
-    const restsOn = (base: Base) => {
+    const keyAbsentSince = (base: Base) => {
       const outcome = write(absent, base);
-      return outcome.kind === 'write' ? outcome.restsOn : undefined;
+      return outcome.kind === 'write' ? outcome.keyAbsentSince : undefined;
     };
-    assert.equal(restsOn(nothing), 0n);
+    assert.equal(keyAbsentSince(nothing), 0n);
     const floor = { clock: 77n, node: '!' };
-    assert.equal(restsOn({ ...nothing, version: floor }), 77n);
-    assert.equal(restsOn(baseOf({ version, value: undefined })), version.clock);
-    assert.equal(restsOn(holding('old', 'text', nowMs - 1)), clockAtMs(nowMs - 1));
+    assert.equal(keyAbsentSince({ ...nothing, version: floor }), 77n);
+    assert.equal(keyAbsentSince(baseOf({ version, value: undefined })), version.clock);
+    assert.equal(keyAbsentSince(holding('old', 'text', nowMs - 1)), clockAtMs(nowMs - 1));
     // An imported record may expire beyond the largest hybrid clock, which no message can encode.
     const endless = { version, value: droppedValue(8_640_000_000_000_000) };
-    assert.ok((restsOn(baseOf(endless)) ?? 0n) <= clockMax);
+    assert.ok((keyAbsentSince(baseOf(endless)) ?? 0n) <= clockMax);
     assert.equal(write(absent, holding('old')).kind, 'unmet');
     assert.equal(write(absent, holding('old', 'text', nowMs + 1)).kind, 'unmet');
   });
@@ -63,7 +63,7 @@ describe('a write with a condition', () => {
   it('cannot evaluate a value with a TTL without a trusted clock', () => {
     const judge = (condition: Condition, base: Base) =>
       applyChange({ kind: 'write', condition, value }, base, undefined, undefined).kind;
-    assert.equal(judge({ kind: 'absent' }, holding('old', 'text', 1)), 'unjudged');
+    assert.equal(judge({ kind: 'absent' }, holding('old', 'text', 1)), 'expiry-unknown');
     assert.equal(judge({ kind: 'absent' }, holding('old')), 'unmet');
     assert.equal(judge({ kind: 'present' }, holding('old')), 'write');
   });
@@ -73,7 +73,7 @@ describe('a write with a condition', () => {
     assert.equal(restored(1n, nothing), 'write');
     assert.equal(restored(version.clock, holding('old')), 'unmet');
     assert.equal(restored(version.clock + 1n, holding('old')), 'write');
-    const origin = { madeAt: version.clock + 9n, requestId: 'r', restsOn: undefined };
+    const origin = { madeAt: version.clock + 9n, requestId: 'r', keyAbsentSince: undefined };
     const later = baseOf({ ...textRecord({ ...version, number: 1 }), origin });
     assert.equal(restored(version.clock + 1n, later), 'unmet');
   });

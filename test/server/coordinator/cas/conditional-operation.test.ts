@@ -40,7 +40,7 @@ describe('a conditional write', () => {
     isPromised: true,
     version: record.version,
     record,
-    isWhole: true,
+    hasFullValue: true,
     proposal: undefined,
     known,
   });
@@ -89,14 +89,14 @@ describe('a conditional write', () => {
 
   it('gets a write time after its base when the retrying client does not know the time', async () => {
     const { version: root, value } = recordOf('text', 'old');
-    const origin = { madeAt: root.clock + 9n, requestId: 'other', restsOn: undefined };
+    const origin = { madeAt: root.clock + 9n, requestId: 'other', keyAbsentSince: undefined };
     const held = { version: { ...root, number: 4 }, value, origin };
     const condition = { kind: 'version', version: held.version } as const;
     const attempt = {
       version: { ...root, number: 5 },
       requestId: 'mine',
       madeAt: root.clock,
-      restsOn: undefined,
+      keyAbsentSince: undefined,
       expireTimeMs: undefined,
       sum: undefined,
     };
@@ -139,7 +139,7 @@ describe('a conditional write', () => {
       const stores = replicas.take();
       assert.deepEqual(
         stores.map(({ request }) => request.operation),
-        ['spread', 'spread', 'spread'],
+        ['replicate', 'replicate', 'replicate'],
       );
       for (const { reply } of stores) reply(replicas.holds(put.version));
       assert.equal((await write).isApplied, true);
@@ -170,7 +170,7 @@ describe('a conditional write', () => {
     }
     await settlePromises();
     const operations = replicas.take().map(({ request }) => request.operation);
-    assert.ok(operations.includes('spread'), `then came: ${operations}`);
+    assert.ok(operations.includes('replicate'), `then came: ${operations}`);
     await assert.rejects(replicas.time.settle(write));
   });
 
@@ -211,8 +211,8 @@ describe('a conditional write', () => {
       assert.deepEqual(
         stores.map(({ node, request }) => [node, request.operation]),
         [
-          ['a', 'spread'],
-          ['c', 'spread'],
+          ['a', 'replicate'],
+          ['c', 'replicate'],
         ],
       );
       stores[0]?.reply(replicas.holds(version));
@@ -292,7 +292,7 @@ describe('a conditional write', () => {
 
   it('reports success if the conflicting record is its own', async () => {
     const { version, value } = recordOf('text', 'mine');
-    const origin = { madeAt: version.clock + 1n, requestId: 'mine', restsOn: 0n };
+    const origin = { madeAt: version.clock + 1n, requestId: 'mine', keyAbsentSince: 0n };
     const record = { version: { ...version, number: 1 }, value, origin };
     const write = replicas.coordinator.writeIf({
       key: numberKey(0),

@@ -21,7 +21,7 @@ function holding(version: Version, more: Partial<Prepared> = {}): Prepared {
     isPromised: true,
     version,
     record,
-    isWhole: true,
+    hasFullValue: true,
     proposal: undefined,
     known: undefined,
     ...more,
@@ -32,7 +32,7 @@ function holding(version: Version, more: Partial<Prepared> = {}): Prepared {
 function accepted(version: Version, ballotMs: number, requestId = 'r'): Proposal {
   const record: VersionedValue = {
     ...textRecord(version, requestId),
-    origin: { madeAt: 1n, requestId, restsOn: undefined },
+    origin: { madeAt: 1n, requestId, keyAbsentSince: undefined },
   };
   return { ballot: versionAt(ballotMs), record };
 }

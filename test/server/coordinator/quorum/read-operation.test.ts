@@ -109,10 +109,10 @@ describe('a get', () => {
       asked[1]?.reply(holding(r1));
       await settlePromises();
       assert.equal(outcome, undefined, mode);
-      const spreads = replicas.take();
-      assert.deepEqual(shown(spreads), ['b spread', 'c spread']);
-      const [first] = spreads;
-      assert.ok(first?.request.operation === 'spread');
+      const writeBacks = replicas.take();
+      assert.deepEqual(shown(writeBacks), ['b replicate', 'c replicate']);
+      const [first] = writeBacks;
+      assert.ok(first?.request.operation === 'replicate');
       assert.deepEqual(first.request.record, r2);
       first.reply(holding(r2));
       await settlePromises();
@@ -175,7 +175,7 @@ describe('a get', () => {
     asked[1]?.reply(holding(r1, true));
     await settlePromises();
     assert.deepEqual(outcome, { record: r2 });
-    assert.deepEqual(shown(replicas.take()), ['b spread']);
+    assert.deepEqual(shown(replicas.take()), ['b replicate']);
     await replicas.time.advance(100);
     assert.deepEqual(comparisons(), ['c version 2']);
   });

@@ -67,13 +67,13 @@ describe('a QUORUM get at a replica', () => {
       return found.reply;
     };
     take('b', 'read-version')(ok(r1.version)); // b is behind: r2 is spread to b and to c, which is slow
-    const spreadToB = take('b', 'spread');
-    const spreadToC = take('c', 'spread');
+    const repairOfB = take('b', 'replicate');
+    const repairOfC = take('c', 'replicate');
     await time.advance(54); // b is slow to store it, so c is asked
     take('c', 'read-version')(ok(r3.version)); // c took a put of level ONE
     take('c', 'read-value')(ok(r3.version, r3)); // its value: 1 MiB, a frame of its own
-    spreadToC({ outcome: 'unknown', reason: 'link-broken' }); // the link breaks before the next frame
-    spreadToB(ok(r2.version));
+    repairOfC({ outcome: 'unknown', reason: 'link-broken' }); // the link breaks before the next frame
+    repairOfB(ok(r2.version));
     await settlePromises();
     assert.equal(text, 'v2');
   });

@@ -41,7 +41,7 @@ describe('read repair', () => {
 
   /** Reports a read that found r2 at a and had no reply from c. */
   const found = (key = 7, change: Partial<ReadFinding> = {}) =>
-    repair.heal({
+    repair.repair({
       key: numberKey(key),
       newest: r2,
       holder: 'a',
@@ -98,8 +98,8 @@ describe('read repair', () => {
     assert.ok('key' in fetch.request);
     assert.deepEqual(fetch.request.key, numberKey(2));
     fetch.reply(ok(r2));
-    const { request } = takeOne('c', 'spread');
-    assert.ok(request.operation === 'spread');
+    const { request } = takeOne('c', 'replicate');
+    assert.ok(request.operation === 'replicate');
     assert.deepEqual([request.key, request.record], [numberKey(2), r2]);
   });
 
@@ -129,7 +129,7 @@ describe('read repair', () => {
     toB.reply(compared());
     toA.reply(compared({ index: 0, version: v2 }));
     takeOne('c', 'read-value').reply(ok(r3));
-    takeOne('a', 'spread');
+    takeOne('a', 'replicate');
   });
 
   it('discovers a record that the read missed', async () => {
@@ -146,15 +146,15 @@ describe('read repair', () => {
     found(7, { newest: { version, value: undefined } });
     await time.advance(100);
     takeOne('c', 'compare').reply(compared({ index: 0, version: undefined }));
-    const { request } = takeOne('c', 'spread');
-    assert.ok(request.operation === 'spread');
+    const { request } = takeOne('c', 'replicate');
+    assert.ok(request.operation === 'replicate');
     assert.deepEqual(request.record, { version, value: undefined });
   });
 
   it('immediately repairs replicas that replied with an older version', () => {
     found(7, { stale: ['b'], unheard: [] });
-    const { request } = takeOne('b', 'spread');
-    assert.ok(request.operation === 'spread');
+    const { request } = takeOne('b', 'replicate');
+    assert.ok(request.operation === 'replicate');
     assert.deepEqual(request.record, r2);
     isWritable = false;
     found(7, { stale: ['b'], unheard: [] });
@@ -163,9 +163,9 @@ describe('read repair', () => {
 
   it('sheds work above 256 concurrent repairs or 4,096 comparisons per replica', async () => {
     for (let index = 0; index < 300; index++) found(7, { stale: ['b'], unheard: [] });
-    const spreads = take();
-    assert.equal(spreads.length, 256);
-    spreads[0]?.reply(ok(r2));
+    const repairs = take();
+    assert.equal(repairs.length, 256);
+    repairs[0]?.reply(ok(r2));
     found(7, { stale: ['b'], unheard: [] });
     assert.equal(take().length, 1);
 

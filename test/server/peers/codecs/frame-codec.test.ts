@@ -53,40 +53,40 @@ const operations = {
   'read-version': 2,
   'query-version': 3,
   store: 4,
-  spread: 5,
+  replicate: 5,
   list: 6,
-  copy: 7,
-  'read-floors': 8,
-  'join-reclaim': 9,
-  'open-reclaim': 10,
-  'seal-reclaim': 11,
-  'raise-reclaim': 12,
+  'repair-tokens': 7,
+  'read-gc-thresholds': 8,
+  'gc-join': 9,
+  'gc-open': 10,
+  'gc-close': 11,
+  'gc-raise': 12,
   compare: 13,
   'query-clock': 14,
   prepare: 15,
   accept: 16,
   'list-proposals': 17,
-  'list-reclaim': 18,
-  'settle-reclaim': 19,
-  'end-reclaim': 20,
-  'leave-reclaim': 21,
+  'gc-list': 18,
+  'gc-settle': 19,
+  'gc-end': 20,
+  'gc-leave': 21,
   watch: 22,
   'read-slice': 23,
   'promise-ring': 24,
   'accept-ring': 25,
-  'read-seals': 26,
-  'hand-over': 31,
-  'read-arrivals': 27,
-  'take-turn': 28,
-  'end-turn': 29,
+  'read-closed-timestamps': 26,
+  'handoff-status': 31,
+  'read-bootstrapped': 27,
+  'acquire-advisory-lease': 28,
+  'release-advisory-lease': 29,
   digest: 30,
-  'prepare-reclaim': 32,
-  'promise-reclaim': 33,
-  'commit-reclaim': 34,
-  'abort-reclaim': 35,
+  'gc-prepare': 32,
+  'gc-promise': 33,
+  'gc-commit': 34,
+  'gc-abort': 35,
   'prepare-batch': 36,
   'accept-batch': 37,
-  'spread-batch': 38,
+  'replicate-batch': 38,
   unreadable: 0,
 } as const;
 const refusals = {
@@ -95,8 +95,8 @@ const refusals = {
   'not-sent': 4,
   rebuilding: 5,
   'read-only': 6,
-  damaged: 7,
-  'below-floor': 12,
+  corrupt: 7,
+  'below-gc-threshold': 12,
   'not-now': 13,
   superseded: 17,
   'stale-ring': 19,
@@ -121,7 +121,7 @@ function wireRecord(record: VersionedValue): WireRecord {
     expireTimeMs: BigInt(value?.expireTimeMs ?? 0),
     madeAt: origin?.madeAt ?? 0n,
     requestId: origin?.requestId ?? '',
-    restsOn: origin?.restsOn,
+    restsOn: origin?.keyAbsentSince,
   };
 }
 
@@ -149,14 +149,14 @@ function wireVote(request: ReplicaRequest): Vote | undefined {
 }
 
 function wirePromise(reply: ReplicaReply): WirePromise | undefined {
-  if (reply.outcome !== 'prepared' && reply.outcome !== 'outvoted') return undefined;
-  const { proposal, known, isWhole, isPromised } = reply.outcome === 'prepared' ? reply : {};
+  if (reply.outcome !== 'prepared' && reply.outcome !== 'preempted') return undefined;
+  const { proposal, known, hasFullValue, isPromised } = reply.outcome === 'prepared' ? reply : {};
   return {
-    ballot: reply.outcome === 'outvoted' ? wireVersion(reply.promised) : undefined,
+    ballot: reply.outcome === 'preempted' ? wireVersion(reply.promised) : undefined,
     proposal: proposal && wireRecord(proposal.record),
     proposalBallot: proposal && wireVersion(proposal.ballot),
     known: known === undefined ? 0 : knowledge[known],
-    isPartial: isWhole === false,
+    isPartial: hasFullValue === false,
     isPromised: isPromised ?? false,
   };
 }
@@ -181,7 +181,7 @@ function wireSlice(reply: ReplicaReply) {
   return {
     records: reply.records.bytes,
     digests: reply.digests.map((digest) => Buffer.from(digest)),
-    damagedKeys: reply.damaged.map((key) => Buffer.from(key)),
+    damagedKeys: reply.corrupt.map((key) => Buffer.from(key)),
     lastKey: Buffer.from(reply.last ?? []),
   };
 }
@@ -208,7 +208,7 @@ function wireRequest({ id, timeoutMs, request }: LinkRequest) {
   const tokens = Buffer.from('tokens' in request ? request.tokens : []);
   const round = 'round' in request ? request.round : 0n;
   const clock = 'clock' in request ? request.clock : 0n;
-  const floors = Buffer.from('floors' in request ? request.floors : []);
+  const floors = Buffer.from('thresholds' in request ? request.thresholds : []);
   const compared = 'compared' in request ? request.compared.map(wireKeyedVersion) : [];
   const watched = 'since' in request ? wireWatched(request) : undefined;
   const { epoch = 0 } = request;
@@ -224,32 +224,36 @@ function wireRequest({ id, timeoutMs, request }: LinkRequest) {
   return { id, operation, timeoutMs, epoch, key, record, isHeld, ...range, ...rare };
 }
 
-function wireWatched({ end, since, isPatient }: WatchPoll) {
-  return { end: Buffer.from(end ?? []), since: since && wirePosition(since), isPatient };
+function wireWatched({ end, since, isLongPoll }: WatchPoll) {
+  return {
+    end: Buffer.from(end ?? []),
+    since: since && wirePosition(since),
+    isPatient: isLongPoll,
+  };
 }
 
 function wireRingVote(vote: RingVote | undefined) {
   return vote && { ballot: wireVersion(vote.ballot), ring: vote.ring ? formatRing(vote.ring) : '' };
 }
 
-function wirePosition({ memory, number }: ChangePosition) {
-  return { memory, number: BigInt(number) };
+function wirePosition({ runId, number }: ChangePosition) {
+  return { memory: runId, number: BigInt(number) };
 }
 
 function outcomeOf({ reply }: LinkReply): PeerReply_Outcome {
   if (reply.outcome === 'ok') return 1;
   if (reply.outcome === 'unknown') return 4;
   if (reply.outcome === 'listed') return 8;
-  if (reply.outcome === 'floors') return 11;
+  if (reply.outcome === 'thresholds') return 11;
   if (reply.outcome === 'compared') return 14;
   if (reply.outcome === 'copying') return reply.isDone ? 10 : 9;
   if (reply.outcome === 'prepared') return 15;
-  if (reply.outcome === 'outvoted') return 16;
+  if (reply.outcome === 'preempted') return 16;
   if (reply.outcome === 'proposals') return 18;
   if (reply.outcome === 'changes') return 20;
   if (reply.outcome === 'slice') return 21;
   if (reply.outcome === 'ring-promised') return 22;
-  if (reply.outcome === 'arrived') return 23;
+  if (reply.outcome === 'bootstrapped') return 23;
   if (reply.outcome === 'digested') return 24;
   if (reply.outcome === 'gc-vote') return reply.isCommit ? 26 : 27;
   if (reply.outcome === 'batch') return 28;
@@ -285,15 +289,15 @@ function wireReply(linkReply: LinkReply) {
       ballot: wireVersion(proposal.ballot),
       record: wireRecord(proposal.record),
     })),
-    floors: Buffer.from(('floors' in reply && reply.floors) || []),
+    floors: Buffer.from(('thresholds' in reply && reply.thresholds) || []),
     succeeded: Buffer.from('succeeded' in reply ? reply.succeeded : []),
     ringVote: reply.outcome === 'ring-promised' ? wireRingVote(reply.accepted) : undefined,
-    tokens: Buffer.from(reply.outcome === 'arrived' ? reply.tokens : []),
+    tokens: Buffer.from(reply.outcome === 'bootstrapped' ? reply.tokens : []),
     digests: (reply.outcome === 'digested' ? reply.digests : []).map(({ end, sum, number }) => {
       const isUnsettled = sum === undefined;
       return { endKey: Buffer.from(end ?? []), sum: sum ?? 0n, isUnsettled, number };
     }),
-    damagedKeys: listed?.damaged.map((key) => Buffer.from(key)) ?? [],
+    damagedKeys: listed?.corrupt.map((key) => Buffer.from(key)) ?? [],
     differences:
       reply.outcome === 'compared'
         ? reply.differences.map((difference) => {
@@ -321,7 +325,7 @@ function wireReplies(replies: readonly LinkReply[]): ConnectResponse {
 function mayBeginAnywhere(
   request: ReplicaRequest,
 ): request is ReplicaRequest & { key: Uint8Array } {
-  return request.operation === 'list-reclaim' || request.operation === 'watch';
+  return request.operation === 'gc-list' || request.operation === 'watch';
 }
 
 function checkLimits(frame: RequestFrame | ResponseFrame): void {
@@ -329,7 +333,7 @@ function checkLimits(frame: RequestFrame | ResponseFrame): void {
   for (const { request } of frame.requests) {
     assert.ok(request.operation in operations);
     if ('tokens' in request) assert.equal(request.tokens.length, 32);
-    else if ('floors' in request) assert.equal(request.floors.length, 2_048);
+    else if ('thresholds' in request) assert.equal(request.thresholds.length, 2_048);
     else if (mayBeginAnywhere(request)) assert.ok(request.key.length <= 1_024);
     else if ('compared' in request) {
       for (const { key } of request.compared) assert.ok(key.length >= 1 && key.length <= 1_024);
@@ -449,7 +453,7 @@ describe('the frame codec', () => {
       }),
     );
     assert.deepEqual(frame, { $case: 'refusal', value: { reason: 5, message: 'another' } });
-    const standing = { servesReads: true, takesWrites: false };
+    const status = { servesReads: true, takesWrites: false };
     const debt = { node: 'a', dirtyTokens: 3 };
     const health = {
       failing: [{ kind: 'ttl', code: 'CLOCK_SKEW' }],
@@ -462,13 +466,13 @@ describe('the frame codec', () => {
         kind: 'pong',
         id: 3,
         clockMs: 1_767_225_600_123.75,
-        standing,
+        status,
         mark: 5n,
-        news: {
+        heartbeatStats: {
           entries: 7,
           health,
           versionTimeMsMin: 8,
-          debts: [{ ...debt, count: 2, sinceMs: 9 }],
+          backlogs: [{ ...debt, count: 2, sinceMs: 9 }],
           activity: [],
           loads: Uint8Array.of(7),
         },
@@ -479,9 +483,9 @@ describe('the frame codec', () => {
       value: {
         id: 3,
         clockMs: 1_767_225_600_123n,
-        standing: { ...standing, takesOnlyDeletes: undefined },
+        status: { ...status, takesOnlyDeletes: undefined },
         mark: 5n,
-        news: {
+        heartbeatStats: {
           entries: 7n,
           health: { ...health, storageProblem: undefined },
           versionTimeMsMin: 8n,
@@ -508,7 +512,7 @@ describe('the frame codec', () => {
   });
 
   it('either rejects arbitrary bytes or decodes them to valid requests', () => {
-    const damaged = fc
+    const corrupt = fc
       .tuple(arbitraryRequestFrame, arbitraryResponseFrame, fc.nat(), fc.nat({ max: 255 }))
       .map(([request, response, at, byte]) => {
         const frames = [encodeRequestFrame(request), encodeResponseFrame(response)];
@@ -523,7 +527,7 @@ describe('the frame codec', () => {
       });
     const noise = fc.uint8Array({ maxLength: 200 }).map((bytes) => [asBuffer(bytes)]);
     fc.assert(
-      fc.property(fc.oneof(damaged, cut, noise), (messages) => {
+      fc.property(fc.oneof(corrupt, cut, noise), (messages) => {
         for (const message of messages) {
           for (const decode of [decodeRequestFrame, decodeResponseFrame]) {
             try {
@@ -545,8 +549,8 @@ describe('the frame codec', () => {
     ['digests of no keys', { operation: 30, tokens: Buffer.alloc(32) }],
     ['a list of 255 tokens', { operation: 6, tokens: Buffer.alloc(31) }],
     ['a copy of no tokens', { operation: 7 }],
-    ['a reclaim of no tokens', { operation: 9 }],
-    ['floors of 255 tokens', { operation: 10, floors: Buffer.alloc(2_040) }],
+    ['a GC round with no tokens', { operation: 9 }],
+    ['thresholds of 255 tokens', { operation: 10, thresholds: Buffer.alloc(2_040) }],
     ['a list from a key of 1,026 bytes', listFrom(1_026)],
     ['a comparison of an empty key', comparing({ key: Buffer.alloc(0) })],
     ['a comparison of a key of 1,025 bytes', comparing({ key: Buffer.alloc(1_025) })],

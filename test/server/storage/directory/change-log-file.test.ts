@@ -10,7 +10,7 @@ import { DataDirectory } from '../../../../src/server/storage/directory/data-dir
 import { systemFileAccess } from '../../../../src/server/storage/tables/system-file-access.ts';
 
 const log = {
-  runs: [{ memory: 2n ** 64n - 1n, number: 2 ** 40 + 2 }],
+  runs: [{ runId: 2n ** 64n - 1n, number: 2 ** 40 + 2 }],
   first: 2 ** 40,
   entries: [
     ['\xff'.repeat(1_024), { clock: 2n ** 63n, node: 'nœud', number: 7 }],

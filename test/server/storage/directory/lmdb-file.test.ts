@@ -103,7 +103,7 @@ describe('the LMDB structure check', () => {
     assert.equal(needed.length, pagesRead, 'all pages that a check at a sound file reads');
     for (const at of needed) {
       const garbage = Buffer.alloc(pageBytes, 0xab);
-      assert.match(checkPatched(at, garbage).fault ?? '', /^is damaged at page/);
+      assert.match(checkPatched(at, garbage).fault ?? '', /^is corrupt at page/);
       const other = at === 2 * pageBytes ? 3 * pageBytes : 2 * pageBytes;
       const moved = good.subarray(other, other + pageBytes);
       assert.match(checkPatched(at, moved).fault ?? '', /has the wrong page number|all zeros/);

@@ -24,7 +24,7 @@ const v1 = versionAt(1);
 const [next, second] = [versionAfter(v1), versionAfter(versionAfter(v1))];
 
 function written(version: Version, madeAt = version.clock): VersionedValue {
-  return { ...textRecord(version), origin: { madeAt, requestId: 'r', restsOn: undefined } };
+  return { ...textRecord(version), origin: { madeAt, requestId: 'r', keyAbsentSince: undefined } };
 }
 
 describe('DurableStorage with an accepted record', () => {

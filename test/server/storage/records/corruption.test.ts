@@ -10,7 +10,7 @@ import { SeededRandom, SimulatedHost, SimulatedTime } from '../../../support/sim
 const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];
 const key = numberKey(1);
 const all = { start: new Uint8Array(), limit: 1_000, bytesMax: 2 ** 40 };
-const damaged = { code: 'RECORD_DAMAGED' };
+const corrupt = { code: 'RECORD_DAMAGED' };
 
 describe('a corrupt record', () => {
   let time: SimulatedTime;
@@ -37,7 +37,7 @@ describe('a corrupt record', () => {
 
   const put = (record: VersionedValue, at = key) =>
     time.settle(storage.applyBatch([{ key: at, record }]));
-  const heal = (newest: VersionedValue | undefined) => time.settle(storage.heal(key, newest));
+  const heal = (newest: VersionedValue | undefined) => time.settle(storage.repair(key, newest));
 
   /** Flips a bit directly in the table, bypassing the storage. */
   function flip(at: Uint8Array, place = -1): void {
@@ -50,21 +50,21 @@ describe('a corrupt record', () => {
   it('can be marked explicitly, and stays marked across restarts until repaired', async () => {
     await heal(textRecord(v2, 'two'));
     await time.settle(storage.markCorrupt([key]));
-    assertDamaged();
+    assertCorrupt();
     reopen();
-    assert.throws(() => storage.get(key), damaged);
+    assert.throws(() => storage.get(key), corrupt);
     await heal(textRecord(v3, 'three'));
     assertHolds(textRecord(v3, 'three'));
   });
 
-  function assertDamaged(): void {
-    assert.throws(() => storage.get(key), damaged);
-    assert.throws(() => storage.versionOf(key), damaged);
+  function assertCorrupt(): void {
+    assert.throws(() => storage.get(key), corrupt);
+    assert.throws(() => storage.versionOf(key), corrupt);
     assert.deepEqual(
       storage.range(all).map((found) => found.key[0]),
       [2],
     );
-    assert.deepEqual(storage.damagedKeys().map(formatHex), ['01']);
+    assert.deepEqual(storage.corruptKeys().map(formatHex), ['01']);
     assert.deepEqual(alarms, ['01']);
   }
 
@@ -72,27 +72,27 @@ describe('a corrupt record', () => {
     assert.deepEqual(storage.versionOf(key), record?.version);
     assert.deepEqual(storage.get(key)?.version, record?.version);
     assert.equal(storage.range(all).length, record === undefined ? 1 : 2);
-    assert.deepEqual(storage.damagedKeys(), []);
+    assert.deepEqual(storage.corruptKeys(), []);
     assert.equal(disk.tables.count('damaged'), 0);
   }
 
   it('fails reads and is reported once', () => {
-    assertDamaged();
-    assertDamaged();
+    assertCorrupt();
+    assertCorrupt();
     assert.equal(storage.entryCount(), 2);
     assert.deepEqual(storage.versionOf(numberKey(2)), v1);
   });
 
   it('makes the newest clock unknown until it is repaired', async () => {
     assert.ok((storage.newestClock() ?? 0n) >= v1.clock);
-    assertDamaged();
+    assertCorrupt();
     assert.equal(storage.newestClock(), undefined);
     await heal(textRecord(v2));
     assert.ok((storage.newestClock() ?? 0n) >= v2.clock);
   });
 
   it('is also detected by version reads, scans and writes', async () => {
-    assert.throws(() => storage.versionOf(key), damaged);
+    assert.throws(() => storage.versionOf(key), corrupt);
     assert.deepEqual(alarms, ['01']);
     reopen();
     storage.range(all);
@@ -121,10 +121,10 @@ describe('a corrupt record', () => {
   });
 
   it('stays repaired after a restart if a newer write arrived during the repair', async () => {
-    assertDamaged();
-    const healed = storage.heal(key, textRecord(v2, 'two'));
+    assertCorrupt();
+    const repaired = storage.repair(key, textRecord(v2, 'two'));
     const stored = storage.applyBatch([{ key, record: textRecord(v3) }]);
-    await time.settle(Promise.all([healed, stored]));
+    await time.settle(Promise.all([repaired, stored]));
     assertHolds(textRecord(v3));
     disk.cut();
     reopen();
@@ -144,11 +144,11 @@ describe('a corrupt record', () => {
 
   it('accepts writes but still fails reads, even after a restart', async () => {
     assert.deepEqual(await put(textRecord(v3)), [v3]);
-    assertDamaged();
+    assertCorrupt();
     disk.cut();
     reopen();
-    assert.deepEqual(storage.damagedKeys().map(formatHex), ['01']);
-    assert.throws(() => storage.get(key), damaged);
+    assert.deepEqual(storage.corruptKeys().map(formatHex), ['01']);
+    assert.throws(() => storage.get(key), corrupt);
     assert.deepEqual(await put(textRecord(v1)), [v3]);
   });
 
@@ -158,12 +158,12 @@ describe('a corrupt record', () => {
       await time.advance(0);
       disk.cut(isFlushingKept);
       reopen();
-      assert.throws(() => storage.versionOf(key), damaged);
+      assert.throws(() => storage.versionOf(key), corrupt);
     }
   });
 
   it('is replaced by the newest record of the other replicas', async () => {
-    assertDamaged();
+    assertCorrupt();
     await heal(textRecord(v3, 'three'));
     assertHolds(textRecord(v3));
     assert.equal(Buffer.from(storage.get(key)?.value?.bytes ?? []).toString(), 'three');
@@ -196,18 +196,18 @@ describe('a corrupt record', () => {
 
   it('keeps a newer write that is in flight during the repair', async () => {
     const store = storage.applyBatch([{ key, record: textRecord(v3) }]);
-    const healed = storage.heal(key, textRecord(v2));
-    await time.settle(Promise.all([store, healed]));
+    const repaired = storage.repair(key, textRecord(v2));
+    await time.settle(Promise.all([store, repaired]));
     assertHolds(textRecord(v3));
   });
 
   it('stays corrupt on a full disk and is repaired once there is space', async () => {
     disk.isFull = true;
     const store = storage.applyBatch([{ key, record: textRecord(v3) }]);
-    const healed = storage.heal(key, textRecord(v2));
-    const [first, second] = await time.settle(Promise.allSettled([store, healed]));
+    const repaired = storage.repair(key, textRecord(v2));
+    const [first, second] = await time.settle(Promise.allSettled([store, repaired]));
     assert.deepEqual([first.status, second.status], ['rejected', 'rejected']);
-    assertDamaged();
+    assertCorrupt();
     disk.isFull = false;
     await time.advance(1_100);
     await heal(textRecord(v2));
@@ -215,19 +215,19 @@ describe('a corrupt record', () => {
   });
 
   it('stays corrupt if the repair is not durable', async () => {
-    assertDamaged();
-    storage.heal(key, textRecord(v3)).catch(() => assert.fail('cut'));
+    assertCorrupt();
+    storage.repair(key, textRecord(v3)).catch(() => assert.fail('cut'));
     await time.advance(0);
-    assertDamaged();
+    assertCorrupt();
     disk.cut();
     reopen();
-    assertDamaged();
+    assertCorrupt();
   });
 
   it('is not purged by tombstone GC', async () => {
     await put({ version: v3, value: undefined });
     await time.settle(storage.remove([{ key, version: v3 }]));
-    assertDamaged();
+    assertCorrupt();
     await heal(undefined);
     await time.settle(storage.remove([{ key, version: v3 }]));
     assertHolds(undefined);
@@ -240,8 +240,8 @@ describe('a corrupt record', () => {
     for (const each of keys) flip(each, random.below(30));
     assert.equal(storage.range({ ...all, start: numberKey(3) }).length, 0);
     assert.equal(alarms.length, 200);
-    for (const each of keys) assert.throws(() => storage.get(each), damaged);
-    for (const each of keys) await time.settle(storage.heal(each, textRecord(v1)));
+    for (const each of keys) assert.throws(() => storage.get(each), corrupt);
+    for (const each of keys) await time.settle(storage.repair(each, textRecord(v1)));
     assert.equal(storage.range({ ...all, start: numberKey(3) }).length, 200);
   });
 });

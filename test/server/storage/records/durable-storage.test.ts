@@ -50,9 +50,9 @@ describe('DurableStorage on a reopened LMDB database', () => {
       if (held && compareVersions(held, newest.get(number)) > 0) newest.set(number, held);
     });
     await Promise.all(stores);
-    const damaged = first.get('data', numberKey(7)) ?? assert.fail('nothing to damage');
-    damaged[damaged.length - 1] = 0;
-    first.writeNow([{ table: 'data', key: numberKey(7), value: damaged }]);
+    const corrupt = first.get('data', numberKey(7)) ?? assert.fail('nothing to damage');
+    corrupt[corrupt.length - 1] = 0;
+    first.writeNow([{ table: 'data', key: numberKey(7), value: corrupt }]);
     assert.throws(() => storage.get(numberKey(7)), { code: 'RECORD_DAMAGED' });
     await storage.applyBatch([{ key: numberKey(7), record: textRecord(versionAt(200)) }]);
     await storage.close();
@@ -60,12 +60,12 @@ describe('DurableStorage on a reopened LMDB database', () => {
 
     const second = new LmdbTables({ clock }, path);
     const again = new DurableStorage(second);
-    assert.deepEqual(again.damagedKeys().map(formatHex), ['07']);
+    assert.deepEqual(again.corruptKeys().map(formatHex), ['07']);
     for (const [number, version] of newest) {
       if (number === 7) assert.throws(() => again.get(numberKey(7)), { code: 'RECORD_DAMAGED' });
       else assert.deepEqual(again.get(numberKey(number))?.version, version);
     }
-    await again.heal(numberKey(7), textRecord(versionAt(150)));
+    await again.repair(numberKey(7), textRecord(versionAt(150)));
     assert.deepEqual(again.versionOf(numberKey(7)), versionAt(200));
     assert.equal(again.entryCount(), newest.size);
     await second.close();
@@ -118,8 +118,8 @@ describe('DurableStorage on a reopened LMDB database', () => {
     const { key, tables, storage } = await openFlipped('place.mdb', 199, 7, 0x04);
     walk(storage);
     assert.equal(tables.state, 'open');
-    assert.equal(storage.damagedKeys().length, 1);
-    assert.notDeepEqual(storage.damagedKeys().map(formatHex), [formatHex(key)]);
+    assert.equal(storage.corruptKeys().length, 1);
+    assert.notDeepEqual(storage.corruptKeys().map(formatHex), [formatHex(key)]);
     await tables.close();
   });
 });

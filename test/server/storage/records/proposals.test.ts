@@ -8,7 +8,7 @@ import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts
 
 const key = encodeText('a');
 const version = { clock: 5n, node: 'replica0', number: 1 };
-const origin = { madeAt: 5n, requestId: 'r', restsOn: undefined };
+const origin = { madeAt: 5n, requestId: 'r', keyAbsentSince: undefined };
 const proposal = {
   ballot: { clock: 6n, node: 'replica0' },
   record: { version, value: undefined, origin },

@@ -17,7 +17,7 @@ const keyOf = (index: number) => encodeText(`key${String(index).padStart(4, '0')
 const [k1, k2, k3] = [keyOf(1), keyOf(2), keyOf(3)] as const;
 
 class Replica {
-  readonly floors = new Map<number, bigint>();
+  readonly gcThresholds = new Map<number, bigint>();
   readonly tables: MemoryTables;
   readonly storage: DurableStorage;
   readonly digests: RangeDigests;
@@ -29,7 +29,7 @@ class Replica {
     this.digests = new RangeDigests({
       ...contextOf(clock, ringOf('a', 'b', 'c')),
       storage: this.storage,
-      floors: { gcThresholdOf: (token) => this.floors.get(token) ?? 0n },
+      gcThresholds: { gcThresholdOf: (token) => this.gcThresholds.get(token) ?? 0n },
     });
   }
 
@@ -78,7 +78,7 @@ describe('RangeDigests', () => {
   ];
   for (const [part, version] of others) {
     it(`differ where only the ${part} of a version does`, async () => {
-      const origin = { madeAt: v1.clock, requestId: 'a', restsOn: undefined };
+      const origin = { madeAt: v1.clock, requestId: 'a', keyAbsentSince: undefined };
       const record = { ...textRecord(version), ...(version.number !== undefined && { origin }) };
       await left.put(k3, textRecord(v1));
       await right.put(k3, record);
@@ -97,12 +97,12 @@ describe('RangeDigests', () => {
     const token = k3[0] ?? 0;
     await left.put(k3, { version: v1, value: undefined });
     assert.notEqual(left.sum(), right.sum());
-    left.floors.set(token, v2.clock);
+    left.gcThresholds.set(token, v2.clock);
     assert.equal(left.sum(), right.sum(), 'a tombstone below the floor');
     const value = { kind: 'text', bytes: new Uint8Array(), expireTimeMs: 1 } as const;
     await left.put(k3, { version: v2, value });
     assert.notEqual(left.sum(), right.sum(), 'expired after the floor');
-    left.floors.set(token, versionAt(3).clock);
+    left.gcThresholds.set(token, versionAt(3).clock);
     assert.equal(left.sum(), right.sum(), 'expired before the floor');
   });
 
@@ -112,7 +112,7 @@ describe('RangeDigests', () => {
       left.make({ partKeys: 1 }).map(({ sum }) => sum === undefined),
       [false, true, false],
     );
-    const origin = { madeAt: v2.clock, requestId: 'a', restsOn: undefined };
+    const origin = { madeAt: v2.clock, requestId: 'a', keyAbsentSince: undefined };
     const record = { version: { ...v1, number: 1 }, value: undefined, origin };
     await right.storage.propose(k1, { ballot: v2, record });
     await right.put(k1, record);

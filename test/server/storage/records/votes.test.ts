@@ -70,7 +70,7 @@ describe('outcomes', () => {
   const version: Version = { ...versionAt(1), number: 3 };
   const written = (requestId: string, madeAt = 50n): VersionedValue => ({
     ...textRecord(version),
-    origin: { madeAt, requestId, restsOn: undefined },
+    origin: { madeAt, requestId, keyAbsentSince: undefined },
   });
   const ask = (outcomes: OutcomeCache, requestId: string, madeAt = 50n, asker = 'm') =>
     outcomes.knowledgeOf(numberKey(7), { version, requestId, madeAt }, asker);

@@ -94,11 +94,11 @@ describe('the state file', () => {
     const { path, images } = await history(2);
     const image = Buffer.from(images[2] ?? []);
     for (const slot of [0, image.length / 2]) image[slot + 20] = (image[slot + 20] ?? 0) ^ 1;
-    assert.equal(await found(path, image), 'damaged');
-    assert.equal(await found(path, Buffer.alloc(image.length)), 'damaged');
+    assert.equal(await found(path, image), 'corrupt');
+    assert.equal(await found(path, Buffer.alloc(image.length)), 'corrupt');
     writeFileSync(path, images[2] ?? '');
     truncateSync(path, image.length - 1);
-    assert.equal(await DiskStateFile.open(files, nodeStateFormat, path, dataId), 'damaged');
+    assert.equal(await DiskStateFile.open(files, nodeStateFormat, path, dataId), 'corrupt');
   });
 
   it('reports a missing file or a different data id', async () => {

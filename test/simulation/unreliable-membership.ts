@@ -11,7 +11,7 @@ import type { SeededRandom } from '../support/simulated-time.ts';
  * Models the worst case of ZooKeeper watches and sessions: recovery notifications are delayed, lost
  * or duplicated, and some name a node that never went down.
  */
-export class UnreliableNews implements Membership {
+export class UnreliableMembership implements Membership {
   readonly #exact: StaticMembership;
   readonly #ring: RingView;
   readonly #clock: Clock;
