@@ -187,7 +187,10 @@ function OutcomeView({ state, outcome, onReadAgain }: OutcomeViewProps) {
   const { replicas = [], required } = (!isError(result) && result.explanation) || {};
   return (
     <>
-      <div class={outcome.isUpdate ? 'said updated' : 'said'} key={`${request.verb} ${stateOf(result)}`}>
+      <div
+        class={outcome.isUpdate ? 'said updated' : 'said'}
+        key={`${request.verb} ${stateOf(result)}`}
+      >
         <p class={`sentence ${tone}`}>
           <b>{outcomeLabel(outcome, ago)}</b>
           {!isError(result) && result.found && result.expireTime !== undefined && (
