@@ -24,7 +24,7 @@ export function readClock(clock: Clock): ClockReading {
   return { realtimeMs: clock.realtimeMs(), monotonicMs: clock.monotonicMs() };
 }
 
-/** Resolves after a delay. Use `Pause` for an interruptible sleep. */
+/** Resolves after a delay. */
 export function sleep(clock: Clock, delayMs: number): Promise<void> {
   return new Promise((resolve) => clock.schedule(delayMs, resolve));
 }

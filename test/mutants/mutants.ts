@@ -813,8 +813,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
-        find: 'const beginMs = clock.monotonicMs() + requestLifeMsMax;',
-        replace: 'const beginMs = clock.monotonicMs();',
+        find: 'this.#beginMs = this.#context.clock.monotonicMs() + requestLifeMsMax;',
+        replace: '',
       },
     ],
     test: ['test/scenarios/lost-disk.slow.test.js', 'delays the rebuild'],

@@ -2,14 +2,13 @@ import { reached } from '../../base/rare-paths.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { TokenSet } from '../../model/token-set.ts';
-import { Pause } from '../process/pause.ts';
+import { BackgroundTask } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import { GcThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import type { GcVote, GcVotes } from '../storage/state/gc-votes.ts';
-import { StorageError } from '../storage/tables/storage-error.ts';
 import { recoverOutcome } from './gc-consensus.ts';
 
 /** Dependencies of {@link GcRecovery}. */
@@ -36,16 +35,22 @@ const futileBallotsMax = 20;
 export class GcRecovery {
   readonly #context: GcRecoveryContext;
   readonly #isInRound: (token: Token) => boolean;
-  readonly #pause: Pause;
+  readonly #task: BackgroundTask;
   #isStarted = false;
   #futileBallots = 0;
-  #running: Promise<void> | undefined;
 
   /** @param isInRound whether this node still follows the leader of a round for the token. */
   constructor(context: GcRecoveryContext, isInRound: (token: Token) => boolean) {
     this.#context = context;
     this.#isInRound = isInRound;
-    this.#pause = new Pause(context.clock);
+    this.#task = new BackgroundTask(context, {
+      name: 'tombstone GC recovery',
+      step: () => this.#attempt(),
+      delayMs: () =>
+        this.#isStarted && this.#hasWork()
+          ? retryMs * (0.5 + context.random.fraction())
+          : undefined,
+    });
   }
 
   start(): void {
@@ -55,19 +60,13 @@ export class GcRecovery {
     this.wake();
   }
 
-  async stop(): Promise<void> {
-    this.#isStarted = false;
-    this.#pause.stop();
-    await this.#running;
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
   /** Starts resolving, and continues until no token is in doubt. */
   wake(): void {
-    if (this.#running !== undefined || !this.#isStarted || !this.#hasWork()) return;
-    this.#running = this.#attempt().finally(() => {
-      this.#running = undefined;
-      this.wake();
-    });
+    this.#task.start();
   }
 
   /** Whether a vote on one of the tokens is open. A new round could contradict its outcome. */
@@ -85,17 +84,11 @@ export class GcRecovery {
   }
 
   async #attempt(): Promise<void> {
-    const { gcVotes, node, random, replicas, ring } = this.#context;
-    await this.#pause.sleep(retryMs * (0.5 + random.fraction()));
-    if (this.#pause.isStopped || !replicas.servesReads(node)) return;
+    const { gcVotes, node, replicas, ring } = this.#context;
+    if (!replicas.servesReads(node)) return;
     const peers = ring.current.nodes.filter((peer) => peer !== node && replicas.servesReads(peer));
-    try {
-      await Promise.all(peers.map((peer) => this.#learnFrom(peer)));
-      await Promise.all(gcVotes.all().map((vote) => this.#decide(vote)));
-    } catch (error: unknown) {
-      // A full or failed disk is reported by the storage layer; the next attempt retries.
-      if (!(error instanceof StorageError)) throw error;
-    }
+    await Promise.all(peers.map((peer) => this.#learnFrom(peer)));
+    await Promise.all(gcVotes.all().map((vote) => this.#decide(vote)));
   }
 
   async #learnFrom(peer: string): Promise<void> {

@@ -10,7 +10,7 @@ import {
   type VersionedValue,
 } from '../../model/versioned-value.ts';
 import { readClock } from '../../runtime/clock.ts';
-import type { Pause } from '../process/pause.ts';
+import type { Pause } from '../process/background-task.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
@@ -54,7 +54,7 @@ const excessTombstonesMin = 256;
 /**
  * Scans all records. Deletes those that became absent below the GC threshold, drops the bytes of
  * expired values, and finds the tokens whose threshold is due to be raised. Returns early if
- * `pause` is ended.
+ * `pause` is stopped.
  *
  * A value is dropped only when no request can return it: it has expired on every node whose clock
  * agrees with this one, and all requests from before the expiry have finished. The rest of the

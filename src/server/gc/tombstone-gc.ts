@@ -1,11 +1,10 @@
 import { assert } from '../../base/assert.ts';
-import { QuorateError } from '../../base/quorate-error.ts';
 import type { CapabilityGate } from '../../model/capabilities.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
-import { readClock, type Timer } from '../../runtime/clock.ts';
-import { Pause } from '../process/pause.ts';
+import { readClock } from '../../runtime/clock.ts';
+import { BackgroundTask } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
@@ -94,10 +93,8 @@ const raiseEveryMs = 500;
  */
 export class TombstoneGc {
   readonly #context: TombstoneGcContext;
-  readonly #pause: Pause;
+  readonly #task: BackgroundTask;
   readonly #scanIntervalMs: number;
-  #timer: Timer | undefined;
-  #running: Promise<void> | undefined;
   #nextScanMs = 0;
   #removed = 0;
   /** Tokens of rounds interrupted after step 4, whose replicas may still be rejecting creates. */
@@ -105,7 +102,11 @@ export class TombstoneGc {
 
   constructor(context: TombstoneGcContext) {
     this.#context = context;
-    this.#pause = new Pause(context.clock);
+    this.#task = new BackgroundTask(context, {
+      name: 'tombstone GC',
+      step: () => this.#step(),
+      delayMs: () => this.#delayMs(),
+    });
     const intervalMs = context.tombstoneAgeMs / scansPerAge;
     this.#scanIntervalMs = Math.min(scanIntervalMsMax, Math.max(scanIntervalMsMin, intervalMs));
   }
@@ -117,9 +118,10 @@ export class TombstoneGc {
     ring.onChange(({ change }) => {
       if (change === undefined) this.#findInterrupted();
     });
-    this.#scheduleScan(random.fraction() * Math.min(this.#scanIntervalMs, idleMsMin));
-    if (this.#nextScanMs - clock.monotonicMs() > scanIntervalMsMin)
-      this.#scheduleTick(scanIntervalMsMin);
+    const scanInMs = random.fraction() * Math.min(this.#scanIntervalMs, idleMsMin);
+    this.#nextScanMs = clock.monotonicMs() + scanInMs;
+    // The first step comes early, to finish interrupted rounds.
+    this.#task.start(Math.min(scanInMs, scanIntervalMsMin));
   }
 
   #findInterrupted(): void {
@@ -132,14 +134,13 @@ export class TombstoneGc {
 
   /** Waits for the current scan or round, and for recovery. */
   async stop(): Promise<void> {
-    this.#timer?.cancel();
-    this.#pause.stop();
-    await Promise.all([this.#running, this.#context.recovery.stop()]);
+    await Promise.all([this.#task.stop(), this.#context.recovery.stop()]);
   }
 
   /** Schedules an early scan, after GC thresholds were raised. */
   lookSoon(): void {
-    this.#scheduleScan(scanIntervalMsMin);
+    this.#nextScanMs = this.#context.clock.monotonicMs() + scanIntervalMsMin;
+    this.#task.reschedule();
   }
 
   /** How many records were removed since the start. */
@@ -147,46 +148,28 @@ export class TombstoneGc {
     return this.#removed;
   }
 
-  #scheduleScan(delayMs: number): void {
-    this.#nextScanMs = this.#context.clock.monotonicMs() + delayMs;
-    if (this.#running === undefined) this.#scheduleTick(delayMs);
+  #delayMs(): number {
+    const scanInMs = Math.max(1, this.#nextScanMs - this.#context.clock.monotonicMs());
+    return this.#interrupted.isEmpty ? scanInMs : Math.min(scanInMs, retryEveryMs);
   }
 
-  #scheduleTick(delayMs: number): void {
-    this.#timer?.cancel();
-    if (this.#pause.isStopped) return;
-    this.#timer = this.#context.clock.schedule(delayMs, () => {
-      this.#running = this.#tick().finally(() => {
-        this.#running = undefined;
-        const scanInMs = Math.max(0, this.#nextScanMs - this.#context.clock.monotonicMs());
-        this.#scheduleTick(this.#interrupted.isEmpty ? scanInMs : Math.min(scanInMs, retryEveryMs));
-      });
-    });
-  }
-
-  async #tick(): Promise<void> {
+  async #step(): Promise<void> {
     const { clock, logger, tombstoneAgeMs } = this.#context;
-    try {
-      if (!this.#interrupted.isEmpty && this.#areAllAvailable()) {
-        await this.#raiseAll(this.#interrupted, shortLivedAgeMs(tombstoneAgeMs));
-      }
-      const beganMs = clock.monotonicMs();
-      if (beganMs < this.#nextScanMs) return;
-      this.#nextScanMs = beganMs + this.#scanIntervalMs;
-      const { removed, dropped, due, dueSoon } = await gcScan(this.#context, this.#pause);
-      this.#removed += removed;
-      if (removed > 0) logger.info('old tombstones and expired values removed', { removed });
-      if (dropped > 0) logger.info('expired values dropped', { dropped });
-      const idleMs = Math.max(idleMsMin, idlePerScan * (clock.monotonicMs() - beganMs));
-      this.#nextScanMs = clock.monotonicMs() + Math.min(this.#scanIntervalMs, idleMs);
-      const urgent = dueSoon.union(this.#onFullDisks());
-      await this.#raiseAll(urgent, shortLivedAgeMs(tombstoneAgeMs));
-      await this.#raiseAll(due.without(urgent), tombstoneAgeMs);
-    } catch (error: unknown) {
-      logger.warn('tombstone GC failed; retrying later', {
-        reason: QuorateError.from(error).message,
-      });
+    if (!this.#interrupted.isEmpty && this.#areAllAvailable()) {
+      await this.#raiseAll(this.#interrupted, shortLivedAgeMs(tombstoneAgeMs));
     }
+    const beganMs = clock.monotonicMs();
+    if (beganMs < this.#nextScanMs) return;
+    this.#nextScanMs = beganMs + this.#scanIntervalMs;
+    const { removed, dropped, due, dueSoon } = await gcScan(this.#context, this.#task);
+    this.#removed += removed;
+    if (removed > 0) logger.info('old tombstones and expired values removed', { removed });
+    if (dropped > 0) logger.info('expired values dropped', { dropped });
+    const idleMs = Math.max(idleMsMin, idlePerScan * (clock.monotonicMs() - beganMs));
+    this.#nextScanMs = clock.monotonicMs() + Math.min(this.#scanIntervalMs, idleMs);
+    const urgent = dueSoon.union(this.#onFullDisks());
+    await this.#raiseAll(urgent, shortLivedAgeMs(tombstoneAgeMs));
+    await this.#raiseAll(due.without(urgent), tombstoneAgeMs);
   }
 
   /**
@@ -227,7 +210,7 @@ export class TombstoneGc {
 
   async #raise(tokens: TokenSet, ageMs: number): Promise<boolean> {
     const { clock, clockMonitor, logger } = this.#context;
-    for (let attempt = 0; attempt < attemptsMax && !this.#pause.isStopped; attempt++) {
+    for (let attempt = 0; attempt < attemptsMax && !this.#task.isStopped; attempt++) {
       if (!clockMonitor.isConfirmedByMajority(readClock(clock))) return false;
       const outcome = await this.#round(tokens, thresholdClock(clock.realtimeMs(), ageMs));
       if (outcome === 'blocked') return false;
@@ -300,7 +283,7 @@ export class TombstoneGc {
     const others = replicas.filter((node) => node !== this.#context.node);
     let left = others;
     for (let attempt = 0; attempt < raiseAttemptsMax && left.length > 0; attempt++) {
-      if (attempt > 0) await this.#pause.sleep(raiseEveryMs);
+      if (attempt > 0) await this.#task.sleep(raiseEveryMs);
       const replies = await Promise.all(left.map((node) => askReplica(this.#context, node, raise)));
       left = left.filter((_, index) => replies[index]?.outcome !== 'thresholds');
     }
@@ -325,8 +308,8 @@ export class TombstoneGc {
         reply?.outcome === 'copying' && reply.isDone;
       left = left.filter((_, index) => !isDone(replies[index]));
       if (left.length === 0) return true;
-      await this.#pause.sleep(copyPollIntervalMs);
-      const isOver = this.#pause.isStopped || clock.monotonicMs() >= untilMs;
+      await this.#task.sleep(copyPollIntervalMs);
+      const isOver = this.#task.isStopped || clock.monotonicMs() >= untilMs;
       if (isOver || !this.#areAllAvailable()) return false;
     }
   }

@@ -1,5 +1,5 @@
 import { recordBytes } from '../../model/versioned-value.ts';
-import type { Pause } from '../process/pause.ts';
+import type { Pause } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
@@ -34,7 +34,7 @@ export class HintDispatcher {
   /** The last replica change for which all hints have been reassigned. */
   #reassignedAtEpoch = 0;
 
-  /** @param pause paces the batches; ending it stops delivery. */
+  /** @param pause paces the batches; stopping it ends delivery. */
   constructor(context: HintDispatcherContext, target: string, pause: Pause) {
     this.#context = context;
     this.#target = target;

@@ -1,6 +1,6 @@
 import type { Token } from '../../model/partitioner.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
-import { Pause } from '../process/pause.ts';
+import { BackgroundTask } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
@@ -41,18 +41,21 @@ interface Round {
 export class RepairScheduler {
   readonly #context: RepairSchedulerContext;
   readonly #target: string;
-  readonly #pause: Pause;
+  readonly #task: BackgroundTask;
   #isWoken = true;
   readonly #dispatcher: HintDispatcher;
   /** Rounds in progress. Their token sets are disjoint. */
   #rounds: readonly Round[] = [];
-  #running: Promise<void> | undefined;
 
   constructor(context: RepairSchedulerContext, target: string) {
     this.#context = context;
     this.#target = target;
-    this.#pause = new Pause(context.clock);
-    this.#dispatcher = new HintDispatcher(context, target, this.#pause);
+    this.#task = new BackgroundTask(context, {
+      name: `repair of ${target}`,
+      step: () => this.#drain(),
+      delayMs: () => this.#delayMs(),
+    });
+    this.#dispatcher = new HintDispatcher(context, target, this.#task);
     context.backlog.dirty.onMark((marked, tokens) => {
       if (marked !== target) return;
       for (const round of this.#rounds) round.markedAgain = round.markedAgain.union(tokens);
@@ -61,38 +64,36 @@ export class RepairScheduler {
   }
 
   start(): void {
-    this.#running = this.#run();
+    this.#task.start();
   }
 
   /** Stops scheduling and waits for the current pass. */
-  async stop(): Promise<void> {
-    this.#pause.stop();
-    await this.#running;
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
   /** Schedules a pass soon. Call it when the backlog or a replica's availability changes. */
   wake(): void {
     if (this.#isWoken) return;
     this.#isWoken = true;
-    this.#pause.wake();
+    this.#task.reschedule();
   }
 
-  async #run(): Promise<void> {
-    const { backlog, random } = this.#context;
-    for (let delayMs = 0; !this.#pause.isStopped; ) {
-      if (!this.#isWoken) await this.#pause.sleep(delayMs);
-      if (this.#isWoken) await this.#pause.sleep(1 + random.fraction() * startDelayMsMax);
-      if (this.#pause.isStopped) return;
-      this.#isWoken = false;
-      backlog.hints.expireHints(this.#target);
-      await this.#dispatcher.reassign();
-      await this.#dispatcher.replay();
-      delayMs = (await this.#repairDirtyTokens()) ? pollIntervalMs : sweepIntervalMs;
-    }
+  #delayMs(): number {
+    if (this.#isWoken) return 1 + this.#context.random.fraction() * startDelayMsMax;
+    return this.#rounds.length > 0 ? pollIntervalMs : sweepIntervalMs;
   }
 
-  /** Polls the target for each round. @returns whether any round is still in progress. */
-  async #repairDirtyTokens(): Promise<boolean> {
+  async #drain(): Promise<void> {
+    this.#isWoken = false;
+    this.#context.backlog.hints.expireHints(this.#target);
+    await this.#dispatcher.reassign();
+    await this.#dispatcher.replay();
+    await this.#repairDirtyTokens();
+  }
+
+  /** Polls the target for each round. */
+  async #repairDirtyTokens(): Promise<void> {
     const { backlog, logger } = this.#context;
     const target = this.#target;
     this.#updateRounds();
@@ -110,7 +111,6 @@ export class RepairScheduler {
       logger.info('dirty tokens copied', { target, copied: round.tokens.tokens().length, left });
       if (left > 0) this.wake();
     }
-    return this.#rounds.length > 0;
   }
 
   /** Drops rounds with an unavailable replica and starts one for all other repairable tokens. */

@@ -224,8 +224,8 @@ export class Engine {
       takesOnlyDeletes: false,
     });
     this.#parts.readRepair.stop();
-    this.scrubber.stop();
     await Promise.all([
+      this.scrubber.stop(),
       ...schedulersStopped,
       this.streamer.stop(),
       this.#parts.bootstrap.stop(),

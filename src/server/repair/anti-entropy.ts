@@ -1,5 +1,5 @@
 import type { TokenSet } from '../../model/token-set.ts';
-import { Pause } from '../process/pause.ts';
+import { BackgroundTask } from '../process/background-task.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
@@ -30,22 +30,25 @@ export class AntiEntropy {
   /** When the last value scan with each node completed. A restart forgets splits, so it scans again. */
   readonly #scannedAtMs = new Map<string, number>();
   readonly #context: AntiEntropyContext;
-  readonly #pause: Pause;
-  #running: Promise<void> | undefined;
+  readonly #task: BackgroundTask;
 
   constructor(context: AntiEntropyContext) {
     this.#context = context;
-    this.#pause = new Pause(context.clock);
+    this.#task = new BackgroundTask(context, {
+      name: 'anti-entropy',
+      step: () => this.#compareDue(),
+      delayMs: () => pollIntervalMs,
+    });
   }
 
   start(): void {
-    this.#running = this.#run();
+    // The delay staggers the nodes and avoids duplicating the repair after an unclean shutdown.
+    this.#task.start((1 + this.#context.random.fraction()) * pollIntervalMs);
   }
 
   /** Waits for the current comparison. Stop the range streamer first. */
-  async stop(): Promise<void> {
-    this.#pause.stop();
-    await this.#running;
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
   /** The latest time as of which this node is known to have all its peers' data, if any. */
@@ -60,16 +63,10 @@ export class AntiEntropy {
     return [...streamer.sourcesOf(ring.current.tokensHeld(node)).keys()];
   }
 
-  async #run(): Promise<void> {
-    const { random } = this.#context;
-    // The delay staggers the nodes and avoids duplicating the repair after an unclean shutdown.
-    await this.#pause.sleep((1 + random.fraction()) * pollIntervalMs);
-    while (!this.#pause.isStopped) {
-      for (const source of this.#peers()) {
-        if (this.#isDue(source) && !this.#pause.isStopped) await this.#compare(source);
-        await this.#scanForSplits(source);
-      }
-      await this.#pause.sleep(pollIntervalMs);
+  async #compareDue(): Promise<void> {
+    for (const source of this.#peers()) {
+      if (this.#isDue(source) && !this.#task.isStopped) await this.#compare(source);
+      await this.#scanForSplits(source);
     }
   }
 
@@ -85,7 +82,7 @@ export class AntiEntropy {
     const agoMs = clock.monotonicMs() - (this.#scannedAtMs.get(source) ?? Number.NEGATIVE_INFINITY);
     const tokens = this.#comparableTokens(source);
     if (agoMs < intervalMs || tokens === undefined) return;
-    const isDone = await splits.scan({ source, tokens, isStopped: () => this.#pause.isStopped });
+    const isDone = await splits.scan({ source, tokens, isStopped: () => this.#task.isStopped });
     if (isDone) this.#scannedAtMs.set(source, clock.monotonicMs());
   }
 

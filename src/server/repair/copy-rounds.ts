@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import type { Ring } from '../../model/ring.ts';
 import { allTokens, noTokens, type TokenSet } from '../../model/token-set.ts';
-import { throttleAfter } from '../process/pause.ts';
+import { throttleAfter } from '../process/throttle.ts';
 import type { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
 import {
   GroupComparison,

@@ -5,7 +5,7 @@ import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import { isSucceededBy } from '../paxos/acceptor.ts';
-import { Pause } from '../process/pause.ts';
+import { BackgroundTask } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { byVersion, type Proposal } from '../protocol/paxos-messages.ts';
@@ -46,16 +46,19 @@ const concurrency = 8;
  */
 export class CorruptionRepair {
   readonly #context: CorruptionRepairContext;
-  readonly #pause: Pause;
+  readonly #task: BackgroundTask;
   /** The monotonic time at which each corrupt key was detected. */
   readonly #detectedAtMs = new Map<string, number>();
-  #running: Promise<void> | undefined;
   #repaired = 0;
   #loggedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: CorruptionRepairContext) {
     this.#context = context;
-    this.#pause = new Pause(context.clock);
+    this.#task = new BackgroundTask(context, {
+      name: 'corruption repair',
+      step: () => this.#repairDue(),
+      delayMs: () => (this.#detectedAtMs.size > 0 ? retryEveryMs : undefined),
+    });
   }
 
   start(): void {
@@ -65,9 +68,8 @@ export class CorruptionRepair {
   }
 
   /** Waits for the repairs in progress. */
-  async stop(): Promise<void> {
-    this.#pause.stop();
-    await this.#running;
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
   /** The numbers of keys awaiting repair and repaired since startup. */
@@ -87,20 +89,16 @@ export class CorruptionRepair {
       },
     );
     logger.debug('key of the corrupt record', { key: formatHex(key) });
-    this.#running ??= this.#run();
+    this.#task.start();
   }
 
-  async #run(): Promise<void> {
-    while (this.#detectedAtMs.size > 0 && !this.#pause.isStopped) {
-      const dueMs = this.#context.clock.monotonicMs() - requestLifeMsMax;
-      const due = [...this.#detectedAtMs].filter(([, foundMs]) => foundMs <= dueMs);
-      for (let from = 0; from < due.length && !this.#pause.isStopped; from += concurrency) {
-        const batch = due.slice(from, from + concurrency);
-        await Promise.all(batch.map(([mapKey]) => this.#tryRepair(mapKey)));
-      }
-      if (this.#detectedAtMs.size > 0) await this.#pause.sleep(retryEveryMs);
+  async #repairDue(): Promise<void> {
+    const dueMs = this.#context.clock.monotonicMs() - requestLifeMsMax;
+    const due = [...this.#detectedAtMs].filter(([, foundMs]) => foundMs <= dueMs);
+    for (let from = 0; from < due.length && !this.#task.isStopped; from += concurrency) {
+      const batch = due.slice(from, from + concurrency);
+      await Promise.all(batch.map(([mapKey]) => this.#tryRepair(mapKey)));
     }
-    this.#running = undefined;
   }
 
   async #tryRepair(mapKey: string): Promise<void> {
@@ -137,7 +135,7 @@ export class CorruptionRepair {
     );
     const held = replies.flatMap((reply) => (reply.outcome === 'ok' ? [reply.record] : []));
     const lost = replies.filter(isCorrupt).length;
-    if (held.length + lost < others.length || this.#pause.isStopped) return false;
+    if (held.length + lost < others.length || this.#task.isStopped) return false;
     if (lost > 0 && !(acceptsLoss && held.length > 0)) {
       this.#logPossibleLoss(key, lost);
       return false;

@@ -3,8 +3,8 @@ import { requestLifeMsMax } from '../../base/limits.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, formatVersion, type Version } from '../../model/version.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
-import type { Timer } from '../../runtime/clock.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
+import { BackgroundTask } from '../process/background-task.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ProposalStore, RecordStore } from '../storage/records/storage.ts';
 import { visibleVersion } from '../storage/records/visible-version.ts';
@@ -45,39 +45,37 @@ export class PaxosRepair {
   readonly #context: PaxosRepairContext;
   /** When each proposal was first seen, by version and key. */
   #seen = new Map<string, number>();
-  #timer: Timer | undefined;
-  #running: Promise<void> | undefined;
+  readonly #task: BackgroundTask;
   #isWaitingForScan = false;
-  #isStopped = false;
 
   constructor(context: PaxosRepairContext) {
     this.#context = context;
+    this.#task = new BackgroundTask(context, {
+      name: 'Paxos repair',
+      step: () => this.#repairDue(),
+      delayMs: () => this.#delayMs(),
+    });
     context.storage.onDoubt(() => {
-      if (!this.#isWaitingForScan || this.#isStopped) return;
-      this.#timer?.cancel();
-      this.start();
+      if (this.#isWaitingForScan) this.#task.reschedule();
     });
   }
 
   start(): void {
-    // Jitter keeps the nodes from preempting each other's ballots.
-    const { clock, random, storage } = this.#context;
-    this.#isWaitingForScan = storage.doubtedKeys().length === 0;
-    const everyMs = this.#isWaitingForScan ? scanIntervalMs : inDoubtIntervalMs;
-    this.#timer = clock.schedule(everyMs * (0.5 + random.fraction()), () => {
-      this.#isWaitingForScan = false;
-      this.#running = this.#repairDue().finally(() => {
-        this.#running = undefined;
-        if (!this.#isStopped) this.start();
-      });
-    });
+    this.#task.start();
   }
 
   /** Waits for the current batch. */
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-    await this.#running;
+  stop(): Promise<void> {
+    return this.#task.stop();
+  }
+
+  #delayMs(): number {
+    const { random, storage } = this.#context;
+    this.#isWaitingForScan = storage.doubtedKeys().length === 0;
+    // Jitter keeps the nodes from preempting each other's ballots.
+    return (
+      (this.#isWaitingForScan ? scanIntervalMs : inDoubtIntervalMs) * (0.5 + random.fraction())
+    );
   }
 
   async #repairDue(): Promise<void> {
@@ -100,7 +98,7 @@ export class PaxosRepair {
   /** @returns how many keys were resolved. */
   async #finishAll(keys: readonly Uint8Array[], batchSize: number): Promise<number> {
     let finished = 0;
-    for (let from = 0; from < keys.length && !this.#isStopped; from += batchSize) {
+    for (let from = 0; from < keys.length && !this.#task.isStopped; from += batchSize) {
       const batch = keys.slice(from, from + batchSize);
       const areDone = await Promise.all(batch.map((key) => this.#finish(key)));
       finished += areDone.filter(Boolean).length;

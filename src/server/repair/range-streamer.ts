@@ -7,7 +7,7 @@ import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
 import type { KeyedRecord } from '../../model/versioned-value.ts';
 import { isSucceededBy } from '../paxos/acceptor.ts';
-import { throttleAfter } from '../process/pause.ts';
+import { throttleAfter } from '../process/throttle.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';

@@ -1,6 +1,5 @@
 import { assert } from '../../base/assert.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
-import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { intersectingCount } from '../../model/consistency-level.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
@@ -9,7 +8,7 @@ import { clockAtMs, laterClock } from '../../model/version.ts';
 import { readClock } from '../../runtime/clock.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import type { LinkSet } from '../peers/link-set.ts';
-import { Pause } from '../process/pause.ts';
+import { BackgroundTask } from '../process/background-task.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import { clockDriftMsMax, type HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -74,7 +73,7 @@ const logIntervalMs = 60_000;
  */
 export class Rebuild {
   readonly #context: RebuildContext;
-  readonly #pause: Pause;
+  readonly #task: BackgroundTask;
   #tokens: ReadonlyMap<string, TokenSet> = new Map();
   #sources: ReadonlyMap<string, SourceProgress> = new Map();
   #keysCopied = 0;
@@ -84,13 +83,21 @@ export class Rebuild {
   /** Upper bound on the ballots that the sources have promised. */
   #promised = 0n;
   #loggedAtMs: number;
-  #running: Promise<void> | undefined;
+  /** When the wait of step 3 ends. */
+  #beginMs = 0;
 
   /** Immediately stops the replica from serving reads. */
   constructor(context: RebuildContext) {
     this.#context = context;
     const { clock, replica, ring } = context;
-    this.#pause = new Pause(clock);
+    this.#task = new BackgroundTask(context, {
+      name: 'rebuild step',
+      step: () => this.#step(),
+      delayMs: () => {
+        if (this.#isComplete) return undefined;
+        return ring.isUncertain ? ringPollIntervalMs : retryEveryMs;
+      },
+    });
     this.#loggedAtMs = clock.monotonicMs();
     replica.setStatus({ servesReads: false });
     this.#findSources();
@@ -122,13 +129,13 @@ export class Rebuild {
       sources: [...this.#sources.keys()].join(', '),
       beginsInMs: requestLifeMsMax,
     });
-    this.#running = this.#run();
+    this.#beginMs = this.#context.clock.monotonicMs() + requestLifeMsMax;
+    this.#task.start(0);
   }
 
   /** Waits for the current step. The rebuild resumes after a restart. */
-  async stop(): Promise<void> {
-    this.#pause.stop();
-    await this.#running;
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
   status(): RebuildStatus {
@@ -140,25 +147,19 @@ export class Rebuild {
     };
   }
 
-  async #run(): Promise<void> {
-    const { clock, logger, ring } = this.#context;
-    const beginMs = clock.monotonicMs() + requestLifeMsMax;
-    while (!this.#pause.isStopped) {
-      try {
-        if (ring.isUncertain) await this.#tryConfirmRing();
-        if (!this.#arePeersMarkedDirty) await this.#markPeersDirty();
-        if (this.#isDue(beginMs) && (await this.#copyAll())) return;
-      } catch (error: unknown) {
-        logger.warn('rebuild step failed; retrying', { reason: QuorateError.from(error).message });
-      }
-      this.#logPendingSources();
-      await this.#pause.sleep(ring.isUncertain ? ringPollIntervalMs : retryEveryMs);
+  async #step(): Promise<void> {
+    try {
+      if (this.#context.ring.isUncertain) await this.#tryConfirmRing();
+      if (!this.#arePeersMarkedDirty) await this.#markPeersDirty();
+      if (this.#isDue()) await this.#copyAll();
+    } finally {
+      if (!this.#isComplete) this.#logPendingSources();
     }
   }
 
-  #isDue(beginMs: number): boolean {
+  #isDue(): boolean {
     const { clock, links } = this.#context;
-    if (clock.monotonicMs() < beginMs) {
+    if (clock.monotonicMs() < this.#beginMs) {
       if (!links.isFirstDirectory) return false;
       reached('rebuild: starts without waiting');
     }
@@ -203,8 +204,8 @@ export class Rebuild {
     this.#arePeersMarkedDirty = true;
   }
 
-  /** Resumes the stream from each source. @returns whether the rebuild is complete. */
-  async #copyAll(): Promise<boolean> {
+  /** Resumes the stream from each source. Completes the rebuild after the last. */
+  async #copyAll(): Promise<void> {
     assert(!this.#isComplete, 'a rebuild completes only once');
     const { streamer, logger, progress, replica, storage } = this.#context;
     for (const source of this.#pendingSources()) {
@@ -220,18 +221,17 @@ export class Rebuild {
         if (ring === this.#context.ring.current) await this.#onProgress(source, report);
       };
       await streamer.copyFrom(source, tokens, { start: next, onProgress });
-      if (this.#pause.isStopped) return false;
+      if (this.#task.isStopped) return;
     }
-    if (this.#pendingSources().length > 0 || this.#context.ring.isUncertain) return false;
+    if (this.#pendingSources().length > 0 || this.#context.ring.isUncertain) return;
     // Streaming can take hours, during which the clock may have been changed.
-    if (!this.#isClockTrusted()) return false;
+    if (!this.#isClockTrusted()) return;
     this.#logLostTokens();
     await this.#rejoinPaxos();
     await progress.finish();
     this.#isComplete = true;
     replica.setStatus({ servesReads: true });
     logger.info('rebuilt: serving reads again', { keysCopied: this.#keysCopied });
-    return true;
   }
 
   /** The lost promises and outcomes are unknown, but all of them predate the current time. */

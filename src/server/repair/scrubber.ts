@@ -1,5 +1,4 @@
-import { QuorateError } from '../../base/quorate-error.ts';
-import type { Timer } from '../../runtime/clock.ts';
+import { BackgroundTask } from '../process/background-task.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
 
@@ -14,6 +13,7 @@ const sliceRecords = 64;
 const sliceBytesMax = 256 * 1024;
 const passMsDefault = 24 * 60 * 60 * 1_000;
 const initialDelayMs = 60_000;
+const retryMs = 60_000;
 const throttleFactor = 9;
 
 /**
@@ -28,7 +28,8 @@ export class Scrubber {
   readonly #context: ScrubberContext;
   readonly #passMs: number;
   #next: Uint8Array;
-  #timer: Timer | undefined;
+  readonly #task: BackgroundTask;
+  #delayMs = retryMs;
   #endsReached = 0;
   #lastPassMs: number | undefined;
 
@@ -36,16 +37,19 @@ export class Scrubber {
     this.#context = context;
     this.#passMs = context.scrubPassMs ?? passMsDefault;
     this.#next = Uint8Array.of(Math.floor(context.random.fraction() * 256));
+    this.#task = new BackgroundTask(context, {
+      name: 'scrub',
+      step: () => this.#scrubSlice(),
+      delayMs: () => this.#delayMs,
+    });
   }
 
   start(): void {
-    this.#timer = this.#context.clock.schedule(Math.min(initialDelayMs, this.#passMs), () =>
-      this.#scrubSlice(),
-    );
+    this.#task.start(Math.min(initialDelayMs, this.#passMs));
   }
 
-  stop(): void {
-    this.#timer?.cancel();
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
   /** When the last full pass ended, in milliseconds since 1970. */
@@ -58,31 +62,21 @@ export class Scrubber {
     return Math.max(0, this.#endsReached - 1);
   }
 
-  /** Schedules the next slice, in proportion to the size and cost of the last. */
-  #scheduleNext(records: number, workMs: number): void {
-    const { clock, storage } = this.#context;
-    const share = Math.min(1, records / Math.max(1, storage.entryCount()));
-    const delayMs = Math.max(share * this.#passMs, throttleFactor * workMs, 1);
-    this.#timer = clock.schedule(delayMs, () => this.#scrubSlice());
-  }
-
+  /** Verifies one slice, and delays the next in proportion to its size and cost. */
   #scrubSlice(): void {
-    const { clock, logger, storage } = this.#context;
+    const { clock, storage } = this.#context;
     const beganMs = clock.monotonicMs();
-    try {
-      const slice = { start: this.#next, limit: sliceRecords, bytesMax: sliceBytesMax };
-      const records = storage.range(slice);
-      const last = records.at(-1)?.key;
-      if (last === undefined) this.#onEnd();
-      else this.#next = Uint8Array.of(...last, 0);
-      // Count at least one record, or passes over an empty store would not be paced.
-      this.#scheduleNext(Math.max(1, records.length), clock.monotonicMs() - beganMs);
-    } catch (error: unknown) {
-      // An unreadable disk is fatal, but the process exit is handled elsewhere.
-      logger.error('scrubbing stopped after a read error', {
-        reason: QuorateError.from(error).message,
-      });
-    }
+    // This delay remains if the read fails.
+    this.#delayMs = retryMs;
+    const slice = { start: this.#next, limit: sliceRecords, bytesMax: sliceBytesMax };
+    const records = storage.range(slice);
+    const last = records.at(-1)?.key;
+    if (last === undefined) this.#onEnd();
+    else this.#next = Uint8Array.of(...last, 0);
+    // Count at least one record, or passes over an empty store would not be paced.
+    const share = Math.min(1, Math.max(1, records.length) / Math.max(1, storage.entryCount()));
+    const workMs = clock.monotonicMs() - beganMs;
+    this.#delayMs = Math.max(share * this.#passMs, throttleFactor * workMs, 1);
   }
 
   #onEnd(): void {

@@ -5,7 +5,7 @@ import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, formatVersion, type Version } from '../../model/version.ts';
 import type { KeyedRecord, VersionedValue } from '../../model/versioned-value.ts';
 import { formatKey } from '../config/key-spelling.ts';
-import { throttleAfter } from '../process/pause.ts';
+import { throttleAfter } from '../process/throttle.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import { isSameValue } from '../protocol/import-decision.ts';
 import type { RecordStore } from '../storage/records/storage.ts';

@@ -1,5 +1,4 @@
 import { assert } from '../../base/assert.ts';
-import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
@@ -7,7 +6,7 @@ import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { laterClock } from '../../model/version.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
-import { Pause } from '../process/pause.ts';
+import { BackgroundTask } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -75,7 +74,7 @@ const retryEveryMs = 500;
  */
 export class Bootstrap {
   readonly #context: BootstrapContext;
-  readonly #pause: Pause;
+  readonly #task: BackgroundTask;
   /** Tokens that have not completed step 2, and whose requests must wait. */
   #blocked = noTokens;
   #unblocked: Promise<void> = Promise.resolve();
@@ -85,19 +84,23 @@ export class Bootstrap {
   /** The sources that have been streamed under one ring, so that a retry skips them. */
   #streams: { readonly ring: Ring; readonly finished: Map<string, FinishedStream> } | undefined;
   #hasRingChanged = false;
-  #dependencies: LateDependencies | undefined;
-  #running: Promise<void> | undefined;
+  #dependencies: (LateDependencies & { readonly handoff: RangeHandoff }) | undefined;
 
   constructor(context: BootstrapContext) {
     this.#context = context;
-    this.#pause = new Pause(context.clock);
+    this.#task = new BackgroundTask(context, {
+      name: 'bootstrap or handoff',
+      step: () => this.#step(),
+      delayMs: () => this.#delayMs(),
+    });
     context.ring.onChange(() => this.#onRingChange());
     this.#onRingChange();
   }
 
   start(dependencies: LateDependencies): void {
-    this.#dependencies = dependencies;
-    this.#ensureRunning();
+    const handoff = new RangeHandoff({ ...this.#context, ...dependencies, pause: this.#task });
+    this.#dependencies = { ...dependencies, handoff };
+    this.#task.start();
   }
 
   /**
@@ -105,8 +108,7 @@ export class Bootstrap {
    * requests, so the replica must already be rejecting all requests.
    */
   async stop(): Promise<void> {
-    this.#pause.stop();
-    await this.#running;
+    await this.#task.stop();
     this.#blocked = noTokens;
     this.#unblock();
   }
@@ -157,42 +159,24 @@ export class Bootstrap {
       });
     }
     this.#hasRingChanged = true;
-    this.#pause.wake();
-    this.#ensureRunning();
+    this.#task.reschedule();
   }
 
-  #ensureRunning(): void {
-    if (this.#dependencies === undefined || this.#pause.isStopped) return;
-    this.#running ??= this.#run(this.#dependencies).finally(() => {
-      this.#running = undefined;
-      if (this.#hasRingChanged) this.#ensureRunning();
-    });
+  #delayMs(): number | undefined {
+    const handoff = this.#dependencies?.handoff;
+    if (handoff === undefined) return undefined;
+    if (this.#incompleteTokens().length === 0 && !handoff.isPending) return undefined;
+    return this.#hasRingChanged ? 0 : retryEveryMs;
   }
 
-  async #run(dependencies: LateDependencies): Promise<void> {
-    const { logger } = this.#context;
-    const rangeHandoff = new RangeHandoff({
-      ...this.#context,
-      ...dependencies,
-      pause: this.#pause,
-    });
-    let lastLogged = '';
-    // Bootstrap and handoff run sequentially, so that handoff cannot delete freshly streamed data.
-    while (!this.#pause.isStopped && (this.#incompleteTokens().length > 0 || rangeHandoff.exist)) {
-      this.#hasRingChanged = false;
-      try {
-        if (this.#blocked !== noTokens) await this.#prepare(dependencies, this.#blocked);
-        await this.#copy(dependencies, this.#incompleteTokens());
-        await rangeHandoff.delete();
-      } catch (error: unknown) {
-        const { message } = QuorateError.from(error);
-        if (message !== lastLogged)
-          logger.warn('bootstrap or handoff failed; retrying', { reason: message });
-        lastLogged = message;
-      }
-      if (!this.#hasRingChanged) await this.#pause.sleep(retryEveryMs);
-    }
+  /** Bootstrap and handoff run sequentially, so that handoff cannot delete freshly streamed data. */
+  async #step(): Promise<void> {
+    const dependencies = this.#dependencies;
+    assert(dependencies !== undefined, 'bootstrap runs only after its start');
     this.#hasRingChanged = false;
+    if (this.#blocked !== noTokens) await this.#prepare(dependencies, this.#blocked);
+    await this.#copy(dependencies, this.#incompleteTokens());
+    await dependencies.handoff.delete();
   }
 
   #incompleteTokens(): readonly Token[] {
@@ -217,7 +201,7 @@ export class Bootstrap {
       'bootstrap never clears a complete token',
     );
     await this.#clear(TokenSet.of(list.filter((token) => bootstrapStates.of(token) !== undefined)));
-    if (this.#pause.isStopped) return;
+    if (this.#task.isStopped) return;
     const closed = await this.#readClosedTimestamps(dependencies, list);
     if (closed === undefined || this.#context.ring.current !== ring) return;
     await gcThresholds.begin(list, (token) => closed.of(token));
@@ -238,7 +222,7 @@ export class Bootstrap {
     const isCleared = (key: Uint8Array) => tokens.has(partitioner.tokenOf(key));
     await abandonCorruptKeys(storage, isCleared);
     // Minimal throttling, because requests for these tokens are waiting.
-    for await (const { keys } of keySlices({ ...this.#context, pause: this.#pause }, 1)) {
+    for await (const { keys } of keySlices({ ...this.#context, pause: this.#task }, 1)) {
       await removeKeys(storage, keys.filter(isCleared));
     }
     await removeProposals(storage, isCleared);
@@ -323,7 +307,7 @@ export class Bootstrap {
       if (finished.has(source)) continue;
       const stream = await this.#copyFrom(dependencies, source, TokenSet.of(shared), ring.epoch);
       if (stream !== undefined) finished.set(source, stream);
-      if (this.#pause.isStopped) return;
+      if (this.#task.isStopped) return;
     }
     if (sources.some(([source]) => !finished.has(source))) return;
     const copied = new Set(finished.keys());

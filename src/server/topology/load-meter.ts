@@ -1,6 +1,7 @@
 import { keyAfter } from '../../base/bytes.ts';
 import { tokenCount } from '../../model/partitioner.ts';
-import { Pause, throttleAfter } from '../process/pause.ts';
+import { BackgroundTask } from '../process/background-task.ts';
+import { throttleAfter } from '../process/throttle.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { packLoads, type TokenLoad } from '../ring/token-loads.ts';
 import type { Storage } from '../storage/records/storage.ts';
@@ -28,8 +29,7 @@ const throttleFactor = 9;
  */
 export class LoadMeter {
   readonly #context: LoadMeterContext;
-  readonly #pause: Pause;
-  #running: Promise<void> | undefined;
+  readonly #task: BackgroundTask;
   #sizes: readonly Omit<TokenLoad, 'calls'>[] = emptySizes();
   #entries = 0;
   #countedAtMs = Number.NEGATIVE_INFINITY;
@@ -39,7 +39,11 @@ export class LoadMeter {
 
   constructor(context: LoadMeterContext) {
     this.#context = context;
-    this.#pause = new Pause(context.clock);
+    this.#task = new BackgroundTask(context, {
+      name: 'load measurement',
+      step: () => this.#sample(),
+      delayMs: () => sampleIntervalMs,
+    });
   }
 
   /** The current loads, in the encoding that `unpackLoads` reads. */
@@ -48,28 +52,24 @@ export class LoadMeter {
   }
 
   start(): void {
-    this.#running = this.#run();
+    this.#task.start(0);
   }
 
   /** Waits for the current slice. */
-  async stop(): Promise<void> {
-    this.#pause.stop();
-    await this.#running;
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
-  async #run(): Promise<void> {
-    while (!this.#pause.isStopped) {
-      if (this.#isOutdated()) await this.#count();
-      const calls = Array.from(this.#context.coordinator.calls);
-      this.#calls = this.#calls.map((decayed, token) => {
-        return decayed * decayFactor + (calls[token] ?? 0) - (this.#callsBefore[token] ?? 0);
-      });
-      this.#callsBefore = calls;
-      this.#packed = packLoads(
-        this.#sizes.map((size, token) => ({ ...size, calls: this.#calls[token] ?? 0 })),
-      );
-      await this.#pause.sleep(sampleIntervalMs);
-    }
+  async #sample(): Promise<void> {
+    if (this.#isOutdated()) await this.#count();
+    const calls = Array.from(this.#context.coordinator.calls);
+    this.#calls = this.#calls.map((decayed, token) => {
+      return decayed * decayFactor + (calls[token] ?? 0) - (this.#callsBefore[token] ?? 0);
+    });
+    this.#callsBefore = calls;
+    this.#packed = packLoads(
+      this.#sizes.map((size, token) => ({ ...size, calls: this.#calls[token] ?? 0 })),
+    );
   }
 
   #isOutdated(): boolean {
@@ -84,7 +84,7 @@ export class LoadMeter {
     const { partitioner } = ring.current;
     const sizes = emptySizes();
     this.#entries = storage.entryCount();
-    for (let start: Uint8Array | undefined = new Uint8Array(); start && !this.#pause.isStopped; ) {
+    for (let start: Uint8Array | undefined = new Uint8Array(); start && !this.#task.isStopped; ) {
       const beganMs = clock.monotonicMs();
       let passed = 0;
       let next: Uint8Array | undefined;

@@ -6,7 +6,8 @@ import type { Token } from '../../model/partitioner.ts';
 import type { Ring } from '../../model/ring.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
-import { type Pause, throttleAfter } from '../process/pause.ts';
+import type { Pause } from '../process/background-task.ts';
+import { throttleAfter } from '../process/throttle.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -23,7 +24,7 @@ export interface RangeHandoffContext extends NodeContext {
   readonly storage: Storage;
   readonly bootstrapStates: BootstrapStates;
   readonly gcThresholds: Pick<GcThresholdStore, 'flushBarrier' | 'gcThresholdOf'>;
-  /** Ended on shutdown. */
+  /** Stopped on shutdown. */
   readonly pause: Pause;
 }
 
@@ -50,7 +51,8 @@ export class RangeHandoff {
     this.#context = context;
   }
 
-  get exist(): boolean {
+  /** Whether data of a released token remains. */
+  get isPending(): boolean {
     return this.#tokens().length > 0;
   }
 
@@ -177,7 +179,7 @@ function versionOf(storage: Pick<Storage, 'versionOf'>, key: Uint8Array) {
 
 /**
  * Yields all keys in slices, each with the range that it covers. The caller may delete them while
- * iterating. Sleeps for `times` the duration of each slice, and returns early if `pause` is ended.
+ * iterating. Sleeps for `times` the duration of each slice, and returns early if `pause` is stopped.
  */
 export async function* keySlices(
   { clock, pause, storage }: Pick<RangeHandoffContext, 'clock' | 'pause' | 'storage'>,

@@ -6,7 +6,7 @@ import type { Token } from '../../model/partitioner.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { sleep } from '../../runtime/clock.ts';
-import { Pause } from '../process/pause.ts';
+import { BackgroundTask } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
@@ -52,28 +52,32 @@ const backoffMsMax = 200;
 export class RingChanges {
   readonly #context: RingChangesContext;
   readonly #proposer: RingProposer;
-  readonly #pause: Pause;
-  #running: Promise<void> | undefined;
+  readonly #task: BackgroundTask;
   #changedAtMs = 0;
 
   constructor(context: RingChangesContext) {
+    const { clock, ring } = context;
     this.#context = context;
     this.#proposer = new RingProposer(context);
-    this.#pause = new Pause(context.clock);
-    context.ring.onChange(() => {
-      this.#changedAtMs = context.clock.monotonicMs();
-      this.#ensureRunning();
+    this.#task = new BackgroundTask(context, {
+      name: 'ring change step',
+      step: () => this.#step(),
+      delayMs: () =>
+        ring.current.change !== undefined || !ring.hasVote ? pollIntervalMs : undefined,
+    });
+    ring.onChange(() => {
+      this.#changedAtMs = clock.monotonicMs();
+      this.#task.start();
     });
   }
 
   start(): void {
-    this.#ensureRunning();
+    this.#task.start();
   }
 
   /** Waits for the current step. Other nodes continue the change. */
-  async stop(): Promise<void> {
-    this.#pause.stop();
-    await this.#running;
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
   /**
@@ -90,36 +94,13 @@ export class RingChanges {
     for (;;) {
       const next = update(ring.current);
       if (next === undefined || (await this.#proposer.propose(next))) return;
-      if (clock.monotonicMs() >= untilMs || this.#pause.isStopped) break;
+      if (clock.monotonicMs() >= untilMs || this.#task.isStopped) break;
       const backoffMs = 1 + random.fraction() * backoffMsMax;
       await sleep(clock, backoffMs);
     }
     const message =
       'no majority of the nodes accepted the change in time, but it may still take effect; see `quorate ring status`';
     throw new QuorateError('NOT_ENOUGH_REPLICAS', { mayHaveApplied: true }, message);
-  }
-
-  get #isNeeded(): boolean {
-    const { ring } = this.#context;
-    return !this.#pause.isStopped && (ring.current.change !== undefined || !ring.hasVote);
-  }
-
-  #ensureRunning(): void {
-    if (!this.#isNeeded) return;
-    this.#running ??= this.#run().finally(() => {
-      this.#running = undefined;
-      this.#ensureRunning();
-    });
-  }
-
-  async #run(): Promise<void> {
-    while (this.#isNeeded) {
-      await this.#pause.sleep(pollIntervalMs);
-      await this.#step().catch((error: unknown) => {
-        // The storage layer reports a failed write of the ring, which ends the process.
-        if (!(error instanceof QuorateError)) throw error;
-      });
-    }
   }
 
   async #step(): Promise<void> {
@@ -129,7 +110,7 @@ export class RingChanges {
       reached('ring: no-op epoch restores a vote');
       await this.#proposer.propose(nextEpoch(current, {}));
     }
-    if (current.change === undefined || this.#pause.isStopped || !this.#isDriver()) return;
+    if (current.change === undefined || this.#task.isStopped || !this.#isDriver()) return;
     const copied = await this.#copied(current);
     const next = (await this.#canRemoveLeaver(current))
       ? endChange(current)
@@ -147,7 +128,7 @@ export class RingChanges {
   /** Whether this node needs a no-op epoch to regain its vote, and its peers can form a quorum. */
   #needsNoOpEpoch({ owners }: Ring): boolean {
     const { node, replicas, ring } = this.#context;
-    if (ring.hasVote || ring.isUncertain || this.#pause.isStopped) return false;
+    if (ring.hasVote || ring.isUncertain || this.#task.isStopped) return false;
     const acceptors = [...new Set(owners)];
     const available = acceptors.filter(
       (acceptor) => acceptor !== node && replicas.servesReads(acceptor),

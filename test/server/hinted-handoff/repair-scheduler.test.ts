@@ -463,7 +463,7 @@ describe('RepairScheduler', () => {
     await target.answer();
     assert.deepEqual(
       target.requests.map(({ operation }) => operation),
-      ['replicate', 'copy', 'replicate'],
+      ['replicate', 'repair-tokens', 'replicate'],
     );
   });
 

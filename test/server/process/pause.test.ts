@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Clock } from '../../../src/runtime/clock.ts';
-import { throttleAfter } from '../../../src/server/process/pause.ts';
+import { throttleAfter } from '../../../src/server/process/throttle.ts';
 
 /** How long a task sleeps after a 2 ms step when all timers fire late. */
 async function restWhereTimersAreLate(lateMs: number, times: number): Promise<number> {

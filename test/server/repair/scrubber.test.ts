@@ -47,7 +47,7 @@ describe('Scrubber', () => {
     assert.equal(looks.size, 2_000);
     for (const times of looks.values()) assert.ok(times.length === 3 || times.length === 2);
     assert.ok(scrubber.passes === 2 && scrubber.lastPassMs !== undefined, `${scrubber.passes}`);
-    scrubber.stop();
+    await scrubber.stop();
     const before = [...looks.values()].flat().length;
     await time.advance(passMs);
     assert.equal([...looks.values()].flat().length, before);
