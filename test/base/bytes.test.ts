@@ -18,7 +18,7 @@ function compareTexts(left: string, right: string): number {
 }
 
 describe('bytes', () => {
-  it('have the order of their first different byte, unsigned, then of their length', () => {
+  it('sort by the first differing unsigned byte, then by length', () => {
     const inOrder = [[], [0], [0, 255], [1], [127], [128], [128, 0], [255], [255, 255]];
     for (const [index, bytes] of inOrder.slice(1).entries()) {
       const before = Uint8Array.from(inOrder[index] ?? []);
@@ -55,7 +55,7 @@ describe('bytes', () => {
     assert.deepEqual([...part], [9, 3]);
   });
 
-  it('are text only if they are valid UTF-8, with a byte order mark kept', () => {
+  it('decode as text only if they are valid UTF-8, preserving a BOM', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         assert.equal(decodeText(encodeText(text)), text);

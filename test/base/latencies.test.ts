@@ -9,7 +9,7 @@ function sampleMs(random: SeededRandom): number {
 }
 
 describe('latencies', () => {
-  it('give the time of a single call within an eighth', () => {
+  it('report the latency of a single call within 12.5%', () => {
     const random = new SeededRandom(3);
     for (let call = 0; call < 1_000; call++) {
       const ms = sampleMs(random);

@@ -63,7 +63,7 @@ describe('the linearization search', () => {
     assert.ok(violated > 200, `only ${violated} were not linearizable`);
   });
 
-  it('is matched by the zone check on plain puts and gets', () => {
+  it('agrees with the zone check on plain puts and gets', () => {
     fc.assert(
       fc.property(histories, (calls) => {
         const isOfText = ({ kind, text }: Call) => kind !== 'delete' && text !== undefined;

@@ -29,7 +29,7 @@ export interface SurvivalOptions {
  * client must have written. It must be at least as new as every acknowledged write and read result
  * at any level, which also rules out resurrecting deleted or expired values.
  *
- * A tombstone or expired value below another replica's GC threshold (floor) is equivalent to that
+ * A tombstone or expired value below another replica's GC threshold is equivalent to that
  * threshold.
  *
  * @param calls the calls of one key.

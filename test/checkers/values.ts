@@ -115,7 +115,7 @@ class Values {
   }
 }
 
-/** Whether a version denotes a GC threshold (floor) rather than a write. */
+/** Whether a version denotes a GC threshold rather than a write. */
 export function isFloor(version: string): boolean {
   return version.endsWith('-!');
 }

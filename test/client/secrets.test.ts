@@ -161,7 +161,7 @@ describe('the typed client', () => {
     }
   });
 
-  it('rejects a malformed connection string without repeating it', async () => {
+  it('rejects a malformed connection string without echoing it', async () => {
     for (const secret of [...valid, ...unknown, ...unsendable]) {
       for (const target of [
         `quorates://u:${secret}@${address}`,
@@ -184,7 +184,7 @@ describe('the typed client', () => {
     }
   });
 
-  it('rejects malformed options without repeating them', async () => {
+  it('rejects malformed options without echoing them', async () => {
     const rejects = async (secret: string, options: unknown): Promise<void> =>
       assert.equal((await connectWith(secret, address, options))?.code, 'INVALID_ARGUMENT');
     for (const secret of unsendable) await rejects(secret, { certificate, secret });
@@ -202,7 +202,7 @@ describe('the typed client', () => {
     }
   });
 
-  it('does not repeat a private key that is given in place of its path', async () => {
+  it('does not echo a private key that is given in place of its path', async () => {
     const pem = readFileSync(nodeFile, 'utf8');
     for (const name of ['certificate', 'tlsKey', 'tlsCa']) {
       const options = { certificate, connectTimeoutMs: 20, [name]: pem };
@@ -235,7 +235,7 @@ describe('the command line', () => {
     assert.equal(await run(secret, `put k v -s ${address} --timeout 10s --secret ${secret}`), 0);
   });
 
-  it('rejects credentials in an address or a malformed file without repeating them', async () => {
+  it('rejects credentials in an address or a malformed file without echoing them', async () => {
     for (const secret of [...valid, ...unsendable]) {
       for (const line of [
         () => `status -s quorate://u:${secret}@${address}`,
@@ -257,7 +257,7 @@ describe('the command line', () => {
     }
   });
 
-  it('does not repeat a token or a token file that is in the wrong place', async () => {
+  it('does not echo a token or a token file that is in the wrong place', async () => {
     for (const secret of Array.from({ length: 5 }, tokens).flat()) {
       for (const line of [
         () => `status ${secret}`,
@@ -293,7 +293,7 @@ describe('a node', () => {
     return Buffer.concat(await socket.toArray()).toString();
   }
 
-  it('does not repeat an HTTP Authorization header', async () => {
+  it('does not echo an HTTP Authorization header', async () => {
     for (const [index, secret] of valid.entries()) {
       assert.match(await overHttp1(basic(`u${index}:${secret}\n`)), /^HTTP\/1.1 (200|404)/);
     }
@@ -306,7 +306,7 @@ describe('a node', () => {
     }
   });
 
-  it('does not repeat gRPC authorization metadata', async (test) => {
+  it('does not echo gRPC authorization metadata', async (test) => {
     const session = connectHttp2(`https://${address}`, { ca: readFileSync(certificate) });
     test.after(() => session.destroy());
     for (const { path } of [methods.describeCluster, methods.list]) {
@@ -342,7 +342,7 @@ describe('a node', () => {
     assertHidden([other.stdout, other.stderr], secret);
   });
 
-  it('logs no secret, and the client traces none', () => {
+  it("leaks no credentials into its log or the client's traces", () => {
     assert.match(node.stderr, /refused/);
     assert.notEqual(traces.length, 0);
     assertHidden([node.stdout, node.stderr, traces], ...valid, ...unknown, ...unsendable);

@@ -143,7 +143,7 @@ describe("the chart's pods with TLS and users", () => {
     await client?.close();
   });
 
-  it('found a cluster', async () => {
+  it('form a cluster', async () => {
     rmSync(join(scratch, 'volumes'), { recursive: true });
     await createSecrets();
     await release.apply();
@@ -164,7 +164,7 @@ describe("the chart's pods with TLS and users", () => {
     await expectEveryKey();
   });
 
-  it('restart in turn at new addresses without a failed request', async (t) => {
+  it('complete a rolling restart at new addresses without a failed request', async (t) => {
     const count = await underLoad(async () => {
       for (const ordinal of [3, 2, 1, 0]) await restart(ordinal);
     });
@@ -200,7 +200,7 @@ describe("the chart's pods with TLS and users", () => {
     await expectEveryKey();
   });
 
-  it('start cold with one founder missing', async () => {
+  it('recover from a full shutdown with one founder missing', async () => {
     await Promise.all([0, 1, 2, 3].map((ordinal) => release.stop(ordinal)));
     for (const ordinal of [1, 2, 3]) release.start(ordinal);
     await release.untilReady(1, 2, 3);

@@ -33,7 +33,7 @@ describe('a client', () => {
     await bystander.return?.();
   });
 
-  it('serves 100 workers on 13 locks in turn while unrelated calls succeed', async () => {
+  it('shares 13 locks fairly among 100 workers while unrelated calls succeed', async () => {
     const clients = [client, await cluster.connect({ timeoutMs: 30_000 })];
     const options = { clients, workers: 100, locks: 13, signal: AbortSignal.timeout(3_000) };
     const result = await new LockLoad(new SystemClock(), options).run();

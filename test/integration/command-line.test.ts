@@ -240,7 +240,7 @@ describe('client commands', () => {
     assert.equal(found?.value, 'x');
   });
 
-  it('make any call in JSON, as the generated client does', async () => {
+  it('call any RPC with a JSON request and print a JSON response', async () => {
     const rpc = async (method: string, request: unknown) => {
       const address = cluster.address('replica0');
       const words = ['rpc', method, JSON.stringify(request), '-s', address];
@@ -281,7 +281,7 @@ describe('client commands', () => {
     assert.equal(described?.['status'], 'STATUS_READY');
   });
 
-  it('explain their flags with each default, and without notes on types', async () => {
+  it('show flag defaults in their help, without type annotations', async () => {
     const { code, stdout } = await runCli(['help', 'entries']);
     assert.equal(code, 0);
     assert.match(stdout, /^ +--timeout +request timeout, 30s at most \[default: 30s\]$/m);

@@ -180,7 +180,7 @@ describe('a data directory', () => {
     await refuses(copy(), /not of node replica0 of cluster other/, { clusterName: 'other' });
   });
 
-  it('is refused from when numbers were no text, to be rebuilt also, with the way over', async () => {
+  it('is refused in format 1, even with --rebuild, and the error suggests migrate', async () => {
     // The refusal probes sibling directories, so keep this one apart from the other tests' copies.
     const directory = join(folder, 'format-1', 'replica0');
     cpSync(sound, directory, { recursive: true });
@@ -262,13 +262,13 @@ describe('a data directory', () => {
     await refuses(directory, /file state is of-other-data/);
   });
 
-  it('is refused with fresh data beside a state file, as if the disk had been lost', async () => {
+  it('is refused if it has a state file but an empty database', async () => {
     const directory = copy((at) => rmSync(join(at, 'data.mdb')));
     await new LmdbTables(components, join(directory, 'data.mdb')).close();
     await refuses(directory, /data\.mdb has no node identity/);
   });
 
-  it('is refused where another program keeps its files', async () => {
+  it('is refused if it contains unrelated files', async () => {
     const directory = join(folder, 'photos');
     mkdirSync(directory);
     writeFileSync(join(directory, 'holiday.jpg'), 'x');

@@ -71,7 +71,7 @@ describe('SIGTERM to a node whose health is watched', () => {
 });
 
 describe('SIGTERM to a node with a request in flight', () => {
-  it('lets it serve the request from disk without logging an error', async () => {
+  it('lets the request complete without logging an error', async () => {
     const cluster = await startCluster({ nodes: 1, isDurable: true });
     const [host = '', port] = cluster.address('replica0').split(':');
     const dial = () => connect({ host, port: Number(port) }).on('error', () => undefined);

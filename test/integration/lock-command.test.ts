@@ -66,7 +66,7 @@ describe('quorate lock', { skip, concurrency: true }, () => {
     return { holder, exitCode, path, workers: () => running('workers') };
   }
 
-  it('kills orphans, other sessions and cleared environments on a terminal when the lock is lost', async (context) => {
+  it('kills detached and env -i children on a terminal when the lock is lost', async (context) => {
     const job = '(setsid sh worker "" &); env -i /bin/sh worker "" & sh worker ""';
     const { exitCode, workers } = await start(context, 'terminal-lost', job, 3);
     await client.delete('lock:terminal-lost');
@@ -99,7 +99,7 @@ describe('quorate lock', { skip, concurrency: true }, () => {
     assert.equal(await client.get('lock:usr2'), undefined);
   });
 
-  it('leaves it to a nested lock to signal its job, so that the job gets one SIGTERM', async (context) => {
+  it('delivers exactly one SIGTERM to the job of a nested lock', async (context) => {
     const program = `process.on('SIGTERM', () => {
       fs.appendFileSync('signals', 'TERM ');
       setTimeout(process.exit, 1000);

@@ -68,7 +68,7 @@ describe('LockService', () => {
     await until('the ticket is gone', async () => !(await hasWaiters('abandoned')));
   });
 
-  it('ends a wait itself, ahead of the deadline, and stays healthy', async () => {
+  it("times out a wait before the client's deadline without counting a failure", async () => {
     await grpc('Acquire', { name: 'late' });
     const options = { target: cluster.address('replica2'), timeoutMs: 600 };
     const messages = new Set<string>();
@@ -129,7 +129,7 @@ describe('LockService', () => {
     assert.deepEqual(await grpc('Release', { lease }), { released: true });
   });
 
-  it('sends the waiters of a stopping node away, and removes their tickets', async () => {
+  it('rejects the waiters of a stopping node and removes their tickets', async () => {
     const { lease } = await grpc('Acquire', { name: 'drained' });
     const refused = assert.rejects(grpc('Acquire', { name: 'drained' }), {
       code: 'NODE_NOT_READY',

@@ -200,7 +200,7 @@ describe('a restore with one snapshot missing', { concurrency: true }, () => {
   });
 
   const skip = zookeeperInstallation() === undefined && 'ZooKeeper is not installed';
-  it('does so with ZooKeeper', { skip }, async () => {
+  it('keeps acknowledged keys and raises fencing tokens with ZooKeeper', { skip }, async () => {
     const zookeeper = await startZookeeper();
     let cluster: ProcessCluster | undefined;
     try {

@@ -80,7 +80,7 @@ async function check(runner: SampleRunner, sample: Sample): Promise<void> {
 }
 
 describe('a sample', () => {
-  it('is found wherever a fence begins one, with the output that follows a program', () => {
+  it('is parsed from every code fence, with the output block that follows a program', () => {
     const page =
       '```ts\na\n```\n\n```text\nb\n```\n- c\n\n  ~~~ console x\n  d\n  ~~~\n```text\ne\n```\n';
     assert.deepEqual(
@@ -94,7 +94,7 @@ describe('a sample', () => {
     );
   });
 
-  it('fails for output that is another, missing or not shown', () => {
+  it('rejects different, missing or extra output', () => {
     const printed = 'stored at 01a2832cee700000-replica0\nafter  3.0 ms\n';
     assert.ok(isShown('stored at 01a2832c5ce30000-replica1\nafter 12.5 ms', printed));
     assert.ok(isShown('stored …\nafter …', printed));

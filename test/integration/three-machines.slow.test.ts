@@ -88,7 +88,7 @@ if (process.env['QUORATE_TEST_LONG'] !== undefined) {
     assert.match(output, greeting);
   });
 
-  it('serves without a lost disk, and rebuilds it', { skip }, async () => {
+  it('keeps serving after a disk is lost, and rebuilds the node', { skip }, async () => {
     await machines.replace('db2');
     assert.match(await asOperator('quorate get greeting'), greeting);
     await asOperator(recipes.rebuild);
@@ -114,7 +114,7 @@ if (process.env['QUORATE_TEST_LONG'] !== undefined) {
     assert.ok(ranges.some(({ owner }: { owner: string }) => owner === 'db4'));
   });
 
-  it('restarts the nodes in turn and renews certificates', { skip }, async () => {
+  it('performs a rolling restart and renews certificates', { skip }, async () => {
     await asOperator(recipes.restart);
     assert.match(await asOperator('quorate status'), /All is well/);
   });

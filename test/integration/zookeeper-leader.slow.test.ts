@@ -157,7 +157,7 @@ describe('the leader', { skip }, () => {
       await next.refresh(false, () => undefined);
       await until('the old one leads', () => own.last?.leader === 'old');
       const { term } = own.last ?? assert.fail();
-      // The old leader has read the status, decided, and is held up before it writes.
+      // The old leader has read the status and decided, but stalls before it writes.
       const held = holdSet(slow);
       const late = old.refresh(true, () => undefined).then(() => 'written', codeOf);
       await held.reached;

@@ -47,7 +47,7 @@ describe('a cluster with ZooKeeper', { skip }, () => {
     );
   };
 
-  it('registers every node and shows that in its description', async () => {
+  it('registers every node and reports it in DescribeCluster', async () => {
     await until('all are registered', isWhole);
     const { membership, nodes } = await seenBy('replica2');
     assert.equal(membership, 'zookeeper');
@@ -87,7 +87,7 @@ describe('a cluster with ZooKeeper', { skip }, () => {
     await until('all are registered', isWhole, 30_000);
   });
 
-  it('refuses a node whose ring differs from the one in ZooKeeper, exit 2', async () => {
+  it('makes a node exit with 2 if its ring differs from the one in ZooKeeper', async () => {
     await cluster.kill('replica3');
     const port = cluster.address('replica3').split(':')[1] ?? '';
     const other = new CliProcess([

@@ -34,7 +34,7 @@ describe('a node that comes back', { skip }, () => {
 
   after(() => cluster?.stop());
 
-  it('from a pause of three session timeouts is in every view again, with its hints', async (t) => {
+  it('after a pause of three session timeouts rejoins every view and gets its hints', async (t) => {
     const rounds = isLong ? 3 : 1;
     const seen: number[] = [];
     const replayed: number[] = [];
@@ -75,7 +75,7 @@ describe('a node that comes back', { skip }, () => {
     await cluster.untilWhole();
   });
 
-  it('from a restart within its session timeout is in every view and stays there', async (t) => {
+  it('after a restart within its session timeout stays registered in every view', async (t) => {
     const rounds = isLong ? 20 : 3;
     const name = 'replica1';
     const others = cluster.names.filter((other) => other !== name);
@@ -115,7 +115,7 @@ describe('a node that comes back', { skip }, () => {
     assert.ok(times.every(({ seenAfterReadyMs }) => seenAfterReadyMs <= 1_000));
   });
 
-  it('is noticed by observers that were busy while it left and came back', async (t) => {
+  it('is detected by observers that were blocked during its restart', async (t) => {
     const rounds = isLong ? 50 : 10;
     const root = '/busy';
     const names = ['observer0', 'observer1', 'restarting'];

@@ -26,7 +26,7 @@ const keys = fc.oneof(
 
 for (const partitioner of partitionerNames.map(partitionerNamed)) {
   describe(`the partitioner ${partitioner.name}`, () => {
-    it('puts the numbers 0 to 255 at their own position, and no other spelling of them', () => {
+    it('maps only the canonical spellings of 0 to 255 to the token of that number', () => {
       for (let token = 0; token < tokenCount; token++) {
         assert.equal(partitioner.tokenOf(encodeText(String(token))), token);
       }
@@ -37,7 +37,7 @@ for (const partitioner of partitionerNames.map(partitionerNamed)) {
       assert.deepEqual(others.map(partitioner.tokenOf), byRule);
     });
 
-    it('finds the parts of a range that have all keys of some tokens, each once and in order', () => {
+    it('returns sorted, disjoint subranges that cover all keys of the given tokens', () => {
       const tokens = fc.uniqueArray(fc.nat(tokenCount - 1), { maxLength: 5 });
       fc.assert(
         fc.property(keys, keys, keys, tokens, (one, two, three, others) => {
@@ -60,7 +60,7 @@ for (const partitioner of partitionerNames.map(partitionerNamed)) {
       assert.deepEqual(partsOf(partitioner, [], everything), []);
     });
 
-    it('names all tokens that the keys of a range have', () => {
+    it('lists the token of every key in a range', () => {
       fc.assert(
         fc.property(keys, keys, keys, (...some) => {
           const [start, key, end] = some.sort(compareBytes);
@@ -75,13 +75,13 @@ for (const partitioner of partitionerNames.map(partitionerNamed)) {
 }
 
 describe('the byte-ordered partitioner', () => {
-  it('keeps neighbours together, by their first byte', () => {
+  it('maps keys with the same first byte to the same token', () => {
     for (const key of ['user:1', 'user:2', 'u']) {
       assert.equal(byteOrderedPartitioner.tokenOf(encodeText(key)), 0x75);
     }
   });
 
-  it('skips the keys of other tokens, but not number keys', () => {
+  it('skips the key ranges of other tokens, but includes numeric keys', () => {
     const starts = (tokens: readonly number[], from: string) => {
       const range = { start: encodeText(from), end: undefined };
       const parts = partsOf(byteOrderedPartitioner, tokens, range);
@@ -99,7 +99,7 @@ describe('the byte-ordered partitioner', () => {
 });
 
 describe('the hash partitioner', () => {
-  it('takes the upper byte of the published hash', () => {
+  it('uses the most significant byte of the murmur3 hash', () => {
     assert.equal(hashPartitioner.tokenOf(encodeText('test')), 0xba);
     assert.equal(hashPartitioner.tokenOf(encodeText('Hello, world!')), 0xc0);
   });

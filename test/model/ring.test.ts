@@ -19,7 +19,7 @@ function evenRing(count: number, replicationFactor = 3): Ring {
 }
 
 describe('an even ring', () => {
-  it('of four nodes has the quarters and neighbours of the contract', () => {
+  it('of four nodes gives each 64 consecutive tokens, replicated on the next two nodes', () => {
     const ring = evenRing(4);
     const quarters = [
       [0, 63, [0, 1, 2]],
@@ -35,7 +35,7 @@ describe('an even ring', () => {
     }
   });
 
-  it('of 1 to 256 nodes gives each node an equal arc, and every token to one', () => {
+  it('of 1 to 256 nodes divides all tokens into equal contiguous ranges', () => {
     for (let count = 1; count <= tokenCount; count++) {
       const ring = evenRing(count);
       assert.deepEqual(ring.nodes, names(count));
@@ -65,12 +65,12 @@ describe('an even ring', () => {
     }
   });
 
-  it('is refused without a node and with more nodes than tokens', () => {
+  it('rejects zero nodes and more nodes than tokens', () => {
     assert.throws(() => evenOwners([]), /1 to 256/);
     assert.throws(() => evenOwners(names(257)), /1 to 256/);
   });
 
-  it('has no token beyond 255', () => {
+  it('rejects tokens outside 0 to 255', () => {
     assert.throws(() => evenRing(4).preferenceList(256), /0 to 255/);
     assert.throws(() => evenRing(4).ownerOf(-1), /0 to 255/);
   });
@@ -91,8 +91,8 @@ const arbitraryRing = fc.record({
     ),
 });
 
-describe('a ring of any owners', () => {
-  it('lists distinct nodes, as many as the factor or all there are', () => {
+describe('a ring with arbitrary owners', () => {
+  it('lists distinct replicas, up to the replication factor or the node count', () => {
     fc.assert(
       fc.property(arbitraryRing, fc.integer({ min: 0, max: 255 }), (init, token) => {
         const ring = new Ring(init);
@@ -119,7 +119,7 @@ describe('a ring of any owners', () => {
     );
   });
 
-  it('has another digest when one thing differs', () => {
+  it('changes its digest when any one field changes', () => {
     const init = {
       epoch: 1,
       partitioner: partitionerNamed('byte-ordered'),

@@ -23,7 +23,7 @@ describe('TokenSet', () => {
     );
   });
 
-  it('is the same set when nothing would change', () => {
+  it('returns the same instance when an operation changes nothing', () => {
     const set = TokenSet.of([0, 7, 255]);
     assert.equal(set.union(TokenSet.of([7])), set);
     assert.equal(set.without(TokenSet.of([8])), set);

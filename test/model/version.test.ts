@@ -21,7 +21,7 @@ function compareTexts(left: string, right: string): number {
 }
 
 describe('versions', () => {
-  it('are ordered by clock, node and number, and never written comes first', () => {
+  it('are ordered by clock, node and number, with undefined first', () => {
     const inOrder = [
       undefined,
       { clock: 0n, node: 'b' },
@@ -71,7 +71,7 @@ describe('versions', () => {
     }
   });
 
-  it('carry the millisecond they were made in', () => {
+  it('encode their creation time in milliseconds', () => {
     assert.equal(clockToMs(clockAtMs(1_767_225_600_123.9)), 1_767_225_600_123);
     assert.equal(clockToMs(clockAtMs(5) | 0xffffn), 5);
     assert.equal(clockToMs(clockAtMs(2 ** 48 - 1)), 2 ** 48 - 1);
@@ -101,7 +101,7 @@ describe('reconcile', () => {
     );
   });
 
-  it('picks one of the two, the newer, tombstone or not', () => {
+  it('returns the newer record, whether or not it is a tombstone', () => {
     fc.assert(
       fc.property(maybeRecord, maybeRecord, (left, right) => {
         const newer = reconcile(left, right);

@@ -125,7 +125,7 @@ describe('a bulk import', () => {
       assert.deepEqual([await textAt('a'), await textAt('b')], ['imported 0', 'client']);
     });
 
-    it(`creates a key once if a client tries to before ${operation}`, async (context) => {
+    it(`creates a key once if a client also creates it before ${operation}`, async (context) => {
       const { cluster, run, textAt } = await setUp();
       const change = { kind: 'write', condition: absent, value: textValue('client') } as const;
       let create: ReturnType<typeof cluster.startWriteIf> | undefined;
@@ -142,7 +142,7 @@ describe('a bulk import', () => {
       );
     });
 
-    it(`stores every key if a replica never answers ${operation}`, async (context) => {
+    it(`stores every key if a replica never responds to ${operation}`, async (context) => {
       const { run, textAt } = await setUp();
       intercept(context, { operation, at: ['replica2'] }, never);
       assert.deepEqual(await run(keys), Array(3).fill(Outcome.STORED));

@@ -129,7 +129,7 @@ describe('tombstones that are a quarter of an hour old', () => {
     assert.equal(await aged(numberedKeys('job:', 600)), 0);
   });
 
-  it('are kept among more live keys', async () => {
+  it('are kept where live keys outnumber them', async () => {
     assert.equal(await aged(numberedKeys('user:', 600).map((key) => `${key}+`)), 600);
   });
 

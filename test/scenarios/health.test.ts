@@ -47,7 +47,7 @@ describe('health reports', () => {
     });
   }
 
-  it('name a kind of request that fails on a peer for an unforeseen reason, until it stops', async () => {
+  it('report a request type that fails unexpectedly on a peer, until it recovers', async () => {
     const cluster = await startWithout();
     let code: 'NOT_A_NUMBER' | 'REPLICA_FAILURE' = 'NOT_A_NUMBER';
     const broken: Partial<Handlers> = { increment: () => Promise.reject(new QuorateError(code)) };
@@ -83,7 +83,7 @@ describe('health reports', () => {
 });
 
 describe('waiting for a healthy cluster', () => {
-  it('outlasts connection errors, and ends at recovery or at the limit', async () => {
+  it('retries connection errors until the cluster recovers or the wait times out', async () => {
     const cluster = await startWithout('replica2');
     const said: string[] = [];
     const session = {

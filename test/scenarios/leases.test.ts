@@ -72,7 +72,7 @@ describe('a lease', () => {
     await assertHeld('lock:a', untilMs, 2_000);
   });
 
-  it('survives a step with a restart, although written while the version clock was ahead', async () => {
+  it('survives a clock step and a restart if written with the version clock ahead', async () => {
     const { time, setClocks, restartAll, take, get, assertHeld } = await start();
     await take('other');
     await setClocks(-hourMs);
@@ -127,7 +127,7 @@ describe('a lease', () => {
     assert.equal(await time.settle(waiter, 20_000), 'acquired');
   });
 
-  it('is collected once its timers have ended', async () => {
+  it('is garbage-collected only after its duration has elapsed', async () => {
     const { cluster, time, setClocks, take } = await start();
     await take('lock:a', 100_000);
     await setClocks(hourMs);

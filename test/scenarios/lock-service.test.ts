@@ -241,7 +241,7 @@ describe('the waiters of LockService', () => {
     });
   }
 
-  it('go before a caller with no_wait, unless they have died', async () => {
+  it('take priority over a caller with no_wait, unless they have died', async () => {
     const { cluster, time, at, acquire } = await start();
     const { lease } = await time.settle(acquire(1));
     const slow = acquire(0);
@@ -315,7 +315,7 @@ describe('the waiters of LockService', () => {
     }
   });
 
-  it('are limited per node, but free locks are not', async () => {
+  it('are limited per node, but uncontended acquisitions are not', async () => {
     const { time, acquire } = await start({ nodes: 1, isDurable: false });
     const names = Array.from({ length: 600 }, (_, index) => `${index}`);
     await time.settle(Promise.all(names.map((name) => acquire(0, { name }))));

@@ -85,7 +85,7 @@ describe('a live key below the GC threshold', () => {
 });
 
 describe('an increment that is retried with its request id', () => {
-  it('adds once, whichever nodes coordinate the two tries', async () => {
+  it('is applied once, whichever nodes coordinate the attempts', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     let sum = 0;
     for (const first of cluster.names) {

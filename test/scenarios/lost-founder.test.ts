@@ -104,14 +104,14 @@ describe('a sole founder that rebuilds while no peer calls', () => {
     await cluster.time.advance(60_000);
   }
 
-  it('starts over if its files show that it is alone', async () => {
+  it('founds a new cluster if its files list no other member', async () => {
     const cluster = await founded(1);
     await rebuildInSilence(cluster);
     await cluster.put('replica0', 8, 'new');
     assert.equal(await cluster.get('replica0', 7), undefined);
   });
 
-  it('does not start over if it was given a seed', async () => {
+  it('founds no new cluster if it was given a seed', async () => {
     const cluster = await founded(1);
     cluster.kill('replica0');
     cluster.disk('replica0').rebuild();
@@ -131,7 +131,7 @@ describe('a sole founder that rebuilds while no peer calls', () => {
 });
 
 describe('a node that rebuilds on the files of another cluster', () => {
-  it('does not spread their ring, and drops it when it is given a seed', async () => {
+  it('does not propagate the foreign ring, and discards it when given a seed', async () => {
     const files = (await grown(3, 0)).disk('replica0').copyFolder(dataPath);
     const cluster = await founded(3, 2);
     const ringOf = (node: string) => cluster.engine(node).ring.current;
@@ -149,14 +149,14 @@ describe('a node that rebuilds on the files of another cluster', () => {
 });
 
 describe('a restore of the founders', () => {
-  it('does not let a node without a snapshot join one that was not stopped', async () => {
+  it('does not let a node without a snapshot join a peer that was not stopped', async () => {
     const cluster = await founded(3);
     for (const node of ['replica0', 'replica1']) cluster.kill(node);
     cluster.restore('replica0', undefined);
     await assert.rejects(cluster.time.settle(cluster.boot('replica0')), /replica2 does not: /);
   });
 
-  it('does not keep a node that was refused from rebuilding', async () => {
+  it('lets a rejected node rebuild afterwards', async () => {
     const cluster = await founded(3);
     cluster.kill('replica0');
     cluster.restore('replica0', undefined);
@@ -164,7 +164,7 @@ describe('a restore of the founders', () => {
     await checkRebuildsWithSeed(cluster);
   });
 
-  it('does not let such a node take the ID of a seed that was not stopped', async () => {
+  it('does not let a node without a snapshot adopt the ID of a seed left running', async () => {
     const cluster = await founded(3);
     cluster.kill('replica0');
     cluster.restore('replica0', undefined);

@@ -28,7 +28,7 @@ describe('a key that is written several times per round trip', () => {
 });
 
 describe('a weak write', () => {
-  it('has an odd clock', async () => {
+  it('gets a version with an odd clock value', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
     for (const level of ['ONE', 'TWO', 'THREE'] as const) {
       const { version } = await cluster.put('replica0', 7, level, level);

@@ -101,7 +101,7 @@ describe('relative readiness', () => {
     await putThroughReadyNodes();
   });
 
-  it('stops waiting for a peer that dies before it has called back', async () => {
+  it('stops waiting for a peer that dies before it reconnects', async () => {
     const cluster = await ProbedCluster.create(3);
     cluster.staleLookups.add('replica1>replica2');
     await cluster.restart('replica2');

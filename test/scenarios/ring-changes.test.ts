@@ -376,7 +376,7 @@ describe('an old value of a token being streamed', () => {
     const cluster = await filled();
     const { gcThresholds } = cluster.engine('replica0');
     const { time, network } = cluster;
-    // Simulate a completed GC round: every record is below the closed timestamp (seal).
+    // Simulate a completed GC round: every record is below the closed timestamp.
     const clock = BigInt(Math.floor(cluster.host('replica0').realtimeMs())) << 16n;
     assert.equal(gcThresholds.closedTimestampOf(8), 0n);
     for (const node of cluster.names) {

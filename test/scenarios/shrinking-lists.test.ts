@@ -130,7 +130,7 @@ describe('a change of the replication factor', () => {
     await assert.rejects(plan, /upgrade or start replica2 first/);
   });
 
-  it('must name another factor from 1 to 256', async () => {
+  it('rejects the current factor and any factor outside 1 to 256', async () => {
     const { ring } = new SimulatedCluster();
     for (const factor of [0, 3, 257]) {
       assert.throws(() => planReplicationFactor(ring, factor), { code: 'INVALID_ARGUMENT' });

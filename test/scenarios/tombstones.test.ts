@@ -118,7 +118,7 @@ describe('old tombstones', () => {
     }
   });
 
-  it('include values that expired equally long ago', async () => {
+  it('include values that expired more than the tombstone age ago', async () => {
     const cluster = await start();
     await cluster.putFor(1_000, 'replica3', 7, 'x');
     await cluster.put('replica3', 6, 'stays');

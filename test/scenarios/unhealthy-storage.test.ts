@@ -97,7 +97,7 @@ describe('a cluster', () => {
     assert.match((await summaryOf(cluster, 'replica0')).state, /is slow/);
   });
 
-  it('blames no disk for a brief stall or a paused process', async () => {
+  it('reports no disk error for a brief stall or a paused process', async () => {
     const errors: string[] = [];
     const cluster = await start(errors);
     const { fileSystem } = cluster.disk('replica0');

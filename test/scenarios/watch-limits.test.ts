@@ -50,7 +50,7 @@ describe('the memory quota of watches', () => {
     assert.deepEqual([small.error, keysOf(small)], [undefined, 1]);
   });
 
-  it('admits a range that is too large only on a replica that missed its deletes', async () => {
+  it('admits a range that exceeds the quota only on a stale replica', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3, memoryBytes: 9 * memoryBytes });
     const keys = numberedKeys('x'.repeat(1_000), 9_000);
     await storeKeys(cluster, keys, 'x');

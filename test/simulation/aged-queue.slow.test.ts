@@ -13,7 +13,7 @@ const jobsPerMinute = 600;
 /** Tombstones are due after ten minutes, and a scan, a round and the purge take up to three more. */
 const tombstonesMax = 13 * jobsPerMinute;
 
-it('keeps a queue of ten jobs a second level, with default settings', async (context) => {
+it('bounds the tombstones of a queue at ten jobs a second by default', async (context) => {
   const options = { nodes: 3, isDurable: true, partitioner: hashPartitioner };
   const cluster = await SimulatedCluster.start(options);
   const { time } = cluster;

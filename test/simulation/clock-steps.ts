@@ -15,7 +15,7 @@ interface ClockStepsContext {
 
 const hourMs = 3_600_000;
 const stepsMs = [800, 5_000, 40_000, hourMs, 48 * hourMs];
-/** Outlasts the phase, so the lease must stay held although nobody renews it. */
+/** Outlasts the phase, so the lease must stay held although its holder never renews it. */
 const idleLeaseMs = hourMs / 2;
 /** Long enough for a GC scan to start. */
 const gcScanMs = 2 * 60_000;

@@ -134,7 +134,7 @@ describe('request decoders agree with the reference decoder', () => {
     fc.assert(property, runs);
   });
 
-  it('on where requests nest messages', () => {
+  it('on which request fields are nested messages', () => {
     const checked = new Set<DescMessage>();
     const check = (type: DescMessage, shape: MessageShape): void => {
       if (checked.has(type)) return;

@@ -373,7 +373,7 @@ describe('a create whose response is lost', () => {
     assert.equal(fixture.zookeeper.requests.get('create'), 1);
   });
 
-  it('stays unknown when the session is lost with it', async () => {
+  it('has an unknown outcome if the session is also lost', async () => {
     const { session } = await fixture.open();
     fixture.zookeeper.injectFault('create', 'drop');
     const failed = session.createEphemeral('/a', bytes('1')).catch((thrown: unknown) => thrown);
@@ -386,7 +386,7 @@ describe('a create whose response is lost', () => {
     fixture.zookeeper.state = 'up';
   });
 
-  it('stays unknown when another session follows', async () => {
+  it('has an unknown outcome if the session expires and is replaced', async () => {
     const { session } = await fixture.open();
     const { sessionId = 0n } = session;
     fixture.zookeeper.injectFault('create', 'drop');

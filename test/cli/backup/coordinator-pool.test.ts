@@ -81,7 +81,7 @@ describe('the coordinators of an import', () => {
     });
   }
 
-  it('are only the first node if it cannot identify its cluster', async () => {
+  it('are limited to the first node if its cluster ID is unknown', async () => {
     const anonymous = (name: string) => ({
       describeCluster: async () => answerOf(name, { clusterId: '' }),
     });
@@ -109,7 +109,7 @@ describe('the coordinators of an import', () => {
     }
   });
 
-  it('are only the first node for overwrites, which cannot be repeated', async () => {
+  it('are limited to the first node for overwrites, which cannot be retried', async () => {
     const overwrite = { ...asNew, overwrite: true };
     assert.equal(await (await openPool({}, overwrite)).send(4, overwrite), 'aaaa');
   });

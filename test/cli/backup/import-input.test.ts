@@ -30,7 +30,7 @@ describe('rereading a pipe', () => {
     assert.equal(reread(100_000, '/nonexistent').stdout, '100000\n100000\n');
   });
 
-  it('copies a large input to a temporary file, or names the remedy', () => {
+  it('copies a large input to a temporary file, or suggests setting TMPDIR', () => {
     assert.equal(reread(17_000_000, tmpdir()).stdout, '17000000\n17000000\n');
     assert.match(reread(17_000_000, '/nonexistent').stderr, /set TMPDIR/);
   });

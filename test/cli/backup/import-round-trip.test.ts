@@ -130,7 +130,7 @@ const runs = 40;
 const folder = temporaryFolder();
 after(() => folder.remove());
 
-describe('an import round-trips or refuses', () => {
+describe('an import either round-trips or rejects its input', () => {
   for (const [name, { print, options, unwritable }] of Object.entries(writers)) {
     it(name, async () => {
       const pair = fc.tuple(keys, values).filter((each) => !unwritable?.test(each.join('\0')));

@@ -99,7 +99,7 @@ describe('import formats', () => {
     }
   });
 
-  it('applies the TTL and keeps the numbers of a record that has a kind', async () => {
+  it('applies the TTL and preserves long numbers in a record with a kind field', async () => {
     for (const expiry of [
       '"ttl":"1m"',
       '"ttl_seconds":60',
@@ -178,7 +178,7 @@ describe('import formats', () => {
     }
   });
 
-  it('warns if a quoted value hides what look like rows', async () => {
+  it('warns if a quoted value spans lines that look like rows', async () => {
     const warning = /spans lines that look like rows, the first on line 2/;
     assert.match((await read(strayQuotes, { format: 'tsv' })).messages, warning);
     assert.match((await read(strayQuotes.replaceAll('\t', ','))).messages, warning);
@@ -229,7 +229,7 @@ describe('an export without checksums', () => {
   const line = (key: string, token: number, value?: string) =>
     `${JSON.stringify({ key, token, tombstone: !value, kind: value && 'text', value, version })}\n`;
 
-  it('keeps every value if its number keys were bytes', async () => {
+  it('keeps every value if it encodes numeric keys as bytes', async () => {
     const text =
       line('text:100', 49, 'text') +
       line('text:102', 49) +
@@ -250,7 +250,7 @@ describe('an export without checksums', () => {
     });
   });
 
-  it('is dated by the tokens and the order of its keys', async () => {
+  it('is recognized as legacy by its tokens and key order', async () => {
     const hasAlias = async (text: string) => 'a' in (await read(text)).values;
     const [number, later] = [line('97', 97, 'x'), line('200', 200, 'x')];
     assert.equal(await hasAlias(line('97', murmur3(Uint8Array.of(97)) >>> 24, 'x')), true);

@@ -122,7 +122,7 @@ describe('a command line', () => {
     }
   });
 
-  it('turns off what the environment turns on', async () => {
+  it('overrides an environment setting with a --no- flag', async () => {
     const settings = { zookeeper: 'env:1', loud: 'true' };
     assert.deepEqual(await received('take it --no-zookeeper --no-loud', settings), plain);
   });

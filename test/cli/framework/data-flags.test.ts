@@ -11,7 +11,7 @@ const named = { dataDir: 'data', inMemory: false };
 const memory = { dataDir: undefined, inMemory: true };
 
 describe('the storage flags', () => {
-  it('name a directory, or memory', () => {
+  it('select a data directory or in-memory storage', () => {
     assert.equal(directoryOf(named, 'replica1'), 'data');
     assert.equal(directoryOf(named, 'replica1', { rebuild: true }), 'data');
     assert.equal(directoryOf(unnamed, 'replica1'), '.quorate/replica1');

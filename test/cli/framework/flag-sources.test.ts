@@ -190,7 +190,7 @@ describe('command syntax', () => {
 });
 
 describe('deprecated syntax', () => {
-  it('gives a left-over boolean to the switch before it', async () => {
+  it('treats a surplus boolean argument as the value of the preceding flag', async () => {
     await parses('put k --json true 5', { json: true, value: '5' });
     assert.equal(await parses('put k --json false', { json: true, value: 'false' }), '');
     await parses('delete k --explain false', { explain: false, key: ['k'] });
@@ -198,7 +198,7 @@ describe('deprecated syntax', () => {
     assert.match(await parses('get 7 --explain false', { key: ['7', 'false'] }), /--explain=false/);
   });
 
-  it('takes dashed words as missing arguments in a console', async () => {
+  it('accepts positional arguments that start with a dash in a console', async () => {
     await parses('get -k ONE', { key: ['-k'], consistency: 'ONE' }, {}, true);
     await parses('put -k -5', { key: '-k', value: '-5' }, {}, true);
     await assert.rejects(runLine(commands, 'put k --jsno', {}, true), /Did you mean --json/);

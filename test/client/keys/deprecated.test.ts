@@ -44,7 +44,7 @@ describe('a program written for the first release', () => {
     assert.equal((await client.getEntry('name')).value?.length, 3);
   });
 
-  it('substitutes a four-method fake for a view', async () => {
+  it('can substitute a four-method fake for a view', async () => {
     const real: BasicKeyView<string> = client.view(text);
     const fake: BasicKeyView<string> = {
       get: (key) => real.get(key),

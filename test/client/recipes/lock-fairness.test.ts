@@ -42,7 +42,7 @@ describe('the waiters of a lock', () => {
     }
   });
 
-  it('get equal turns when each relocks at once', async () => {
+  it('acquire it equally often when each relocks immediately', async () => {
     const keys = new MemoryKeys();
     const endMs = keys.time.nowMs + 20_000;
     const workers = Array.from({ length: 12 }, async (_, index) => {

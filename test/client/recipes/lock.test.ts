@@ -94,7 +94,7 @@ describe('lock', () => {
     assert.ok(other.held !== undefined, 'it has not passed on');
   });
 
-  it('is lost by a paused holder, however early others request it', async () => {
+  it('passes from a paused holder to a waiter, and the holder gets LOCK_LOST', async () => {
     const keys = new MemoryKeys();
     const process = keys.process('p');
     const holder = holding(process);

@@ -36,7 +36,7 @@ async function signalOf(keys: MemoryKeys, start: (work: Work) => unknown): Promi
 
 for (const [name, run] of Object.entries(recipes)) {
   describe(`the signal of ${name}`, () => {
-    it('shows the loss after a blocked event loop', async () => {
+    it('reports the lost lease after a blocked event loop', async () => {
       for (const check of checks) {
         const keys = new MemoryKeys();
         const process = keys.process('p');
@@ -51,7 +51,7 @@ for (const [name, run] of Object.entries(recipes)) {
       }
     });
 
-    it('shows the loss after a suspension, which only the wall clock counts', async () => {
+    it('reports the lost lease after a suspension that only the wall clock measures', async () => {
       for (const check of checks) {
         const keys = new MemoryKeys();
         const process = keys.process('p');

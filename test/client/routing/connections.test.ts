@@ -74,7 +74,7 @@ describe('a client behind a TCP load balancer', () => {
     return { cluster, client: cluster.view(calls), first: cluster.node('a') };
   }
 
-  it('leaves a node without quorum and lets writes in flight finish', async () => {
+  it('abandons a node without quorum and lets writes in flight finish', async () => {
     const { cluster, client, first } = await balanced();
     first.latencyMs = 1_000;
     const slow = client.put('slow', '1');
@@ -85,7 +85,7 @@ describe('a client behind a TCP load balancer', () => {
     assert.deepEqual(cluster.writes, ['a slow=1', 'b next=2']);
   });
 
-  it('leaves a frozen node', async () => {
+  it('abandons a frozen node', async () => {
     const { cluster, client, first } = await balanced();
     first.freeze();
     await assert.rejects(cluster.time.settle(client.put('k', '1')), { code: 'WRITE_TIMEOUT' });
@@ -115,7 +115,7 @@ describe('a client behind a TCP load balancer', () => {
     );
   });
 
-  it("keeps a connection to a node's own address", async () => {
+  it('keeps a direct connection to a node without quorum', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     await cluster.time.advance(2_000);

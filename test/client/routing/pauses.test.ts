@@ -91,7 +91,7 @@ it('a connection that was dropped during a pause is replaced by one, which close
   await until('the connection closes', () => replacements.every(({ closed }) => closed));
 });
 
-it('a blocked event loop is reported once, and an idle process never', async () => {
+it('a blocked event loop is reported once, and idle time is not reported', async () => {
   const time = new SimulatedTime();
   const host = new SimulatedHost(time);
   let pauses = 0;

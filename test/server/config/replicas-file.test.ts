@@ -92,13 +92,13 @@ describe('the replicas file', () => {
     it(`refuses ${what}`, () => assert.match(refusal(text), expectedMessage));
   }
 
-  it('takes 256 nodes and no more', () => {
+  it('accepts at most 256 nodes', () => {
     const lines = Array.from({ length: 257 }, (_, index) => `n${index} host ${index + 1}`);
     assert.equal(parseReplicas(lines.slice(0, 256).join('\n'), 'nodes.txt').length, 256);
     assert.match(refusal(lines.join('\n')), /^nodes\.txt:257: there are more than 256 nodes/);
   });
 
-  it('ships with four nodes on this machine', () => {
+  it('ships with four nodes on localhost', () => {
     const path = new URL('../../../../replicas.txt', import.meta.url);
     assert.deepEqual(
       parseReplicas(readFileSync(path, 'utf8'), 'replicas.txt'),

@@ -6,7 +6,7 @@ import { parseHostPort } from '../../../src/model/node-address.ts';
 import { settingsOfEnvironment } from '../../../src/server/config/settings.ts';
 
 describe('settings', () => {
-  it('come from the environment by the names of flags', () => {
+  it('are read from environment variables named after the flags', () => {
     const environment = {
       QUORATE_CLUSTER_NAME: 'blue',
       QUORATE_EMPTY: '',
@@ -35,7 +35,7 @@ describe('a duration', () => {
     ['10d', 864_000_000],
   ] as const) {
     it(`is read from ${text}`, () => assert.equal(parseDuration(text), ms));
-    it(`is read from ${text} after it was written`, () =>
+    it(`round-trips ${text} through formatting`, () =>
       assert.equal(parseDuration(formatDuration(ms)), ms));
   }
 

@@ -35,7 +35,7 @@ describe('a write of an existing version', () => {
     undefined,
     { kind: 'text', bytes: encodeText('hello'), expireTimeMs: 7 } as const,
   ]) {
-    it(`goes to all replicas as it was, ${value === undefined ? 'a tombstone' : 'a value'}`, async () => {
+    it(`sends ${value === undefined ? 'a tombstone' : 'a value'} unchanged to all replicas`, async () => {
       const stores = bringBack(value);
       assert.deepEqual(
         stores.map(({ node, request }) => [node, request]),

@@ -222,7 +222,7 @@ describe('GcParticipant', () => {
     assert.deepEqual(versions.get(9), versionAt(9));
   });
 
-  it('refuses to close after too many tracked writes', async () => {
+  it('refuses to close a timestamp after too many tracked writes', async () => {
     await join(1n);
     await open(1n);
     for (let count = 0; count <= 250_000; count++) member.trackWrite(7, Uint8Array.of(1));
@@ -298,7 +298,7 @@ describe('GcParticipant', () => {
     assert.equal(floorIn(await ask({ operation: 'gc-leave', round: 9n })), 0n);
   });
 
-  it('reopens a closed timestamp that no replica has raised to', async () => {
+  it('reopens a closed timestamp that no replica has adopted as its GC threshold', async () => {
     await sealAt(1n, -60_000);
     await join(2n);
     await open(2n, at(-90_000));

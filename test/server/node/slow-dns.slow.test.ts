@@ -7,7 +7,7 @@ import { type Logger, silentLogger } from '../../../src/runtime/logger.ts';
 import { QuorateNode } from '../../../src/server/node/quorate-node.ts';
 import { freePorts, until } from '../../support/processes.ts';
 
-it('nodes log an unknown peer name, and meet although lookups outlast the handshake timeout', {
+it('nodes log an unknown peer name, and connect although lookups outlast the handshake timeout', {
   timeout: 60_000,
 }, async (context) => {
   let isPublished = false;

@@ -150,7 +150,7 @@ describe('the first node', () => {
     assert.equal(step.kind, 'snapshots-differ');
   });
 
-  it('generates no ID while a later member is calling', () => {
+  it('generates no ID while a member that joined later is connecting', () => {
     assert.equal(nextFoundingStep(sole).kind, 'draw');
     assert.equal(nextFoundingStep({ ...sole, hasLaterMember: true }).kind, 'needs-seed');
   });
@@ -171,7 +171,7 @@ describe('the version baseline of a new cluster', () => {
     assert.equal(medianTime(9_000_000, peersAt(1_000)).isAgreed, false);
   });
 
-  it('exceeds restored clocks that are ahead of the time', () => {
+  it('exceeds restored clocks that are ahead of the wall clock', () => {
     const ahead = clockAtMs(5_000);
     assert.equal(foundingBaseline(1_000, peersAt(1_000), ahead), ahead + 1n);
     const restored = new Map([['b', { ...peer(''), versionBaseline: ahead }]]);

@@ -109,7 +109,7 @@ describe('a node that rebuilds its data', () => {
   });
 });
 
-describe('a call from a later member', () => {
+describe('a connection from a member that joined later', () => {
   const heard = new Map([
     ['b', ''],
     ['c', ''],

@@ -235,7 +235,7 @@ describe('ClockMonitor, against the median,', () => {
     assert.equal(node.verdict(), 'apart');
   });
 
-  it('does not agree with clocks that contradict it one after another', () => {
+  it('does not trust it when successive peers each disagree', () => {
     const node = new PingedNode(2);
     node.ping('b', 3_600_000);
     node.monitor.forget('b');

@@ -48,7 +48,7 @@ describe('HybridClock', () => {
     );
   });
 
-  it('merges a clock exactly at the limit and none a millisecond further', () => {
+  it('merges a clock exactly at the drift limit, but not one 1 ms beyond it', () => {
     const clock = new HybridClock();
     const limit = clockAtMs(nowMs + 500);
     assert.equal(clock.observe(clockAtMs(nowMs + 501), nowMs), false);
@@ -86,7 +86,7 @@ describe('HybridClock', () => {
 });
 
 describe('isTooFarAhead', () => {
-  it('begins after 500 ms, whatever the counter', () => {
+  it('is true beyond 500 ms, regardless of the counter', () => {
     assert.equal(isTooFarAhead(clockAtMs(nowMs + 500) | 0xffffn, nowMs), false);
     assert.equal(isTooFarAhead(clockAtMs(nowMs + 501), nowMs), true);
   });

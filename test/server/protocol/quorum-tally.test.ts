@@ -6,7 +6,7 @@ import { QuorumTally } from '../../../src/server/protocol/quorum-tally.ts';
 const nodes = ['a', 'b', 'c', 'd', 'e'];
 
 describe('QuorumTally', () => {
-  it('is pending until enough succeeded', () => {
+  it('is pending until enough nodes have succeeded', () => {
     const tally = new QuorumTally([{ nodes, required: 2 }], nodes.slice(0, 3));
     assert.equal(tally.outcome(), 'pending');
     tally.succeed('a');
@@ -15,7 +15,7 @@ describe('QuorumTally', () => {
     assert.equal(tally.outcome(), 'reached');
   });
 
-  it('is unreachable as soon as too few are left', () => {
+  it('is unreachable as soon as too few candidates remain', () => {
     const tally = new QuorumTally([{ nodes, required: 2 }], nodes.slice(0, 3));
     tally.fail('a');
     assert.equal(tally.outcome(), 'pending');

@@ -55,7 +55,7 @@ describe('AntiEntropy', () => {
     await time.advance(hourMs);
   });
 
-  it('compares with every other replica soon after the first start, and then once a day', async () => {
+  it('runs with every other replica soon after the first start, and then once a day', async () => {
     assert.deepEqual(compared, ['b', 'c']);
     const firstMs = comparison.lastMs ?? 0;
     await time.advance(22 * hourMs);
@@ -65,7 +65,7 @@ describe('AntiEntropy', () => {
     assert.ok((comparison.lastMs ?? 0) >= firstMs + 24 * hourMs);
   });
 
-  it('skips an unreachable peer and compares with it when it returns', async () => {
+  it('skips an unreachable peer and catches up when the peer returns', async () => {
     const firstMs = comparison.lastMs;
     away.add('b');
     await time.advance(48 * hourMs);
@@ -76,7 +76,7 @@ describe('AntiEntropy', () => {
     assert.deepEqual(compared, ['b', 'c', 'c', 'c', 'b']);
   });
 
-  it('remembers comparison times across a restart', async () => {
+  it('remembers the time of its last pass across a restart', async () => {
     const { lastMs } = comparison;
     void comparison.stop();
     await settlePromises();
@@ -96,7 +96,7 @@ describe('AntiEntropy', () => {
     assert.ok((comparison.lastMs ?? 0) <= clock.realtimeMs());
   });
 
-  it('retries a comparison that found a corrupt record', async () => {
+  it('retries a pass that found a corrupt record', async () => {
     found = { copied: 0, corrupt: [Uint8Array.of(1)] };
     await time.advance(24 * hourMs);
     const after = compared.length;

@@ -117,7 +117,7 @@ describe('RecentChanges', () => {
     assert.equal((await time.settle(question)).isComplete, false);
   });
 
-  it('continues a saved log, but not the positions of a run that continued it differently', async () => {
+  it('resumes a saved log, but rejects positions from a divergent run', async () => {
     store('a', 1);
     const saved = { ...changes.save(), entries: [...changes.save().entries] };
     boot(6n, saved);

@@ -236,7 +236,7 @@ describe('Replica', () => {
     assert.deepEqual(replies, [[0, { ...answered(aheadBy(0)), version }]]);
   });
 
-  it('reports no bound that is unknown or over 200 ms ahead', async () => {
+  it('refuses a clock query if its bound is unknown or over 200 ms ahead', async () => {
     handle(storing('store', aheadBy(201)));
     await storage.flush();
     replies = [];
@@ -611,7 +611,7 @@ describe('Replica', () => {
     ]);
   });
 
-  it('is not stale while the version that was read is being flushed', async () => {
+  it('reports no difference while the version that was read is being flushed', async () => {
     const [older, newer] = [aheadBy(1), aheadBy(2)];
     handle(storing('replicate', older));
     await storage.flush();
@@ -633,7 +633,7 @@ describe('Replica', () => {
     ]);
   });
 
-  it('lists the keys of the tokens asked for, slice by slice, and skips the others', async () => {
+  it('lists only the keys of the requested tokens, slice by slice', async () => {
     const version = aheadBy(0);
     const keys = [1, 2, 2, 3, 200].map((token, index) => Uint8Array.of(token, index));
     const records = keys.map((key) => ({ key, record: textRecord(version) }));
@@ -682,7 +682,7 @@ describe('Replica', () => {
     assert.deepEqual(storage.proposalOf(numberKey(7))?.ballot, ballotAt(0));
   });
 
-  it('reports a version that orders a put after the write time of the record it replaces', async () => {
+  it('reports a version no older than the write time of the stored record', async () => {
     const nowMs = clock.realtimeMs();
     const version = { clock: clockAtMs(nowMs - 9_000), node: 'replica1', number: 3 };
     const origin = { madeAt: clockAtMs(nowMs + 300), requestId: 'a', keyAbsentSince: undefined };

@@ -80,7 +80,7 @@ describe('a join plan', () => {
     );
   });
 
-  it('may give it exactly the tokens of another', () => {
+  it('can give the node exactly the tokens of the node it replaces', () => {
     const { leaver, owners, shares } = planReplace(wide, 'b', 'e');
     assert.equal(leaver, 'b');
     assert.ok(
@@ -102,7 +102,7 @@ describe('a join plan', () => {
 });
 
 describe('a decommission plan', () => {
-  it('gives its tokens to the others evenly, and leaves theirs alone', () => {
+  it("distributes the node's tokens evenly and moves no others", () => {
     const { command, leaver, owners, shares } = planLeave(ring, 'c');
     assert.deepEqual([command, leaver], ['leave c', 'c']);
     assert.deepEqual(
@@ -113,7 +113,7 @@ describe('a decommission plan', () => {
     assert.ok(isKept);
   });
 
-  it('has no token copied twice where the nodes own equal parts', () => {
+  it('copies each token only once in a balanced ring', () => {
     const five = ringOf('a', 'b', 'c', 'd', 'e');
     const held = five.tokensHeld('d').tokens().length;
     const copied = planLeave(five, 'd').shares.map(({ tokensCopied }) => tokensCopied);

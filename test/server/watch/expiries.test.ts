@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { Expiries } from '../../../src/server/watch/expiries.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
-it('forgets the oldest expiries first, in whatever order it learned of them', () => {
+it('evicts the oldest expiries first, regardless of insertion order', () => {
   const clock = new SimulatedHost(new SimulatedTime());
   const nowMs = clock.realtimeMs();
   const expiries = new Expiries(clock, () => undefined);

@@ -130,7 +130,7 @@ describe('FeedCore', () => {
     assert.equal(takeOne().isAgreed, false);
   });
 
-  it('sends an unchanged key only to the watchers that ask for it and lack it', () => {
+  it('sends an unchanged key only to watchers that request it and are missing it', () => {
     write(v1);
     core.join();
     for (const watcher of [1, core.join()]) core.want(watcher, 'k', nowMs);
@@ -173,7 +173,7 @@ describe('FeedCore', () => {
     assert.deepEqual(settle(takeOne(), v2, false, 0), [watcher]);
   });
 
-  it('rereads the live keys that a synchronization does not find at their version', () => {
+  it('rereads live keys whose version a synchronization does not confirm', () => {
     write(v2);
     core.beginSync(nowMs);
     assert.deepEqual([core.confirm('k', v1), [...core.unconfirmed()]], [false, ['k']]);

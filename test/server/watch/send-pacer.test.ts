@@ -8,7 +8,7 @@ import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 const mebibyte = 1024 * 1024;
 
 describe('SendPacer', () => {
-  it('admits a fleet in order, a little per event loop iteration', async () => {
+  it('admits many senders in order, at most 256 per event loop iteration', async () => {
     const pacer = new SendPacer(new FrozenClock(), mebibyte);
     const admitted: number[] = [];
     for (let index = 0; index < 10_000; index++) void pacer.pace().then(() => admitted.push(index));
@@ -19,7 +19,7 @@ describe('SendPacer', () => {
     assert.ok(admitted.every((index, at) => index === at));
   });
 
-  it('lets messages that are never read delay another by seconds at most', async () => {
+  it('bounds the delay that unread messages cause for other messages', async () => {
     const time = new SimulatedTime();
     const pacer = new SendPacer(new SimulatedHost(time), 64 * mebibyte);
     for (let count = 0; count < 160; count++) void pacer.send(mebibyte);

@@ -26,7 +26,7 @@ describe('Watcher', () => {
     assert.equal(await watcher.next(), heartbeatStats);
   });
 
-  it('keeps the newest of each key for a slow client', async () => {
+  it('keeps only the newest change of each key for a slow client', async () => {
     const watcher = newWatcher();
     for (let number = 1; number <= 100; number++) watcher.tell(eventsOf(number % 2, number));
     const heartbeatStats = await watcher.next();

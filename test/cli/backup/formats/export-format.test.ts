@@ -70,7 +70,7 @@ describe('export format 2', () => {
     assert.deepEqual([asNew.code, asNew.values], [0, { key0: 'new' }]);
   });
 
-  it('resumes a file that was cut at a line end, also if no records remain', async () => {
+  it('resumes a file truncated at a line end, even if no records remain', async () => {
     const [first = ''] = await linesFor(['ü', 'b']);
     for (const texts of [['ü', 'b'], ['ü']]) {
       writeFileSync(path, first);

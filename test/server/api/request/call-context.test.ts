@@ -75,7 +75,7 @@ describe('a unary handler', () => {
     }
   });
 
-  it('turns anything else that it throws into INTERNAL', async () => {
+  it('converts any other exception to INTERNAL', async () => {
     const handle: Handle = () => {
       throw new TypeError('no such thing');
     };

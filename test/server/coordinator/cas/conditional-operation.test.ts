@@ -87,7 +87,7 @@ describe('a conditional write', () => {
     assert.equal(value?.expireTimeMs, replicas.host.realtimeMs() + 60_000);
   });
 
-  it('gets a write time after its base when the retrying client does not know the time', async () => {
+  it("gets a write time later than its base record's when retried with a stale time", async () => {
     const { version: root, value } = recordOf('text', 'old');
     const origin = { madeAt: root.clock + 9n, requestId: 'other', keyAbsentSince: undefined };
     const held = { version: { ...root, number: 4 }, value, origin };

@@ -98,7 +98,7 @@ describe('PrepareCore', () => {
       assert.equal(core.step(next).kind, 'repeat');
     });
 
-    it('is done if one replica knows that it was chosen', () => {
+    it('reports applied if one replica knows that the attempt was chosen', () => {
       assert.equal(outcomeOf('never', 'chosen'), 'applied');
     });
 

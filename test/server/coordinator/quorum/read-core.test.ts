@@ -26,7 +26,7 @@ function writeBack(core: ReadCore): readonly string[] {
 }
 
 describe('ReadCore at QUORUM', () => {
-  it('answers when two of three hold the newest version', () => {
+  it('responds when two of three replicas hold the newest version', () => {
     const core = asked('QUORUM');
     core.addHeld('a', v1, r1);
     assert.deepEqual(core.step(), { kind: 'wait' });
@@ -162,7 +162,7 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'wait' });
   });
 
-  it('ends as soon as too few replicas are left to answer', () => {
+  it('fails as soon as too few replicas remain to respond', () => {
     const core = asked('QUORUM');
     core.addFailure('a');
     assert.deepEqual(core.step(), { kind: 'wait' });
@@ -170,7 +170,7 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'unreachable' });
   });
 
-  it('ends as soon as too few replicas are left to hold the version', () => {
+  it('fails as soon as too few replicas remain for the write-back', () => {
     const core = asked('QUORUM', 3, ['a', 'b']);
     core.addHeld('a', v2, r2);
     core.addHeld('b', v1);
@@ -198,7 +198,7 @@ describe('ReadCore at QUORUM', () => {
 });
 
 describe('ReadCore at ALL', () => {
-  it('answers only when all replicas hold the version', () => {
+  it('responds only when all replicas hold the version', () => {
     const core = asked('ALL');
     core.addHeld('a', v2, r2);
     core.addHeld('b', v2);
@@ -209,7 +209,7 @@ describe('ReadCore at ALL', () => {
     assert.deepEqual(core.step(), { kind: 'answer', record: r2 });
   });
 
-  it('ends with the first failure', () => {
+  it('fails on the first replica failure', () => {
     const core = asked('ALL');
     core.addFailure('c');
     assert.deepEqual(core.step(), { kind: 'unreachable' });
@@ -229,8 +229,8 @@ describe('ReadCore at ONE and TWO', () => {
   });
 });
 
-describe('ReadCore after the answer', () => {
-  it('names the replicas that are stale and were not sent the newest version', () => {
+describe('ReadCore after the response', () => {
+  it('lists the stale replicas that have received no write-back', () => {
     const core = asked('QUORUM');
     core.addHeld('a', v2, r2);
     core.addHeld('b', v2);
@@ -241,7 +241,7 @@ describe('ReadCore after the answer', () => {
     assert.deepEqual(core.stale(), []);
   });
 
-  it('finds all others stale when a late answer is newer, and has to fetch its value', () => {
+  it('marks the other replicas stale when a late reply is newer, and needs its value', () => {
     const core = asked('QUORUM');
     core.addHeld('a', v1, r1);
     core.addHeld('b', v1);
@@ -308,7 +308,7 @@ describe('ReadCore of a joint token', () => {
     assert.deepEqual(core.step(), { kind: 'answer', record: r1 });
   });
 
-  it('ends when one of the majorities is out of reach', () => {
+  it('fails when either majority is unreachable', () => {
     const core = new ReadCore(jointPlanOf('QUORUM', ['a', 'b', 'd']));
     assert.deepEqual(core.step(), { kind: 'unreachable' });
   });

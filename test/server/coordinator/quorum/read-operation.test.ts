@@ -62,7 +62,7 @@ describe('a get', () => {
     };
   };
 
-  it('at QUORUM takes the value from the nearest and versions from as many as it needs', async () => {
+  it('at QUORUM reads the value from the nearest replica and a version from the next', async () => {
     const asked = get('QUORUM', 'HINTED-HANDOFF');
     assert.deepEqual(shown(asked), ['a read-value', 'b read-version']);
     asked[0]?.reply(holding(r1, true));
@@ -102,7 +102,7 @@ describe('a get', () => {
     assert.deepEqual(shown(replicas.take()), ['c read-version']);
   });
 
-  it('writes the newest version back before it answers, and no flag turns that off', async () => {
+  it('writes the newest version back before responding, in every mode', async () => {
     for (const mode of ['READ-REPAIR', 'HINTED-HANDOFF', 'BOTH', 'NONE'] as const) {
       const asked = get('QUORUM', mode);
       asked[0]?.reply(holding(r2, true));
@@ -130,14 +130,14 @@ describe('a get', () => {
     );
   });
 
-  it('ends at once when too few replicas are left', async () => {
+  it('fails immediately when too few replicas remain', async () => {
     const asked = get('ALL');
     asked[2]?.reply(broken);
     await settlePromises();
     assert.equal(outcome?.error?.code, 'REPLICA_FAILURE');
   });
 
-  it('ends when its caller cancels', async () => {
+  it('stops when its caller cancels', async () => {
     get();
     cancel();
     await settlePromises();
@@ -159,7 +159,7 @@ describe('a get', () => {
     }
   });
 
-  it('compares a replica that is slow to answer as well', async () => {
+  it('also compares a replica that responds late', async () => {
     const asked = get('QUORUM', 'READ-REPAIR');
     asked[0]?.reply(holding(r1, true));
     await replicas.time.advance(54);
@@ -180,7 +180,7 @@ describe('a get', () => {
     assert.deepEqual(comparisons(), ['c version 2']);
   });
 
-  it('repairs nothing in the other modes', async () => {
+  it('repairs nothing in a mode without read repair', async () => {
     const asked = get('ONE', 'HINTED-HANDOFF');
     await replicas.time.advance(54);
     const [second] = replicas.take();

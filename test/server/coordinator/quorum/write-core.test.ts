@@ -7,7 +7,7 @@ import { planOf } from '../plan/plans.ts';
 
 const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];
 
-describe('WriteCore asking for versions', () => {
+describe('WriteCore in the version query phase', () => {
   it('reports the newest version once a quorum has replied', () => {
     const core = new WriteCore(planOf('QUORUM'));
     core.addVersion('a', v1, 0);
@@ -19,7 +19,7 @@ describe('WriteCore asking for versions', () => {
     assert.equal(core.versionsReceived, 3);
   });
 
-  it('knows no version of a key that was never written', () => {
+  it('reports no version for a key that was never written', () => {
     const core = new WriteCore(planOf('QUORUM'));
     core.addVersion('a', undefined, 0);
     core.addVersion('b', undefined, 0);
@@ -27,7 +27,7 @@ describe('WriteCore asking for versions', () => {
     assert.equal(core.newestSeen, undefined);
   });
 
-  it('ends as soon as too few are left to ask', () => {
+  it('fails as soon as too few replicas remain to query', () => {
     const core = new WriteCore(planOf('QUORUM', 3, ['a', 'b']));
     core.addVersionFailure('b');
     assert.equal(core.queryOutcome(), 'unreachable');
@@ -46,8 +46,8 @@ describe('WriteCore asking for versions', () => {
   });
 });
 
-describe('WriteCore storing', () => {
-  it('is done with the required acknowledgements and hints for the rest', () => {
+describe('WriteCore in the store phase', () => {
+  it('succeeds with the required acknowledgements and hints the other replicas', () => {
     const core = new WriteCore(planOf('QUORUM'));
     core.addStored('a', v2);
     assert.equal(core.storeOutcome(), 'pending');
@@ -56,13 +56,13 @@ describe('WriteCore storing', () => {
     assert.deepEqual(core.missing(), ['c']);
   });
 
-  it('hints for replicas that were down from the start, in preference order', () => {
+  it('hints replicas that were down from the start, in preference order', () => {
     const core = new WriteCore(planOf('ONE', 3, ['b']));
     core.addStored('b', v2);
     assert.deepEqual(core.missing(), ['a', 'c']);
   });
 
-  it('counts a replica that already holds something newer', () => {
+  it('counts a replica that already holds a newer version', () => {
     const core = new WriteCore(planOf('QUORUM'));
     core.addStored('a', v3);
     core.addStored('b', v2);
@@ -71,7 +71,7 @@ describe('WriteCore storing', () => {
     assert.equal(core.isSuperseded(v2), false);
   });
 
-  it('is superseded if all that acknowledged held something newer', () => {
+  it('is superseded if every acknowledging replica held a newer version', () => {
     const core = new WriteCore(planOf('TWO'));
     assert.equal(core.isSuperseded(v2), false);
     core.addStored('a', v3);
@@ -81,7 +81,7 @@ describe('WriteCore storing', () => {
     assert.equal(core.isSuperseded(v2), false);
   });
 
-  it('ends as soon as too few are left to acknowledge', () => {
+  it('fails as soon as too few replicas remain to acknowledge', () => {
     const core = new WriteCore(planOf('QUORUM'));
     core.addRefused('a');
     assert.equal(core.storeOutcome(), 'pending');
@@ -103,7 +103,7 @@ describe('WriteCore storing', () => {
     assert.deepEqual(core.missing(), []);
   });
 
-  it('may exist if one replica is unknown', () => {
+  it('may have been applied if the outcome at one replica is unknown', () => {
     const core = new WriteCore(planOf('QUORUM', 3, ['a', 'b']));
     core.addRefused('a');
     core.addUnknown('b');

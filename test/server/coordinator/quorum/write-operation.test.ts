@@ -52,7 +52,7 @@ describe('a put', () => {
     return outcome.error;
   };
 
-  it('asks all live replicas for their newest clock, and stores under a greater one in all', async () => {
+  it('queries the clocks of all live replicas, then stores a newer version on each', async () => {
     const queries = put();
     assert.deepEqual(nodes(queries), ['a', 'b', 'c']);
     assert.deepEqual(
@@ -134,7 +134,7 @@ describe('a put', () => {
     assert.equal(error.mayHaveApplied, false);
   });
 
-  it('stores nothing when its clock is over 250 ms ahead of all that answered', async () => {
+  it('stores nothing when its clock is over 250 ms ahead of every responding peer', async () => {
     for (const [behindMs, code] of [
       [251, 'CLOCK_SKEW'],
       [250, undefined],
@@ -149,7 +149,7 @@ describe('a put', () => {
     }
   });
 
-  it('waits for the others when the first that answered is over 250 ms behind', async () => {
+  it("waits for more replies when the first peer's clock is over 250 ms behind", async () => {
     const [own, behind, other] = put();
     own?.reply(replicas.holds(undefined));
     behind?.reply(replicas.holds(undefined, 600));
@@ -275,7 +275,7 @@ describe('a put', () => {
     assert.deepEqual(hinted(), []);
   });
 
-  it('is done when replicas acknowledge that they hold something newer', async () => {
+  it('succeeds when the acknowledging replicas hold a newer version', async () => {
     const stores = put('TWO');
     const newer = { clock: versionIn(stores).clock + 1n, node: 'z' };
     for (const { reply } of stores) reply(replicas.holds(newer));

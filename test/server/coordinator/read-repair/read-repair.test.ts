@@ -235,7 +235,7 @@ describe('read repair', () => {
     assert.ok(comparisons >= 4 && comparisons <= 6, `${comparisons} comparisons`);
   });
 
-  it('ignores a difference of a key that was not compared', async () => {
+  it('ignores a reported difference for a key that was not compared', async () => {
     found();
     await time.advance(100);
     takeOne('c', 'compare').reply(compared({ index: 9, version: v1 }));

@@ -45,14 +45,14 @@ describe('the change log file', () => {
     assert.deepEqual([await take(), await take()], [log, undefined]);
   });
 
-  it('is ignored after a release that does not know it has written data', async () => {
+  it('is ignored after a release without change log support has written data', async () => {
     const directory = await open();
     await write(directory);
     await directory.close();
     assert.equal(await take(), undefined);
   });
 
-  it('is ignored after such a release has started', async () => {
+  it('is ignored after a release without change log support has started', async () => {
     const directory = await open();
     const state = directory.stateFile.read();
     await directory.stateFile.write({ ...state, provenance: { ...state.provenance, marks: [1n] } });

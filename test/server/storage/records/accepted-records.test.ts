@@ -73,7 +73,7 @@ describe('DurableStorage with an accepted record', () => {
     assert.deepEqual(storage.proposalOf(key)?.record.version, second);
   });
 
-  it('serves it until a newer record, which does not linger, is durable', async () => {
+  it('serves it until a newer record is durable, and flushes that without lingering', async () => {
     await accept(written(next));
     await store(written(next));
     const startMs = time.nowMs;

@@ -136,7 +136,7 @@ describe('DurableStorage with records in flight', () => {
     );
   });
 
-  it('keeps the newest clock tight, and never lowers it after a power loss', async () => {
+  it('keeps a tight bound on the newest clock, even after a power loss', async () => {
     const far = versionAt(1_000);
     for (const version of [v1, v2, far]) await time.settle(put(textRecord(version)));
     assert.equal(storage.newestClock(), far.clock);
