@@ -105,14 +105,14 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
 
       it('is visible to the acceptor immediately, but never to reads', async () => {
         await put(key, textRecord(v1));
-        const kept = storage.propose(key, proposalOf(next, 4));
+        const kept = storage.propose([{ key, ...proposalOf(next, 4) }]);
         assert.equal(ballotMsOf(), 4);
         await kept;
         assert.deepEqual(plain(storage.proposalOf(key)?.record), plain(proposalOf(next, 4).record));
         assert.deepEqual(storage.versionOf(key), v1);
         assert.deepEqual(storage.newestVersionOf(key), v1);
-        await storage.propose(key, proposalOf(next, 5));
-        assert.deepEqual([ballotMsOf(), storage.proposalCount()], [5, 1]);
+        await storage.propose([{ key, ...proposalOf(next, 5) }]);
+        assert.deepEqual([ballotMsOf(), storage.proposals.count], [5, 1]);
       });
 
       it('is deleted by a write of the same or a newer version only', async () => {
@@ -121,38 +121,38 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
           [next, false],
           [v2, false],
         ] as const) {
-          await storage.propose(key, proposalOf(next, 4));
+          await storage.propose([{ key, ...proposalOf(next, 4) }]);
           await put(key, stored === next ? proposalOf(next, 4).record : textRecord(stored));
           assert.equal(storage.proposalOf(key) !== undefined, isLeft);
         }
-        assert.equal(storage.proposalCount(), 0);
+        assert.equal(storage.proposals.count, 0);
       });
 
       it('survives an older write that is in flight', async () => {
-        await storage.propose(key, proposalOf(next, 4));
+        await storage.propose([{ key, ...proposalOf(next, 4) }]);
         const stored = put(key, proposalOf(next, 4).record);
-        const later = storage.propose(key, proposalOf(versionAfter(next), 5));
+        const later = storage.propose([{ key, ...proposalOf(versionAfter(next), 5) }]);
         await Promise.all([stored, later]);
         assert.equal(ballotMsOf(), 5);
       });
 
       it('stays listed if it is accepted again while its record is being written', async () => {
-        await storage.propose(key, proposalOf(next, 4));
+        await storage.propose([{ key, ...proposalOf(next, 4) }]);
         const stored = put(key, proposalOf(next, 4).record);
-        await Promise.all([stored, storage.propose(key, proposalOf(next, 5))]);
-        const { found } = storage.proposals(new Uint8Array(), 2);
-        assert.deepEqual([found.length, storage.proposalCount()], [1, 1]);
+        await Promise.all([stored, storage.propose([{ key, ...proposalOf(next, 5) }])]);
+        const { found } = storage.proposals.list(new Uint8Array(), 2);
+        assert.deepEqual([found.length, storage.proposals.count], [1, 1]);
       });
 
       it('is listed in key order, and dropped unless it was replaced', async () => {
         for (const name of [3, 1, 2])
-          await storage.propose(numberKey(name), proposalOf(next, name));
-        const first = storage.proposals(new Uint8Array(), 2);
-        const rest = storage.proposals(first.next ?? key, 2);
+          await storage.propose([{ key: numberKey(name), ...proposalOf(next, name) }]);
+        const first = storage.proposals.list(new Uint8Array(), 2);
+        const rest = storage.proposals.list(first.next ?? key, 2);
         const names = [...first.found, ...rest.found].map((one) => one.key[0]);
         assert.deepEqual([names, rest.next], [[1, 2, 3], undefined]);
         await storage.dropProposal(key, proposalOf(next, 4));
-        assert.equal(storage.proposalCount(), 3);
+        assert.equal(storage.proposals.count, 3);
         await storage.dropProposal(key, proposalOf(next, 1));
         assert.equal(storage.proposalOf(key), undefined);
       });
@@ -300,7 +300,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       await storage.repair(key, textRecord(v1, 'one'));
       await storage.repair(key, undefined);
       assert.deepEqual(plain(storage.get(key)), plain(textRecord(v2, 'two')));
-      assert.deepEqual(storage.corruptKeys(), []);
+      assert.deepEqual(storage.corrupt.keys(), []);
     });
 
     it('shares no memory with the keys and values it was given', async () => {

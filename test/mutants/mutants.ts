@@ -628,7 +628,7 @@ export const paxosMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/replica/request-router.js',
-        find: 'if (isCounted && this.#context.storage.isDoubted(request.key))',
+        find: 'if (isCounted && this.#context.storage.proposals.isDoubted(request.key))',
         replace: 'if (false)',
       },
     ],
@@ -638,7 +638,11 @@ export const paxosMutants: readonly Mutant[] = [
     name: 'evaluates conditions after a restart that may have lost a visible write',
     firstSeed: 82,
     edits: [
-      { file: acceptor, find: 'if (condition && storage.isDoubted(key))', replace: 'if (false)' },
+      {
+        file: acceptor,
+        find: 'if (condition && storage.proposals.isDoubted(key))',
+        replace: 'if (false)',
+      },
     ],
     profile: votingWithKills,
   },
@@ -765,8 +769,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: acceptor,
-        find: 'storage.propose(key, proposal),',
-        replace: '(storage.propose(key, proposal), undefined),',
+        find: 'storage.propose([{ key, ...proposal }]),',
+        replace: '(storage.propose([{ key, ...proposal }]), undefined),',
       },
     ],
     test: [

@@ -25,10 +25,11 @@ async function setUp(options: Parameters<typeof SimulatedCluster.start>[0] = {})
   const start = async (names: readonly string[], mode: object = { asNew: true }) => {
     const entries = names.map((name, index) => {
       const record = { version, value: textValue(`imported ${index}`) };
-      return entryToWire({ key: encodeText(name), record }, engine.ring.current);
+      return entryToWire({ key: encodeText(name), record }, engine.parts.ring.current);
     });
     const request = { entries, asNew: false, overwrite: false, dryRun: false, ...mode };
-    return (await importEntries({ ...engine, clock }, request, { timeoutMs: 9_000 })).outcomes;
+    return (await importEntries({ ...engine.parts, clock }, request, { timeoutMs: 9_000 }))
+      .outcomes;
   };
   const run = (...args: Parameters<typeof start>) => cluster.time.settle(start(...args));
   const textAt = async (name: string, by = 'replica1') => {
@@ -72,7 +73,7 @@ describe('a bulk import', () => {
     it(`stores ${name} on every replica without single-key writes`, async (context) => {
       const { cluster, engine, run } = await setUp({ nodes: 5 });
       const mocks = (['write', 'writeIf'] as const).map((method) =>
-        context.mock.method(engine.coordinator, method),
+        context.mock.method(engine.parts.coordinator, method),
       );
       const many = Array.from({ length: 1_100 }, (_, index) => `key${index}`);
       assert.deepEqual(await run(many, mode), Array(many.length).fill(Outcome.STORED));
@@ -82,12 +83,12 @@ describe('a bulk import', () => {
       );
       for (const [index, key] of many.map(encodeText).entries()) {
         for (const node of cluster.replicasOf(key)) {
-          const { value } = cluster.engine(node).storage.get(key) ?? {};
+          const { value } = cluster.engine(node).parts.storage.get(key) ?? {};
           assert.equal(value && textOf(value), `imported ${index}`);
         }
       }
       for (const node of cluster.names)
-        assert.equal(cluster.engine(node).storage.proposalCount(), 0);
+        assert.equal(cluster.engine(node).parts.storage.proposals.count, 0);
     });
   }
 
@@ -158,7 +159,7 @@ describe('a bulk import', () => {
     cluster.kill('replica0');
     await cluster.time.advance(60_000);
     assert.equal(await textAt('c'), 'imported 2');
-    assert.equal(cluster.engine('replica1').storage.proposalCount(), 0);
+    assert.equal(cluster.engine('replica1').parts.storage.proposals.count, 0);
   });
 
   it('counts a key as written if a client has already replaced its value', async (context) => {
@@ -175,7 +176,7 @@ describe('a bulk import', () => {
   it('writes each overwrite exactly once, as a put', async (context) => {
     const { engine, run } = await setUp();
     const [puts, batches] = (['write', 'writeBatch'] as const).map(
-      (name) => context.mock.method(engine.coordinator, name).mock,
+      (name) => context.mock.method(engine.parts.coordinator, name).mock,
     );
     assert.deepEqual(
       await run(keys, { asNew: true, overwrite: true }),
@@ -197,9 +198,9 @@ describe('a bulk import', () => {
     });
     intercept(context, { operation: 'prepare', at: nodes }, () => paused);
     await cluster.time.settle(Promise.all(nodes.map((node) => cluster.boot(node))));
-    const { healthMonitor, storage } = cluster.engine('replica1');
+    const { healthMonitor, storage } = cluster.engine('replica1').parts;
     const state = () => ({
-      doubted: storage.doubtedKeys().length,
+      doubted: storage.proposals.doubtedCount,
       failing: healthMonitor.report().failing.find(({ kind }) => kind === 'get')?.code,
     });
     assert.deepEqual(state(), { doubted: 600, failing: 'REPLICA_FAILURE' });

@@ -59,7 +59,7 @@ describe('a backward correction of all clocks', () => {
 
   it('returns versions to the wall clock under continuous writes', async () => {
     const cluster = await start();
-    const leadMs = () => cluster.engine('replica1').healthMonitor.report().versionLeadMs;
+    const leadMs = () => cluster.engine('replica1').parts.healthMonitor.report().versionLeadMs;
     await cluster.put('replica0', 7, 'before');
     await setClocks(cluster, -5_000);
     assert.ok(leadMs() > 2_000);
@@ -78,6 +78,6 @@ describe('a forward step of one clock', () => {
     await assert.rejects(cluster.writeIf('replica0', 7, increment), { mayHaveApplied: false });
     await setClocks(cluster, 0);
     assert.equal((await cluster.writeIf('replica0', 7, increment)).isApplied, true);
-    assert.equal(cluster.engine('replica0').healthMonitor.report().versionLeadMs, 0);
+    assert.equal(cluster.engine('replica0').parts.healthMonitor.report().versionLeadMs, 0);
   });
 });

@@ -38,7 +38,7 @@ describe('a new cluster', () => {
       const kept = identities(cluster);
       assert.equal(kept.size, 1, `seed ${seed}: ${[...kept]}`);
       for (const node of cluster.names) {
-        const { links } = cluster.engine(node);
+        const { links } = cluster.engine(node).parts;
         assert.ok(
           cluster.names.every((other) => links.isLive(other)),
           `seed ${seed}: ${node}`,

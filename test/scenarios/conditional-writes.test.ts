@@ -291,7 +291,7 @@ describe('a conditional write', () => {
 });
 
 function proposalsOn(cluster: SimulatedCluster, node: string): number {
-  return cluster.engine(node).storage.proposalCount();
+  return cluster.engine(node).parts.storage.proposals.count;
 }
 
 /** Simulates a coordinator that crashes after `nodes` have accepted its proposal. */
@@ -309,7 +309,7 @@ async function accept(
   };
   const proposal = { ballot: { clock: madeAt, node: 'replica3' }, record };
   const kept = nodes.map((node) =>
-    cluster.engine(node).storage.propose(Uint8Array.of(key), proposal),
+    cluster.engine(node).parts.storage.propose([{ key: Uint8Array.of(key), ...proposal }]),
   );
   await cluster.time.settle(Promise.all(kept));
 }

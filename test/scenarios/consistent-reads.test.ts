@@ -35,7 +35,7 @@ describe('a consistent getMany', () => {
     it(`notices a key that was created and deleted, ${isCollected ? 'after' : 'before'} GC`, async () => {
       const { cluster, time, client, readAround } = await start();
       const isStored = (key: string) =>
-        cluster.engine('replica0').storage.get(Buffer.from(key)) !== undefined;
+        cluster.engine('replica0').parts.storage.get(Buffer.from(key)) !== undefined;
       // One key always exists, but each of the first four gets finds its own key absent.
       const move = (from: string, to: string) => async () => {
         await client.put(to, 1);

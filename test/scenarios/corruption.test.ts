@@ -35,16 +35,18 @@ function keyOf(index: number): Uint8Array {
 
 function put(cluster: SimulatedCluster, key: Uint8Array, text: string) {
   const request = { key, level: 'ALL', timeoutMs: 2_000, isExplained: false } as const;
-  return cluster.engine('replica3').coordinator.write({ ...request, value: textValue(text) });
+  return cluster.engine('replica3').parts.coordinator.write({ ...request, value: textValue(text) });
 }
 
 function corrupt(cluster: SimulatedCluster): number {
-  const counts = holders.map((node) => cluster.engine(node).storage.corruptKeys().length);
+  const counts = holders.map((node) => cluster.engine(node).parts.storage.corrupt.size);
   return counts.reduce((sum, count) => sum + count);
 }
 
 function repaired(cluster: SimulatedCluster): number {
-  const counts = holders.map((node) => cluster.engine(node).corruptionRepair.status().repaired);
+  const counts = holders.map(
+    (node) => cluster.engine(node).parts.corruptionRepair.status().repaired,
+  );
   return counts.reduce((sum, count) => sum + count);
 }
 
@@ -66,7 +68,7 @@ describe('corrupt records', () => {
         for (const level of consistencyLevels) {
           const request = { key, level, timeoutMs: 1_000, isExplained: false };
           const result = await cluster.time
-            .settle(cluster.engine(node).coordinator.get(request))
+            .settle(cluster.engine(node).parts.coordinator.get(request))
             .catch(() => 'none' as const);
           if (result === 'none') answers.none++;
           else if (result.record?.value === undefined) answers.absent++;
@@ -83,7 +85,7 @@ describe('corrupt records', () => {
     assert.equal(corrupt(cluster), 0);
     for (const key of keys) {
       for (const node of holders) {
-        const value = cluster.engine(node).storage.get(key)?.value;
+        const value = cluster.engine(node).parts.storage.get(key)?.value;
         assert.equal(value && Buffer.from(value.bytes).toString(), `value of ${key}`);
       }
     }
@@ -178,7 +180,7 @@ describe('corrupt records', () => {
     cluster.kill('replica0');
     cluster.wipe('replica0');
     await time.settle(cluster.boot('replica0'));
-    await time.until(() => cluster.engine('replica0').rebuild?.status().isOver === true);
+    await time.until(() => cluster.engine('replica0').parts.rebuild?.status().isOver === true);
     await time.advance(120_000);
     assert.equal(cluster.held('replica0', 8), 'old');
     await cluster.put('replica3', 8, 'newer', 'ALL');
@@ -188,7 +190,7 @@ describe('corrupt records', () => {
     await assert.rejects(cluster.get('replica3', 7), { code: 'REPLICA_FAILURE' });
     const range = rangeOfKey(Uint8Array.of(7));
     const query = { range, includesCurrent: false, position: undefined };
-    const watch = cluster.engine('replica3').watches.watch(query)[Symbol.asyncIterator]();
+    const watch = cluster.engine('replica3').parts.watches.watch(query)[Symbol.asyncIterator]();
     await assert.rejects(time.settle(watch.next()), /corrupt records on replica0 and replica1/);
     accepting = 'replica1';
     cluster.kill('replica1');
@@ -208,13 +210,13 @@ describe('corrupt keys', () => {
       await cluster.time.settle(Promise.all(writes));
       await cluster.time.advance(checkpointMs);
       for (const key of keys.slice(0, 10)) cluster.disk('replica0').flipKey(key, at);
-      const { storage } = cluster.engine('replica0');
+      const { storage } = cluster.engine('replica0').parts;
       const missing = () => keys.filter((key) => storage.get(key) === undefined).length;
       assert.equal(missing(), 10);
       await cluster.time.until(() => alarms() === 10, 300_000);
       await cluster.time.until(() => corrupt(cluster) === 0 && missing() === 0, 120_000);
       await cluster.time.until(
-        () => cluster.engine('replica0').backlog.dirtyTokens('replica0').isEmpty,
+        () => cluster.engine('replica0').parts.backlog.dirty.of('replica0').isEmpty,
       );
       assert.equal(storage.entryCount(), 20);
     });

@@ -17,7 +17,9 @@ function start(options: SimulatedClusterOptions = {}): Promise<SimulatedCluster>
 
 function stored(cluster: SimulatedCluster, prefix: string): number {
   const range = rangeOfPrefix(encodeText(prefix));
-  const counts = cluster.names.map((node) => cluster.engine(node).storage.keys(range, 1e6).length);
+  const counts = cluster.names.map(
+    (node) => cluster.engine(node).parts.storage.keys(range, 1e6).length,
+  );
   return Math.max(...counts);
 }
 
@@ -93,7 +95,7 @@ describe('deleted keys', () => {
   it('stay deleted for later reads once a list has skipped a partial delete', async () => {
     const cluster = await start({ mode: 'NONE' });
     await storeKeys(cluster, ['job:1'], 'x', 'replica1');
-    const record = cluster.engine('replica0').storage.get(encodeText('job:1'));
+    const record = cluster.engine('replica0').parts.storage.get(encodeText('job:1'));
     const version = { clock: (record?.version.clock ?? 0n) + 2n, node: 'replica0' };
     await cluster.give('replica0', encodeText('job:1'), { version, value: undefined });
     cluster.host('replica2').pause();

@@ -12,7 +12,7 @@ const start = () => SimulatedCluster.start({ mode: 'BOTH', isDurable: true });
 
 /** How many bytes of the value each replica holds. */
 const heldBytes = (cluster: SimulatedCluster) =>
-  holders.map((node) => cluster.engine(node).storage.get(key)?.value?.bytes.length);
+  holders.map((node) => cluster.engine(node).parts.storage.get(key)?.value?.bytes.length);
 
 describe('an expired value', () => {
   it('stays on disk while a request may still return it, and is dropped soon after', async () => {
@@ -35,20 +35,20 @@ describe('an expired value', () => {
   it('can be dropped without affecting read repair, hints or write-back', async () => {
     const cluster = await start();
     const { version } = await cluster.putFor(1_000, 'replica3', 7, text, 'ALL');
-    const full = cluster.engine('replica0').storage.get(key);
+    const full = cluster.engine('replica0').parts.storage.get(key);
     await cluster.time.advance(40_000);
-    const { storage } = cluster.engine('replica0');
+    const { storage } = cluster.engine('replica0').parts;
     await cluster.time.settle(storage.dropValues([{ key, version }]));
     assert.equal((await cluster.read('replica3', 7, 'ALL')).explanation?.repairsStarted, 0);
     // A replica that missed the write receives the emptied record. A hint does not restore a
     // dropped value.
     assert.ok(full !== undefined);
-    await cluster.time.settle(cluster.engine('replica1').storage.remove([{ key, version }]));
+    await cluster.time.settle(cluster.engine('replica1').parts.storage.remove([{ key, version }]));
     const replicate = { operation: 'replicate', key, record: full } as const;
-    cluster.engine('replica3').backlog.keep('replica0', key, replicate.record);
+    cluster.engine('replica3').parts.backlog.hints.keep('replica0', key, replicate.record);
     await cluster.read('replica0', 7, 'ALL');
     await cluster.time.until(() => cluster.owesNothing());
-    assert.deepEqual(cluster.engine('replica1').storage.versionOf(key), version);
+    assert.deepEqual(cluster.engine('replica1').parts.storage.versionOf(key), version);
     assert.deepEqual(storage.get(key)?.value?.bytes.length, 0);
   });
 

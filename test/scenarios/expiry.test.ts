@@ -10,7 +10,7 @@ const skewed = { code: 'CLOCK_SKEW' };
 
 /** Key 7 is replicated on nodes 0, 1 and 2 of the four. */
 function heldRecord(cluster: SimulatedCluster, node: string, key = 7) {
-  return cluster.engine(node).storage.get(Uint8Array.of(key));
+  return cluster.engine(node).parts.storage.get(Uint8Array.of(key));
 }
 
 /** The node's wall-clock time without its skew. */
@@ -199,7 +199,7 @@ describe('expiry under clock skew', () => {
   it('stores nothing if the clock is stepped between the version query and the store', async () => {
     const cluster = await SimulatedCluster.start();
     const request = { key: Uint8Array.of(7), level: 'QUORUM', timeoutMs: 1_000 } as const;
-    const put = cluster.engine('replica0').coordinator.write({
+    const put = cluster.engine('replica0').parts.coordinator.write({
       ...request,
       value: textValue('x'),
       ttlMs: hourMs / 2,

@@ -32,7 +32,7 @@ describe('a forged peer message', () => {
   const aheadBy = (ms: number) => clockAtMs(cluster.host('replica0').realtimeMs() + ms);
   const send = (node: string, request: ReplicaRequest) => {
     const deadlineMs = cluster.host('replica3').monotonicMs() + 10_000;
-    const link = cluster.engine('replica3').links.linkTo(node);
+    const link = cluster.engine('replica3').parts.links.linkTo(node);
     return cluster.time.settle(
       new Promise<ReplicaReply>((resolve) => link?.send(request, deadlineMs, resolve)),
     );

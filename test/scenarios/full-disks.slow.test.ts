@@ -33,7 +33,9 @@ function putLargeKey(cluster: SimulatedCluster, index: number, ttlMs?: number) {
     isExplained: false,
     value: textValue(`${index}`),
   } as const;
-  return cluster.engine('replica2').coordinator.write({ ...request, ...(ttlMs && { ttlMs }) });
+  return cluster
+    .engine('replica2')
+    .parts.coordinator.write({ ...request, ...(ttlMs && { ttlMs }) });
 }
 
 /** Writes until the cluster refuses. @returns the acknowledged values that have no TTL. */
@@ -60,7 +62,7 @@ function listValues(cluster: SimulatedCluster, node: string): Promise<readonly s
       isKeysOnly: false,
     } as const;
     const values: string[] = [];
-    for await (const page of cluster.engine(node).coordinator.list(query)) {
+    for await (const page of cluster.engine(node).parts.coordinator.list(query)) {
       for (const { record } of page) if (record.value) values.push(textOf(record.value));
     }
     return values;
@@ -102,7 +104,9 @@ describe('with a majority of full disks', () => {
     const record = { version: versionAfter(base), value: textValue('pending'), origin };
     await fill(cluster, ...cluster.names);
     for (const node of cluster.names)
-      await cluster.time.settle(cluster.engine(node).storage.propose(key, { ballot, record }));
+      await cluster.time.settle(
+        cluster.engine(node).parts.storage.propose([{ key, ballot, record }]),
+      );
     const deleteIf = (version: typeof base) =>
       cluster.writeIf('replica1', 7, {
         kind: 'write',
@@ -131,7 +135,7 @@ describe('a single full replica', () => {
     await fill(cluster, 'replica0');
     await cluster.putFor(1_000, 'replica1', 7, 'expires');
     await cluster.put('replica1', 8, 'stays');
-    const isCollected = (node: string) => cluster.engine(node).storage.get(key) === undefined;
+    const isCollected = (node: string) => cluster.engine(node).parts.storage.get(key) === undefined;
     await cluster.time.until(() => cluster.names.every(isCollected), 150_000, 1_000);
     assert.equal(await cluster.get('replica0', 7, 'ALL'), undefined);
     assert.equal(cluster.held('replica0', 8), 'stays');
@@ -145,8 +149,8 @@ describe('a single full replica', () => {
     await time.advance(15_000);
     const { version } = await cluster.put('replica1', 7, 'shadowed');
     await cluster.putFor(1_000, 'replica1', 7, 'expires');
-    const { streamer } = cluster.engine('replica0');
-    const link = cluster.engine('replica1').links.linkTo('replica0');
+    const { streamer } = cluster.engine('replica0').parts;
+    const link = cluster.engine('replica1').parts.links.linkTo('replica0');
     const copyTrackedKeys = streamer.copyTrackedKeys.bind(streamer);
     const copyFrom = streamer.copyFrom.bind(streamer);
     let threshold = 0n;
@@ -204,9 +208,9 @@ describe('a cluster that expiring keys have filled', () => {
       const puts = Array.from({ length: 100 }, (_, index) => putLargeKey(cluster, from + index));
       await cluster.time.settle(Promise.all(puts));
     }
-    const stored = cluster.engine('replica0').storage.entryCount();
+    const stored = cluster.engine('replica0').parts.storage.entryCount();
     await cluster.time.advance(70_000);
-    assert.equal(cluster.engine('replica0').storage.entryCount(), stored);
+    assert.equal(cluster.engine('replica0').parts.storage.entryCount(), stored);
     await cluster.delete('replica0', 7, 'ALL');
     await assert.rejects(cluster.put('replica0', 7, 'x', 'ALL'), { code: 'DISK_FULL' });
   });
@@ -215,7 +219,7 @@ describe('a cluster that expiring keys have filled', () => {
 describe('a disk that is filling up', () => {
   it('is named by every node while it still accepts writes', async () => {
     const cluster = await start();
-    const warnings = () => cluster.engine('replica0').healthMonitor.warnings();
+    const warnings = () => cluster.engine('replica0').parts.healthMonitor.warnings();
     assert.deepEqual(warnings(), []);
     cluster.disk('replica1').fileSystem.spaceLevel = 'nearly-full';
     await cluster.time.advance(7_000);

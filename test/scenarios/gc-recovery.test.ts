@@ -19,7 +19,7 @@ async function crashInRound(nodes: number, delayMs: number): Promise<SimulatedCl
   await cluster.delete('replica0', token);
   cluster.time.skip(31_000);
   await cluster.time.until(
-    () => cluster.engine('replica0').gcThresholds.closedTimestampOf(token) > 0n,
+    () => cluster.engine('replica0').parts.gcThresholds.closedTimestampOf(token) > 0n,
     60_000,
     5,
   );

@@ -37,7 +37,7 @@ async function createUntil(cluster: SimulatedCluster, group: number, isOver: () 
   const created: Created[] = [];
   const failures: string[] = [];
   const calls: Promise<void>[] = [];
-  const { coordinator } = cluster.engine('replica3');
+  const { coordinator } = cluster.engine('replica3').parts;
   const create = async (number: number) => {
     const key = Uint8Array.of(7, group, number >> 8, number & 255);
     const text = `${number}`;
@@ -78,7 +78,7 @@ describe('a GC round with concurrent creates', () => {
     for (const { key, text } of created.filter(isBelow)) {
       const request = { key, level: 'QUORUM', timeoutMs: 2_000, isExplained: false } as const;
       const { record } = await cluster.time.settle(
-        cluster.engine('replica2').coordinator.get(request),
+        cluster.engine('replica2').parts.coordinator.get(request),
       );
       assert.equal(record?.value && textOf(record.value), text);
     }
@@ -94,7 +94,7 @@ describe('a GC round with concurrent creates', () => {
       let interrupted = 0;
       for (let delayMs = 0; delayMs < 12; delayMs += 3) {
         const cluster = await startWithFloors(1, release);
-        const { gcThresholds } = cluster.engine('replica2');
+        const { gcThresholds } = cluster.engine('replica2').parts;
         const before = gcThresholds.closedTimestampOf(7);
         await cluster.time.until(() => gcThresholds.closedTimestampOf(7) > before);
         await cluster.time.advance(delayMs);

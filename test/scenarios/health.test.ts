@@ -40,7 +40,7 @@ describe('health reports', () => {
       await cluster.time.advance(3_000);
       assert.equal(healthExitCode(await statusOf(cluster)), exitCode);
       for (const level of consistencyLevels) {
-        const predicted = cluster.engine('replica0').healthMonitor.unavailability(level);
+        const predicted = cluster.engine('replica0').parts.healthMonitor.unavailability(level);
         const put = cluster.putFor(1_000, 'replica0', 7, 'x', level);
         await (predicted ? assert.rejects(put, { code: predicted.code }, level) : put);
       }
@@ -52,7 +52,7 @@ describe('health reports', () => {
     let code: 'NOT_A_NUMBER' | 'REPLICA_FAILURE' = 'NOT_A_NUMBER';
     const broken: Partial<Handlers> = { increment: () => Promise.reject(new QuorateError(code)) };
     const handlers = reportingFailures(
-      cluster.engine('replica1').healthMonitor,
+      cluster.engine('replica1').parts.healthMonitor,
       broken as Handlers,
     );
     const request = { key: Uint8Array.of(7), level: 'QUORUM', isExplained: false } as const;

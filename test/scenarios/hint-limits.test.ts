@@ -23,7 +23,7 @@ describe('a hint cap of 1,000 with 5,000 missed keys', () => {
     });
     cluster.kill('replica1');
     await cluster.time.advance(2_000);
-    const { coordinator, backlog } = cluster.engine('replica0');
+    const { coordinator, backlog } = cluster.engine('replica0').parts;
     for (let index = 0; index < 5_000; index += 100) {
       const puts = Array.from({ length: 100 }, (_, more) => {
         const key = Uint8Array.of((index + more) % 64, (index + more) >> 6, 1);
@@ -32,16 +32,16 @@ describe('a hint cap of 1,000 with 5,000 missed keys', () => {
       });
       await cluster.time.settle(Promise.all(puts));
     }
-    const { count, dropped } = backlog.hintSummary('replica1');
+    const { count, dropped } = backlog.hints.hintSummary('replica1');
     assert.deepEqual([count, dropped], [1_000, 4_000]);
-    assert.equal(backlog.dirtyTokens('replica1').tokens().length, 64);
+    assert.equal(backlog.dirty.of('replica1').tokens().length, 64);
     void cluster.boot('replica1');
-    await cluster.time.until(() => backlog.dirtyTokens('replica1').isEmpty, 30_000);
-    const versions = versionsIn(cluster.engine('replica0').storage);
+    await cluster.time.until(() => backlog.dirty.of('replica1').isEmpty, 30_000);
+    const versions = versionsIn(cluster.engine('replica0').parts.storage);
     assert.equal(versions.size, 5_000);
-    assert.deepEqual(versionsIn(cluster.engine('replica1').storage), versions);
-    assert.deepEqual(versionsIn(cluster.engine('replica2').storage), versions);
-    assert.equal(backlog.hintCount('replica1'), 0);
+    assert.deepEqual(versionsIn(cluster.engine('replica1').parts.storage), versions);
+    assert.deepEqual(versionsIn(cluster.engine('replica2').parts.storage), versions);
+    assert.equal(backlog.hints.hintCount('replica1'), 0);
   });
 });
 
@@ -69,13 +69,13 @@ describe('hints dropped by an operator', () => {
     cluster.kill('replica1');
     await cluster.time.advance(2_000);
     for (const key of [1, 2, 100]) await cluster.put('replica0', key, 'missed');
-    const { backlog } = cluster.engine('replica0');
-    assert.equal(backlog.dropHints('replica1'), 3);
-    assert.deepEqual(backlog.dirtyTokens('replica1').tokens(), [1, 2, 100]);
+    const { backlog } = cluster.engine('replica0').parts;
+    assert.equal(backlog.hints.dropHints('replica1'), 3);
+    assert.deepEqual(backlog.dirty.of('replica1').tokens(), [1, 2, 100]);
     void cluster.boot('replica1');
     await cluster.time.advance(10_000);
     for (const key of [1, 2, 100]) assert.equal(cluster.held('replica1', key), 'missed');
-    assert.ok(backlog.dirtyTokens('replica1').isEmpty);
+    assert.ok(backlog.dirty.of('replica1').isEmpty);
   });
 });
 
@@ -91,10 +91,10 @@ describe('a coordinator that crashed after responding but before storing hints',
     await cluster.time.advance(100);
     assert.equal(cluster.hints('replica3', 'replica0'), 0);
     await cluster.time.advance(15_000);
-    const { backlog } = cluster.engine('replica3');
+    const { backlog } = cluster.engine('replica3').parts;
     for (const node of ['replica3', 'replica0', 'replica1']) {
       assert.equal(cluster.held(node, 200), 'x', node);
-      assert.ok(backlog.dirtyTokens(node).isEmpty, node);
+      assert.ok(backlog.dirty.of(node).isEmpty, node);
     }
   });
 });

@@ -131,7 +131,8 @@ describe('a lease', () => {
     const { cluster, time, setClocks, take } = await start();
     await take('lock:a', 100_000);
     await setClocks(hourMs);
-    const counts = () => cluster.names.map((node) => cluster.engine(node).storage.entryCount());
+    const counts = () =>
+      cluster.names.map((node) => cluster.engine(node).parts.storage.entryCount());
     await time.advance(90_000);
     assert.deepEqual(counts(), [1, 1, 1]);
     await time.until(() => counts().every((count) => count === 0), 600_000, 1_000);
@@ -148,7 +149,7 @@ describe('a lease', () => {
       origin: { madeAt: clockAtMs(nowMs), requestId: 'old', keyAbsentSince: undefined },
     } as const;
     const stores = cluster.names.map((node) =>
-      cluster.engine(node).storage.applyBatch([{ key: Buffer.from('lock:a'), record }]),
+      cluster.engine(node).parts.storage.applyBatch([{ key: Buffer.from('lock:a'), record }]),
     );
     await time.settle(Promise.all(stores));
     await restartAll(hourMs);

@@ -34,7 +34,7 @@ describe('a node that leaves the ring', () => {
     for (const node of ['replica2', 'replica3', 'replica1']) {
       await time.settle(cluster.leave('replica0', node));
       await time.until(() => hasLeft(cluster, node), 120_000, 100);
-      assert.deepEqual(cluster.engine(node).storage.keys(everything, 1), []);
+      assert.deepEqual(cluster.engine(node).parts.storage.keys(everything, 1), []);
       await checkKeys(cluster);
       await time.settle(cluster.stopNode(node));
     }
@@ -49,9 +49,9 @@ describe('a node that leaves the ring', () => {
     const record = { version: { clock, node: 'replica2' }, value: textValue('mine') };
     await cluster.give('replica2', Uint8Array.of(101), record);
     await time.settle(cluster.leave('replica0', 'replica2'));
-    const { backlog, storage } = cluster.engine('replica2');
+    const { backlog, storage } = cluster.engine('replica2').parts;
     await time.until(() => storage.entryCount() === 0, 60_000, 10);
-    backlog.keep('replica4', Uint8Array.of(240), record);
+    backlog.hints.keep('replica4', Uint8Array.of(240), record);
     cluster.network.cut('replica2', 'replica4');
     await time.advance(30_000);
     assert.ok(!hasLeft(cluster, 'replica2'), 'it keeps a write for replica 4');
@@ -67,7 +67,7 @@ describe('a node that leaves the ring', () => {
     cluster.kill('replica3');
     await time.advance(20_000);
     assert.ok(!hasLeft(cluster, 'replica3'));
-    const { ringChanges } = cluster.engine('replica1');
+    const { ringChanges } = cluster.engine('replica1').parts;
     await time.settle(ringChanges.decide((ring) => resumeChange(ring, 'replica3')));
     await time.until(() => hasLeft(cluster, 'replica3'), 60_000, 100);
     for (const key of keys) assert.equal(await cluster.get('replica0', key), `value of ${key}`);
@@ -81,7 +81,7 @@ describe('a node that leaves the ring', () => {
     cluster.kill('replica3');
     await time.advance(20_000);
     assert.ok(!hasLeft(cluster, 'replica2'));
-    const { ringChanges } = cluster.engine('replica1');
+    const { ringChanges } = cluster.engine('replica1').parts;
     await time.settle(ringChanges.decide((ring) => resumeChange(ring, 'replica3')));
     await time.until(() => hasLeft(cluster, 'replica2'), 60_000, 100);
     for (const key of keys) assert.equal(await cluster.get('replica0', key), `value of ${key}`);

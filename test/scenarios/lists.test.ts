@@ -26,7 +26,7 @@ function put(
 ): Promise<unknown> {
   const value = text === undefined ? undefined : textValue(text);
   const request = { key: encodeText(key), value, level, timeoutMs: 2_000, isExplained: false };
-  return cluster.engine('replica0').coordinator.write(request);
+  return cluster.engine('replica0').parts.coordinator.write(request);
 }
 
 function putAll(cluster: SimulatedCluster, keys: readonly string[]): Promise<unknown> {
@@ -44,7 +44,7 @@ function list(
   query: Partial<ListQuery> = {},
   by = 'replica0',
 ): Promise<readonly PackedRecord[]> {
-  const { coordinator } = cluster.engine(by);
+  const { coordinator } = cluster.engine(by).parts;
   return cluster.time.settle(collect(coordinator.list({ ...all, ...query })));
 }
 
@@ -95,7 +95,7 @@ describe('a list', () => {
     await putAll(cluster, ['a', 'b', 'c']);
     await cluster.time.settle(put(cluster, 'b', undefined));
     const request = { key: encodeText('d'), value: textValue('soon'), level: 'QUORUM' } as const;
-    const { coordinator } = cluster.engine('replica0');
+    const { coordinator } = cluster.engine('replica0').parts;
     await cluster.time.settle(
       coordinator.write({ ...request, ttlMs: 1_000, timeoutMs: 2_000, isExplained: false }),
     );
@@ -127,14 +127,14 @@ describe('a list', () => {
     await putAll(cluster, many.slice(0, 50));
     const key = encodeText('k00007');
     const [first = '', second = '', third = ''] = cluster.replicasOf(key);
-    const newer = cluster.engine(first).storage.get(key)?.version;
+    const newer = cluster.engine(first).parts.storage.get(key)?.version;
     assert.ok(newer !== undefined);
     const version = { clock: newer.clock + 1n, node: newer.node };
     await cluster.give(first, key, { version, value: textValue('newer') });
     const found = await list(cluster, {}, first);
     assert.equal(textsOf(found)[7], 'k00007=newer');
     const held = [first, second, third].filter((node) => {
-      return cluster.engine(node).storage.get(key)?.version.clock === version.clock;
+      return cluster.engine(node).parts.storage.get(key)?.version.clock === version.clock;
     });
     assert.ok(held.length >= 2, `held by ${held}`);
   });
@@ -144,7 +144,7 @@ describe('a list', () => {
     cluster.kill('replica0');
     await cluster.time.advance(2_000);
     const write = (key: string) =>
-      cluster.engine('replica1').coordinator.write({
+      cluster.engine('replica1').parts.coordinator.write({
         ...{ key: encodeText(key), value: textValue(key), level: 'QUORUM' },
         ...{ timeoutMs: 2_000, isExplained: false },
       });
@@ -177,7 +177,7 @@ describe('a list', () => {
 
   it('includes all earlier acknowledged writes despite a concurrent list of the same keys', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3 });
-    const { coordinator } = cluster.engine('replica0');
+    const { coordinator } = cluster.engine('replica0').parts;
     cluster.network.delayMs = (from, to) => (from === 'replica0' || to === 'replica0' ? 10 : 1);
     const first = collect(coordinator.list(all));
     await cluster.time.advance(12);
@@ -189,7 +189,7 @@ describe('a list', () => {
   it('continues when a node crashes, pauses or restarts', async () => {
     const cluster = await SimulatedCluster.start({ partitioner: hashPartitioner });
     await putAll(cluster, many);
-    const { coordinator } = cluster.engine('replica0');
+    const { coordinator } = cluster.engine('replica0').parts;
     const parts = coordinator.list(all)[Symbol.asyncIterator]();
     const found: KeyedRecord[] = [];
     const next = async () => {
@@ -223,7 +223,7 @@ describe('a list', () => {
     const keys = many.slice(0, 24);
     const text = 'x'.repeat(1024 * 1024);
     for (const key of keys) await cluster.time.settle(put(cluster, key, text));
-    const { coordinator } = cluster.engine('replica0');
+    const { coordinator } = cluster.engine('replica0').parts;
     const sizes: number[] = [];
     const read = async () => {
       for await (const part of coordinator.list(all)) sizes.push(part.length);
@@ -241,7 +241,7 @@ describe('a list', () => {
     const deleted = many.slice(0, 2_000);
     await putAll(cluster, [...deleted, 'last']);
     await cluster.time.settle(Promise.all(deleted.map((key) => put(cluster, key, undefined))));
-    const handlers = rangeHandlers(cluster.engine('replica0'));
+    const handlers = rangeHandlers(cluster.engine('replica0').parts);
     const parts = handlers.list(all, { onCancel: (cancel) => cancel(), caller: undefined });
     const entries = (async () => {
       const found: unknown[] = [];
@@ -256,7 +256,7 @@ describe('a list', () => {
     await putAll(cluster, many);
     const deleted = many.slice(0, 1_200);
     await cluster.time.settle(Promise.all(deleted.map((key) => put(cluster, key, undefined))));
-    const { coordinator } = cluster.engine('replica0');
+    const { coordinator } = cluster.engine('replica0').parts;
     const lists = Array.from({ length: 20 }, () => collect(coordinator.list(all)));
     for (const found of await cluster.time.settle(Promise.all(lists))) {
       assert.deepEqual(keysOf(found), many.slice(1_200));

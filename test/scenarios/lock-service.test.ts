@@ -146,7 +146,7 @@ describe('the waiters of LockService', () => {
       await time.advance(100);
       if (code === 'CANCELLED') cancel.abort();
       else if (code === 'CONNECTION_FAILED') cluster.kill('replica0');
-      else void cluster.engine('replica0').locks.stop();
+      else void cluster.engine('replica0').parts.locks.stop();
       assert.equal(await time.settle(interrupted), code);
       await time.advance(300);
       const retry = takeTurn(retryAt, 'retry', 'id');

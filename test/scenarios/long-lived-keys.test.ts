@@ -65,7 +65,9 @@ describe('a live key below the GC threshold', () => {
     const record = { version: versionAfter(base?.version), value: textValue('2'), origin };
     const proposal = { ballot: { clock: madeAt, node: 'replica3' }, record };
     await cluster.time.settle(
-      cluster.engine('replica1').storage.propose(Uint8Array.of(counter), proposal),
+      cluster
+        .engine('replica1')
+        .parts.storage.propose([{ key: Uint8Array.of(counter), ...proposal }]),
     );
     assert.equal(await increment(cluster, 'replica1'), 3);
   });
@@ -105,6 +107,6 @@ describe('a draining node', () => {
     const engine = cluster.engine('replica0');
     const write = cluster.startWrite('replica0', counter, textValue('a'), 'QUORUM', 2_000);
     await cluster.time.settle(Promise.all([write, engine.drain(), engine.drain()]), 2_000);
-    assert.ok(engine.coordinator.isIdle);
+    assert.ok(engine.parts.coordinator.isIdle);
   });
 });

@@ -19,7 +19,7 @@ async function loseDisk(cluster: SimulatedCluster, node: string): Promise<void> 
 }
 
 function isRebuilding(cluster: SimulatedCluster, node: string): boolean {
-  const { rebuild } = cluster.engine(node);
+  const { rebuild } = cluster.engine(node).parts;
   return rebuild !== undefined && !rebuild.status().isOver;
 }
 
@@ -41,7 +41,10 @@ describe('a node that lost its disk', () => {
     assert.ok(cluster.time.nowMs <= bootMs + 35_000);
     assert.equal(cluster.held('replica0', 7), 'old 7');
     assert.equal(cluster.held('replica0', 8), 'new 8');
-    assert.notEqual(cluster.engine('replica0').storage.versionOf(Uint8Array.of(9)), undefined);
+    assert.notEqual(
+      cluster.engine('replica0').parts.storage.versionOf(Uint8Array.of(9)),
+      undefined,
+    );
     await cluster.time.advance(1_000);
     const { explanation } = await cluster.read('replica3', 7, 'ALL');
     assert.equal(explanation?.received, 3);
@@ -85,21 +88,21 @@ describe('a node that lost its disk', () => {
     const keys = Array.from({ length: 9_000 }, (_, index) => Uint8Array.of(7, index >> 8, index));
     const clock = BigInt(cluster.host('replica1').realtimeMs()) << 16n;
     const record = { version: { clock, node: 'replica3' }, value: textValue('x') };
-    const { storage } = cluster.engine('replica1');
+    const { storage } = cluster.engine('replica1').parts;
     await cluster.time.settle(storage.applyBatch(keys.map((key) => ({ key, record }))));
     await loseDisk(cluster, 'replica0');
-    const { rebuild } = cluster.engine('replica0');
+    const { rebuild } = cluster.engine('replica0').parts;
     await cluster.time.until(() => (rebuild?.status().keysCopied ?? 0) > 6_000);
     cluster.kill('replica0');
     await cluster.time.settle(cluster.boot('replica0'));
-    const again = cluster.engine('replica0').rebuild?.status().keysCopied ?? 0;
+    const again = cluster.engine('replica0').parts.rebuild?.status().keysCopied ?? 0;
     assert.ok(again > 0 && again < keys.length, `goes on after ${again} keys`);
     await cluster.time.until(() => !isRebuilding(cluster, 'replica0'));
-    const missing = keys.filter((key) => !cluster.engine('replica0').storage.get(key));
+    const missing = keys.filter((key) => !cluster.engine('replica0').parts.storage.get(key));
     assert.equal(missing.length, 0);
     cluster.kill('replica0');
     await cluster.time.settle(cluster.boot('replica0'));
-    assert.equal(cluster.engine('replica0').rebuild, undefined);
+    assert.equal(cluster.engine('replica0').parts.rebuild, undefined);
   });
 
   it('delays the rebuild while in-flight requests may count its lost acknowledgements', async () => {
@@ -145,7 +148,7 @@ describe('a node that lost its disk', () => {
     assert.equal(cluster.hints('replica0', 'replica1'), 1);
     await loseDisk(cluster, 'replica0');
     await cluster.time.advance(1_000);
-    const dirty = (target: string) => cluster.engine('replica0').backlog.dirtyTokens(target);
+    const dirty = (target: string) => cluster.engine('replica0').parts.backlog.dirty.of(target);
     assert.deepEqual(
       [7, 128, 64].map((token) => dirty('replica1').has(token)),
       [true, false, true],

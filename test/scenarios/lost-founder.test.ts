@@ -47,7 +47,7 @@ async function checkRebuildsWithSeed(cluster: OperatedCluster): Promise<void> {
   cluster.disk('replica0').rebuild();
   await cluster.time.settle(cluster.boot('replica0'));
   await cluster.time.until(
-    () => cluster.engine('replica0').rebuild?.status().isOver === true,
+    () => cluster.engine('replica0').parts.rebuild?.status().isOver === true,
     60_000,
     100,
   );
@@ -80,10 +80,10 @@ describe('a founder that lost its disk and finds no peer in the replicas file', 
     cluster.disk('replica0').omitFlag();
     for (const peer of cluster.names.slice(1)) cluster.network.cut(peer, 'replica0');
     await cluster.time.settle(cluster.boot('replica0'));
-    assert.deepEqual(cluster.engine('replica0').links.warnings(), []);
+    assert.deepEqual(cluster.engine('replica0').parts.links.warnings(), []);
     cluster.network.heal();
     await cluster.time.advance(5_000);
-    assert.match(cluster.engine('replica0').links.warnings().join(), /--rebuild --join/);
+    assert.match(cluster.engine('replica0').parts.links.warnings().join(), /--rebuild --join/);
   });
 
   it('founds no second cluster when it is started without --rebuild', async () => {
@@ -134,7 +134,7 @@ describe('a node that rebuilds on the files of another cluster', () => {
   it('does not propagate the foreign ring, and discards it when given a seed', async () => {
     const files = (await grown(3, 0)).disk('replica0').copyFolder(dataPath);
     const cluster = await founded(3, 2);
-    const ringOf = (node: string) => cluster.engine(node).ring.current;
+    const ringOf = (node: string) => cluster.engine(node).parts.ring.current;
     const { versionBaseline } = ringOf('replica1');
     cluster.kill('replica0');
     cluster.wipe('replica0');

@@ -14,7 +14,9 @@ async function measure(cluster: SimulatedCluster): Promise<readonly number[]> {
   const heard: { readonly text: string; readonly atMs: number }[] = [];
   const watch = async (node: string) => {
     const query = { range: rangeOfPrefix(encodeText('key ')), includesCurrent: false };
-    const heartbeatStats = cluster.engine(node).watches.watch({ ...query, position: undefined });
+    const heartbeatStats = cluster
+      .engine(node)
+      .parts.watches.watch({ ...query, position: undefined });
     for await (const { changes } of heartbeatStats) {
       for (const { record } of changes) {
         if (record?.value) heard.push({ text: textOf(record.value), atMs: time.nowMs });
@@ -27,7 +29,7 @@ async function measure(cluster: SimulatedCluster): Promise<readonly number[]> {
       level: 'QUORUM',
       timeoutMs: 2_000,
     } as const;
-    const { coordinator } = cluster.engine(names[number % names.length] ?? '');
+    const { coordinator } = cluster.engine(names[number % names.length] ?? '').parts;
     await coordinator.write({ ...request, isExplained: false, value: textValue(`${number}`) });
     acknowledgedMs.set(`${number}`, time.nowMs);
   };

@@ -142,7 +142,7 @@ describe('a get that cannot succeed', () => {
     cluster.host('replica1').pause();
     cluster.host('replica2').pause();
     let cancel = () => {};
-    const get = cluster.engine('replica0').coordinator.get({
+    const get = cluster.engine('replica0').parts.coordinator.get({
       key: Uint8Array.of(7),
       level: 'QUORUM',
       timeoutMs: 2_000,
@@ -153,7 +153,7 @@ describe('a get that cannot succeed', () => {
     });
     cancel();
     assert.equal((await errorOf(get)).code, 'CANCELLED');
-    assert.equal(cluster.engine('replica0').coordinator.inFlight, 0);
+    assert.equal(cluster.engine('replica0').parts.coordinator.inFlight, 0);
   });
 });
 

@@ -12,7 +12,7 @@ describe('a key that is written several times per round trip', () => {
       cluster.network.delayMs = () => 25 + 10 * cluster.random.fraction();
       let writes = 0;
       const write = () => {
-        const { coordinator } = cluster.engine(names[writes++ % nodes] ?? '');
+        const { coordinator } = cluster.engine(names[writes++ % nodes] ?? '').parts;
         void coordinator.write({ ...request, level: 'QUORUM', value: textValue(`${writes}`) });
         time.at(time.nowMs + 3, write);
       };

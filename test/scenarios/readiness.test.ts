@@ -28,7 +28,7 @@ class ProbedCluster extends SimulatedCluster {
       if (!this.isUp(node)) return false;
       const engine = this.engine(node);
       const probe =
-        this.#probes.get(engine) ?? new ReadinessProbe({ ...engine.context, ...engine });
+        this.#probes.get(engine) ?? new ReadinessProbe({ ...engine.context, ...engine.parts });
       this.#probes.set(engine, probe);
       return probe.check('QUORUM') === undefined;
     });
@@ -58,7 +58,7 @@ describe('relative readiness', () => {
     const cluster = await ProbedCluster.create(6);
     for (const node of ['replica4', 'replica5']) cluster.kill(node);
     await cluster.time.advance(3_000);
-    assert.ok(cluster.engine('replica0').healthMonitor.unavailability('QUORUM'));
+    assert.ok(cluster.engine('replica0').parts.healthMonitor.unavailability('QUORUM'));
     assert.deepEqual(cluster.readyNodes(), cluster.names.slice(0, 4));
     await cluster.put('replica3', 7, 'x');
   });
@@ -118,7 +118,7 @@ describe('relative readiness', () => {
     cluster.wipe('replica2');
     await cluster.time.settle(cluster.boot('replica2'));
     await cluster.time.advance(1_000);
-    assert.equal(cluster.engine('replica2').rebuild?.status().isOver, false);
+    assert.equal(cluster.engine('replica2').parts.rebuild?.status().isOver, false);
     assert.deepEqual(cluster.readyNodes(), ['replica0', 'replica1']);
     await cluster.time.advance(60_000);
     assert.deepEqual(cluster.readyNodes(), cluster.names);

@@ -68,7 +68,7 @@ describe('nodes whose disks were lost, one after the other', () => {
     cluster.kill(node);
     cluster.wipe(node);
     await time.settle(cluster.boot(node));
-    const { rebuild: rebuilt } = cluster.engine(node);
+    const { rebuild: rebuilt } = cluster.engine(node).parts;
     await time.until(() => rebuilt?.status().isOver === true, 120_000, 100);
   }
 

@@ -65,7 +65,7 @@ describe('read repair', () => {
     await cluster.time.settle(engine.drain());
     await cluster.time.settle(engine.stop());
     let questions = 0;
-    engine.storage.newestVersionOf = () => {
+    engine.parts.storage.newestVersionOf = () => {
       questions++;
       return undefined;
     };

@@ -15,7 +15,7 @@ const text = (value: string) => ({ kind: 'text', bytes: Buffer.from(value) }) as
 function backUp(cluster: SimulatedCluster): Promise<Entry[]> {
   const read = async () => {
     const entries: Entry[] = [];
-    const parts = exportEntries(cluster.engine('replica0'), { keyForm: undefined });
+    const parts = exportEntries(cluster.engine('replica0').parts, { keyForm: undefined });
     for await (const part of parts) entries.push(...part.entries);
     return entries;
   };
@@ -23,7 +23,7 @@ function backUp(cluster: SimulatedCluster): Promise<Entry[]> {
 }
 
 function restore(cluster: SimulatedCluster, entries: Entry[], asNew = false) {
-  const components = { ...cluster.engine('replica0'), clock: cluster.host('replica0') };
+  const components = { ...cluster.engine('replica0').parts, clock: cluster.host('replica0') };
   const request = { entries, asNew, overwrite: false, dryRun: false };
   return cluster.time.settle(importEntries(components, request, { timeoutMs: 10_000 }));
 }
@@ -42,7 +42,9 @@ async function successorOf(old: SimulatedCluster, options: SimulatedClusterOptio
 /** The distinct baselines of the nodes. */
 function baselines(cluster: SimulatedCluster): bigint[] {
   return [
-    ...new Set(cluster.names.map((node) => cluster.engine(node).ring.current.versionBaseline)),
+    ...new Set(
+      cluster.names.map((node) => cluster.engine(node).parts.ring.current.versionBaseline),
+    ),
   ];
 }
 
@@ -56,7 +58,7 @@ async function cas(cluster: SimulatedCluster, version: Version, attempt?: Attemp
   const condition: Condition = { kind: 'version', version };
   const change = { kind: 'write', condition, value: text('10') } as const;
   const request = { key: Uint8Array.of(1), level: 'QUORUM', isExplained: false } as const;
-  const { coordinator } = cluster.engine('replica1');
+  const { coordinator } = cluster.engine('replica1').parts;
   const write = { ...request, change, attempt, requestId: 'cas', timeoutMs: 2_000 };
   return (await cluster.time.settle(coordinator.writeIf(write))).isApplied;
 }
@@ -134,7 +136,7 @@ describe('versions after an import into a new cluster', () => {
     const cluster = await successorOf(old, { isDurable: true, tombstoneAgeMs: minuteMs });
     await restore(cluster, await backUp(old));
     const neighbour = { key: Uint8Array.of(1, 0), value: undefined, level: 'ALL' } as const;
-    const { coordinator } = cluster.engine('replica0');
+    const { coordinator } = cluster.engine('replica0').parts;
     await cluster.time.settle(
       coordinator.write({ ...neighbour, isExplained: false, timeoutMs: 2_000 }),
     );
@@ -241,7 +243,8 @@ describe('two values under one version', () => {
       await cluster.give(node, Buffer.from('k'), { version, value: text(node) });
     }
     await cluster.time.advance(21 * minuteMs);
-    const warnings = () => cluster.names.flatMap((node) => cluster.engine(node).splits.warnings());
+    const warnings = () =>
+      cluster.names.flatMap((node) => cluster.engine(node).parts.splits.warnings());
     assert.equal(warnings().length, 2);
     assert.match(warnings().join(), /different values under one version for k: /);
     await cluster.put('replica0', 'k'.charCodeAt(0), 'fixed');

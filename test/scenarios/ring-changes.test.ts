@@ -100,7 +100,7 @@ describe('a ring change', () => {
     const cluster = await filled();
     await begin(cluster);
     await cluster.time.until(() => cluster.ring.epoch >= 6, 30_000, 50);
-    await cluster.time.settle(cluster.engine('replica4').ringChanges.decide(abortChange));
+    await cluster.time.settle(cluster.engine('replica4').parts.ringChanges.decide(abortChange));
     assert.ok(isRollback(cluster.ring));
     await checkSettled(cluster);
     assert.deepEqual(cluster.ring.owners, evenOwners(cluster.names));
@@ -173,7 +173,11 @@ describe('a ring change', () => {
     // Key 8 goes from replicas 0, 1 and 2 to 3, 4 and 0.
     for (const node of ['replica1', 'replica2']) cluster.kill(node);
     await time.settle(cluster.changeRing('replica0', () => turned));
-    await time.until(() => cluster.engine('replica3').ring.current.jointTokens.has(8), 30_000, 10);
+    await time.until(
+      () => cluster.engine('replica3').parts.ring.current.jointTokens.has(8),
+      30_000,
+      10,
+    );
     await cluster.put('replica3', 8, 'newest', 'ONE');
     await time.until(() => cluster.hints('replica3', 'replica3') > 0, 10_000, 10);
     // Wait until the node has started replaying its hints to itself.
@@ -212,7 +216,7 @@ describe('a ring change', () => {
       const record = recordOf(cluster, 'replica3', 'mine');
       await cluster.give('replica3', Uint8Array.of(7), record);
       network.isolate('replica3');
-      await time.settle(cluster.engine('replica0').ringChanges.decide(abortChange));
+      await time.settle(cluster.engine('replica0').parts.ringChanges.decide(abortChange));
       return cluster;
     }
 
@@ -229,7 +233,7 @@ describe('a ring change', () => {
       await time.until(() => cluster.ring.change === undefined, 60_000, 100);
       // Simulate a delete whose tombstone has since been garbage-collected.
       for (const node of ['replica0', 'replica1', 'replica2']) {
-        const { storage } = cluster.engine(node);
+        const { storage } = cluster.engine(node).parts;
         const key = Uint8Array.of(7);
         const version = storage.versionOf(key);
         assert.ok(version);
@@ -246,13 +250,13 @@ describe('a ring change', () => {
   it('leaves no keys on a former replica that was running anti-entropy', async () => {
     const cluster = await filled();
     const { time } = cluster;
-    const { streamer, ring } = cluster.engine('replica1');
+    const { streamer, ring } = cluster.engine('replica1').parts;
     const records = Array.from({ length: 3_000 }, (_, index) => {
       const key = Uint8Array.of(8, index >> 8, index & 0xff);
       return { key, record: recordOf(cluster, 'replica0', `${index}`) };
     });
     for (const node of ['replica0', 'replica1', 'replica2']) {
-      await time.settle(cluster.engine(node).storage.applyBatch(records));
+      await time.settle(cluster.engine(node).parts.storage.applyBatch(records));
     }
     let goOn: () => void = () => undefined;
     const held = new Promise<void>((resolve) => {
@@ -279,8 +283,8 @@ describe('a ring change', () => {
     await time.advance(2_000);
     cluster.disk('replica3').flipRecord(Uint8Array.of(8), 1);
     assert.throws(() => cluster.held('replica3', 8), { code: 'RECORD_DAMAGED' });
-    const { storage } = cluster.engine('replica3');
-    await time.until(() => storage.corruptKeys().length === 0, 60_000, 1);
+    const { storage } = cluster.engine('replica3').parts;
+    await time.until(() => storage.corrupt.size === 0, 60_000, 1);
     assert.ok(cluster.ring.jointTokens.has(8));
     assert.equal(cluster.held('replica3', 8), 'value of 8');
   });
@@ -318,7 +322,7 @@ describe('a permanently lost old replica', () => {
     assert.ok(!cluster.ring.jointTokens.isEmpty);
     const resumed = cluster
       .engine('replica0')
-      .ringChanges.decide((ring) => resumeChange(ring, 'replica2'));
+      .parts.ringChanges.decide((ring) => resumeChange(ring, 'replica2'));
     await time.settle(resumed);
     await time.until(() => cluster.ring.change === undefined, 60_000, 100);
     // If the node does return, its unreplicated writes must survive.
@@ -362,7 +366,7 @@ describe('a node that joins a cluster', () => {
     cluster.kill('replica2');
     await time.settle(cluster.join('replica5', 'replica1'));
     await time.settle(cluster.boot('replica2'));
-    const sees = (node: string, other: string) => cluster.engine(node).links.isLive(other);
+    const sees = (node: string, other: string) => cluster.engine(node).parts.links.isLive(other);
     await time.until(() => sees('replica2', 'replica5') && sees('replica5', 'replica2'), 5_000, 50);
     for (const node of cluster.names) cluster.kill(node);
     await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
@@ -374,14 +378,14 @@ describe('a node that joins a cluster', () => {
 describe('an old value of a token being streamed', () => {
   it('stays readable below the closed timestamp while another replica is unreachable', async () => {
     const cluster = await filled();
-    const { gcThresholds } = cluster.engine('replica0');
+    const { gcThresholds } = cluster.engine('replica0').parts;
     const { time, network } = cluster;
     // Simulate a completed GC round: every record is below the closed timestamp.
     const clock = BigInt(Math.floor(cluster.host('replica0').realtimeMs())) << 16n;
     assert.equal(gcThresholds.closedTimestampOf(8), 0n);
     for (const node of cluster.names) {
       await time.settle(
-        cluster.engine(node).gcThresholds.setClosedTimestamps(everyToken, () => clock),
+        cluster.engine(node).parts.gcThresholds.setClosedTimestamps(everyToken, () => clock),
       );
     }
     // Key 8 goes from replicas 0, 1 and 2 to 3, 4 and 0. Replica 3 copies nothing from replica 1.

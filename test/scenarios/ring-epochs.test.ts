@@ -13,7 +13,7 @@ const start = () => SimulatedCluster.start({ nodes: 5, isDurable: true });
 /** Makes all tokens joint at once. */
 async function makeJoint(cluster: SimulatedCluster): Promise<void> {
   await cluster.changeRing('replica1', () => turned);
-  const { ringChanges } = cluster.engine('replica1');
+  const { ringChanges } = cluster.engine('replica1').parts;
   await ringChanges.decide((ring) => advanceChange(ring, tokenCount, () => false));
 }
 
@@ -45,7 +45,7 @@ describe('a request that encounters a newer ring epoch', () => {
     assert.equal(explanation?.ringEpoch, 3);
     await time.advance(300);
     for (const node of cluster.names) {
-      const held = cluster.engine(node).storage.versionOf(Uint8Array.of(7));
+      const held = cluster.engine(node).parts.storage.versionOf(Uint8Array.of(7));
       assert.deepEqual(held, version, node);
     }
   });
@@ -57,7 +57,7 @@ describe('a request that encounters a newer ring epoch', () => {
     await cluster.time.settle(makeJoint(cluster));
     const { isApplied } = await cluster.writeIf('replica4', 7, add);
     assert.ok(isApplied);
-    await cluster.time.settle(cluster.engine('replica2').ringChanges.decide(abortChange));
+    await cluster.time.settle(cluster.engine('replica2').parts.ringChanges.decide(abortChange));
     await cluster.writeIf('replica4', 7, add);
     assert.equal(await cluster.get('replica2', 7), '5');
   });

@@ -16,7 +16,7 @@ describe('a steady stream of short-lived keys', () => {
     let slowestMs = 0;
     const write = async (key: Uint8Array, change: ConditionalChange) => {
       const beganMs = time.nowMs;
-      const { coordinator } = cluster.engine(random.pick(names));
+      const { coordinator } = cluster.engine(random.pick(names)).parts;
       const request = { key, level: 'QUORUM', timeoutMs: 5_000, isExplained: false } as const;
       const result = await coordinator.writeIf({ ...request, change });
       slowestMs = Math.max(slowestMs, time.nowMs - beganMs);
@@ -41,7 +41,7 @@ describe('a steady stream of short-lived keys', () => {
     const held: number[] = [];
     for (let minute = 0; minute < 60; minute++) {
       await time.advance(minuteMs);
-      held.push(Math.max(...names.map((node) => cluster.engine(node).storage.entryCount())));
+      held.push(Math.max(...names.map((node) => cluster.engine(node).parts.storage.entryCount())));
     }
     assert.deepEqual(failures, []);
     assert.ok(slowestMs < 1_000, `a write took ${slowestMs} ms`);
@@ -50,7 +50,7 @@ describe('a steady stream of short-lived keys', () => {
     assert.ok(late <= 1.2 * early, `records after each minute: ${held.join(' ')}`);
     assert.ok(late < (15 * minuteMs) / everyMs, `records after each minute: ${held.join(' ')}`);
     await time.advance(15 * minuteMs);
-    const left = names.map((node) => cluster.engine(node).storage.entryCount());
+    const left = names.map((node) => cluster.engine(node).parts.storage.entryCount());
     assert.deepEqual(left, [0, 0, 0]);
   });
 });

@@ -112,7 +112,7 @@ describe('a change of the replication factor', () => {
     await cluster.put('replica0', key, 'value', 'ALL');
     await setReplicationFactor(cluster, 5);
     await untilReplicas(cluster, 5);
-    await time.settle(cluster.engine('replica0').ringChanges.decide(abortChange));
+    await time.settle(cluster.engine('replica0').parts.ringChanges.decide(abortChange));
     await time.until(() => cluster.isRingSettled(), 60_000, 100);
     assert.deepEqual([cluster.ring.replicationFactor, holders()], [3, 3]);
     await setReplicationFactor(cluster, 5);

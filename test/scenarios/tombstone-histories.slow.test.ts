@@ -97,7 +97,7 @@ async function run(seed: number) {
       const kind = random.below(6);
       if (!cluster.isUp(victim)) continue;
       if (kind === 0) {
-        purged += cluster.engine(victim).tombstoneGc.removed;
+        purged += cluster.engine(victim).parts.tombstoneGc.removed;
         cluster.kill(victim);
         await sleep(random.below(1_000));
         await boot(victim);
@@ -127,7 +127,7 @@ async function run(seed: number) {
   const clients = cluster.names.flatMap((node) => [client(node), client(node)]);
   const nemesis = seed % 3 === 0 ? [disturbances(), lostDisks()] : [disturbances()];
   await time.settle(Promise.all([...clients, ...nemesis]), 2 * durationMs);
-  for (const node of cluster.names) purged += cluster.engine(node).tombstoneGc.removed;
+  for (const node of cluster.names) purged += cluster.engine(node).parts.tombstoneGc.removed;
   const { calls } = recorder;
   const withFloors = calls.filter(({ version }) => isFloor(version)).length;
   const violations = [...problemsOf(calls), ...[...callsByKey(calls).values()].flatMap(hiddenIn)];

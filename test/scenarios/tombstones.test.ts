@@ -16,17 +16,17 @@ function start(options: SimulatedClusterOptions = {}): Promise<SimulatedCluster>
 }
 
 const records = (cluster: SimulatedCluster, node: string) =>
-  cluster.engine(node).storage.entryCount();
+  cluster.engine(node).parts.storage.entryCount();
 
 const areGone = (cluster: SimulatedCluster) =>
   cluster.names.every((node) => records(cluster, node) === 0);
 
 /** Raises the token's GC threshold by deleting another key and waiting for its purge. */
 async function raiseFloors(cluster: SimulatedCluster, other: Uint8Array): Promise<void> {
-  const { coordinator } = cluster.engine('replica3');
+  const { coordinator } = cluster.engine('replica3').parts;
   const request = { key: other, level: 'QUORUM', timeoutMs: 2_000, isExplained: false } as const;
   await cluster.time.settle(coordinator.write({ ...request, value: undefined }));
-  const isGone = (node: string) => cluster.engine(node).storage.get(other) === undefined;
+  const isGone = (node: string) => cluster.engine(node).parts.storage.get(other) === undefined;
   await cluster.time.until(() => holders.every(isGone), anyTime);
 }
 
@@ -85,7 +85,7 @@ describe('old tombstones', () => {
     await cluster.delete('replica3', 8);
     await cluster.time.until(() => records(cluster, 'replica0') === 2, anyTime);
     assert.equal(await cluster.get('replica1', 6, 'ALL'), 'stays');
-    assert.notEqual(cluster.engine('replica0').storage.get(Uint8Array.of(8)), undefined);
+    assert.notEqual(cluster.engine('replica0').parts.storage.get(Uint8Array.of(8)), undefined);
     assert.equal(cluster.gcThresholdOf('replica0', 9), 0n);
     await cluster.time.until(() => records(cluster, 'replica0') === 1, anyTime);
     assert.equal(cluster.held('replica2', 6), 'stays');
@@ -132,8 +132,8 @@ describe('old tombstones', () => {
     const cluster = await start();
     await cluster.delete('replica3', 7);
     for (let seconds = 0; seconds < 60; seconds++) {
-      const { backlog } = cluster.engine('replica3');
-      await cluster.time.settle(backlog.mark('replica2', TokenSet.of([7])));
+      const { backlog } = cluster.engine('replica3').parts;
+      await cluster.time.settle(backlog.dirty.mark('replica2', TokenSet.of([7])));
       await cluster.time.advance(1_000);
     }
     assert.equal(cluster.gcThresholdOf('replica0', 7), 0n);
@@ -143,7 +143,7 @@ describe('old tombstones', () => {
   it('are kept while a non-replica holds an older hint', async () => {
     const cluster = await start();
     await cluster.delete('replica3', 7);
-    const { backlog } = cluster.engine('replica3');
+    const { backlog } = cluster.engine('replica3').parts;
     const asked = new Set<boolean>();
     backlog.isClear = (tokens) => {
       asked.add(tokens.has(7));
@@ -164,11 +164,11 @@ describe('old tombstones', () => {
     await cluster.delete('replica3', 7);
     await cluster.time.advance(20_000);
     cluster.disk('replica1').flipRecord(key, 1);
-    await assert.rejects(async () => cluster.engine('replica1').storage.get(key));
+    await assert.rejects(async () => cluster.engine('replica1').parts.storage.get(key));
     await cluster.time.advance(28_000);
     assert.equal(cluster.gcThresholdOf('replica0', 7), 0n);
     await cluster.time.until(() => areGone(cluster), anyTime);
-    assert.deepEqual(cluster.engine('replica1').storage.corruptKeys(), []);
+    assert.deepEqual(cluster.engine('replica1').parts.storage.corrupt.keys(), []);
   });
 });
 
@@ -179,7 +179,9 @@ describe('below the GC threshold', () => {
     await cluster.delete('replica3', 7);
     await cluster.time.until(() => areGone(cluster), anyTime);
     const value = { kind: 'text', bytes: Buffer.from('old') } as const;
-    cluster.engine('replica3').backlog.keep('replica0', key, { version: old.version, value });
+    cluster
+      .engine('replica3')
+      .parts.backlog.hints.keep('replica0', key, { version: old.version, value });
     await cluster.time.until(() => cluster.hints('replica3', 'replica0') === 0, 30_000);
     assert.equal(cluster.held('replica0', 7), undefined);
     assert.equal(await cluster.get('replica0', 7, 'ONE'), undefined);
@@ -193,15 +195,15 @@ describe('below the GC threshold', () => {
     const cluster = await start({ mode: 'BOTH' });
     const { version } = await cluster.put('replica3', 7, 'x', 'ALL');
     await raiseFloors(cluster, Uint8Array.of(7, 1));
-    await cluster.time.settle(cluster.engine('replica0').storage.remove([{ key, version }]));
+    await cluster.time.settle(cluster.engine('replica0').parts.storage.remove([{ key, version }]));
     for (const node of cluster.names) {
       const text = await cluster.get(node, 7).catch(({ code }) => code);
       assert.ok(text === 'x' || text === 'REPLICA_FAILURE', text);
       await cluster.time.advance(3_000);
     }
     assert.deepEqual([cluster.held('replica1', 7), cluster.held('replica2', 7)], ['x', 'x']);
-    const { backlog } = cluster.engine('replica1');
-    await cluster.time.settle(backlog.mark('replica0', TokenSet.of([7])));
+    const { backlog } = cluster.engine('replica1').parts;
+    await cluster.time.settle(backlog.dirty.mark('replica0', TokenSet.of([7])));
     await cluster.time.until(() => cluster.held('replica0', 7) === 'x');
     assert.equal(await cluster.get('replica0', 7), 'x');
   });

@@ -16,7 +16,7 @@ async function start() {
   const { time } = cluster;
   const client = await time.settle(connectClient(cluster, { coordinator: by, timeoutMs: 10_000 }));
   const run = <T>(promise: Promise<T>) => time.settle(promise);
-  const { coordinator } = cluster.engine(by);
+  const { coordinator } = cluster.engine(by).parts;
   /** Runs an Expire, and `between` after its read. */
   const expireAround = (between: () => Promise<unknown>, timeoutMs = 10_000) => {
     const keys = {
@@ -60,7 +60,9 @@ describe('Expire', () => {
     const change = { kind: 'write', condition: { kind: 'absent' }, value: undefined } as const;
     const request = { key, level: 'QUORUM', isExplained: false, timeoutMs: 2_000 } as const;
     await run(
-      cluster.engine('replica1').coordinator.writeIf({ ...request, change, forcesPromise: true }),
+      cluster
+        .engine('replica1')
+        .parts.coordinator.writeIf({ ...request, change, forcesPromise: true }),
     );
     await time.advance(20);
     const result = await expireAround(async () => {
@@ -69,7 +71,8 @@ describe('Expire', () => {
     assert.equal(result.isApplied, false);
     await time.advance(45_000);
     assert.equal(await run(client.exists('k')), false);
-    for (const node of cluster.names) assert.equal(cluster.engine(node).storage.proposalCount(), 0);
+    for (const node of cluster.names)
+      assert.equal(cluster.engine(node).parts.storage.proposals.count, 0);
   });
 
   it('applies to a concurrent put, and respects a concurrent delete', async () => {
@@ -131,7 +134,7 @@ describe('a put with an expiry time', () => {
     const options = { ifAbsent: true, expireTimeMs: nowMs() + 5_000, consistency: 'ALL' } as const;
     await run(client.put('lock:a', 'holder', options));
     const lock = encodeText('lock:a');
-    const duration = leaseDurationOf(lock, cluster.engine(by).storage.get(lock));
+    const duration = leaseDurationOf(lock, cluster.engine(by).parts.storage.get(lock));
     assert.deepEqual(duration, { ms: 5_000, isExact: true });
   });
 });

@@ -56,7 +56,7 @@ describe('an idle node with unhealthy storage', () => {
 
       assert.match(errors.join(), cause);
       for (const node of cluster.names) assert.match((await summaryOf(cluster, node)).state, cause);
-      const { healthMonitor } = cluster.engine('replica0');
+      const { healthMonitor } = cluster.engine('replica0').parts;
       assert.match(healthMonitor.unavailability('ONE')?.message ?? '', cause);
       await assert.rejects(cluster.put('replica0', 7, 'x'), { code: 'NODE_NOT_READY' });
       for (let count = 1; count <= 20; count++) {
@@ -68,7 +68,7 @@ describe('an idle node with unhealthy storage', () => {
       end(fileSystem);
       await time.advance(noticeMsMax);
       await time.until(() => cluster.owesNothing(), 30_000, 500);
-      const { value } = cluster.engine('replica0').storage.get(Buffer.from('7')) ?? {};
+      const { value } = cluster.engine('replica0').parts.storage.get(Buffer.from('7')) ?? {};
       assert.equal(value && textOf(value), '20');
       await cluster.put('replica0', 7, 'recovered', 'ALL');
       assert.equal((await summaryOf(cluster, 'replica1')).tone, 'good');

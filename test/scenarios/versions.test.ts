@@ -74,7 +74,7 @@ describe('a clock that is 60 s ahead for 100 ms', () => {
     const cluster = await SimulatedCluster.start();
     cluster.host('replica0').skewMs = 60_000;
     await cluster.time.advance(3_000);
-    assert.equal(cluster.engine('replica0').clockMonitor.verdict(reading(cluster)), 'apart');
+    assert.equal(cluster.engine('replica0').parts.clockMonitor.verdict(reading(cluster)), 'apart');
     for (const level of ['ONE', 'QUORUM', 'ALL'] as const) {
       assert.equal(await codeOf(cluster.put('replica0', 7, 'x', level)), 'CLOCK_SKEW');
       assert.equal(await codeOf(cluster.put('replica1', 7, level, level)), 'OK');

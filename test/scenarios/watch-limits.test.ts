@@ -20,7 +20,7 @@ function open(cluster: SimulatedCluster, prefix: string, position?: Uint8Array) 
   const messages: WatchEvents[] = [];
   const watch = { messages, error: undefined as string | undefined, cancel: () => {} };
   const query = { range: rangeOfPrefix(encodeText(prefix)), includesCurrent: true, position };
-  const events = cluster.engine('replica0').watches.watch(query, (cancel) => {
+  const events = cluster.engine('replica0').parts.watches.watch(query, (cancel) => {
     watch.cancel = cancel;
   });
   (async () => {

@@ -35,7 +35,7 @@ describe('a planned restart', () => {
       for (const [step, node] of [...cluster.names, ...cluster.names].entries()) {
         await restart(cluster, node);
         await time.until(() =>
-          cluster.names.every((one) => cluster.engine(node).links.isLive(one)),
+          cluster.names.every((one) => cluster.engine(node).parts.links.isLive(one)),
         );
         await time.advance(300);
         await time.settle(client.put(`config:new${step}`, 'x'));
@@ -62,7 +62,7 @@ describe('a planned restart', () => {
     const query = { range: everything, includesCurrent: false, position: undefined };
     const times: number[] = [];
     const watching = (async () => {
-      for await (const { position } of cluster.engine('replica0').watches.watch(query)) {
+      for await (const { position } of cluster.engine('replica0').parts.watches.watch(query)) {
         times.push(Number(Buffer.from(position).toString().split(' ')[2]));
       }
     })();

@@ -86,7 +86,7 @@ describe('a watch', () => {
 
   it('is rejected beyond 1,000 watched keys, and frees its resources when cancelled', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 1 });
-    const { watches } = cluster.engine('replica0');
+    const { watches } = cluster.engine('replica0').parts;
     const cancels: (() => void)[] = [];
     const opened: AsyncIterator<unknown>[] = [];
     const open = (key: string) => {
@@ -233,7 +233,7 @@ describe('a watch', () => {
     const replicas = cluster.replicasOf(Uint8Array.of(7));
     for (const node of replicas) {
       // Simulate a delete whose tombstone has been garbage-collected.
-      const { gcThresholds, storage } = cluster.engine(node);
+      const { gcThresholds, storage } = cluster.engine(node).parts;
       await cluster.time.settle(storage.remove([{ key: Uint8Array.of(7), version }]));
       await cluster.time.settle(gcThresholds.setClosedTimestamps([7], () => version.clock + 1n));
       await cluster.time.settle(gcThresholds.raise([7], () => version.clock + 1n));

@@ -39,7 +39,9 @@ it('bounds the tombstones of a queue at ten jobs a second by default', async (co
       const puts = jobs.slice(from, from + 10).map((key) => client.put(key, 'job'));
       await time.settle(Promise.all([...puts, time.sleep(1_000)]));
     }
-    const held = cluster.names.map((node) => cluster.engine(node).storage.keys(range, 1e6).length);
+    const held = cluster.names.map(
+      (node) => cluster.engine(node).parts.storage.keys(range, 1e6).length,
+    );
     const scanned = await countScanned(cluster, async () => {
       assert.deepEqual(await firstKeys(client, 'job:0'), ['job:0z', 'job:0z']);
     });

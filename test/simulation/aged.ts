@@ -131,7 +131,7 @@ class AgedRun {
     const cluster = this.#cluster;
     const node = cluster.random.pick(this.#running());
     if (cluster.isUp('replica0')) {
-      const { gcThresholds, antiEntropy, scrubber } = cluster.engine('replica0');
+      const { gcThresholds, antiEntropy, scrubber } = cluster.engine('replica0').parts;
       this.#activity['tombstone GC'].add(
         Buffer.from(gcThresholds.newest.toBytes()).toString('hex'),
       );
@@ -177,7 +177,7 @@ class AgedRun {
     for (const node of cluster.names) {
       const { length } = cluster
         .engine(node)
-        .storage.keys(rangeOfPrefix(Buffer.from('session/')), 10_000);
+        .parts.storage.keys(rangeOfPrefix(Buffer.from('session/')), 10_000);
       if (length > 0) this.#prober.problems.push(`${node} still stores ${length} ended sessions`);
     }
   }

@@ -200,7 +200,7 @@ export async function takeSnapshots(
   const { epoch, nodes } = cluster.ring;
   const directory = `/snapshot-${cluster.time.nowMs}`;
   const snapshots = new Map<string, FolderCopy>();
-  const hasRing = (node: string) => cluster.engine(node).ring.current.epoch === epoch;
+  const hasRing = (node: string) => cluster.engine(node).parts.ring.current.epoch === epoch;
   for (const node of nodes) {
     if (!cluster.joined.includes(node) || !hasRing(node)) return undefined;
     await cluster.ask(node, async (handlers) => {

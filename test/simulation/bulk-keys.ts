@@ -36,7 +36,7 @@ export class BulkKeys {
       records.push({ key, record: { version, value: textValue(`value ${index}`) } });
     }
     const writes = [...byReplica(cluster, records)].map(([node, held]) =>
-      cluster.engine(node).storage.applyBatch(held),
+      cluster.engine(node).parts.storage.applyBatch(held),
     );
     if (count > 0) await time.settle(Promise.all(writes));
     return new BulkKeys(cluster, records);
@@ -45,7 +45,7 @@ export class BulkKeys {
   /** One message per replica that lacks a key or holds another record. The cluster must be quiescent. */
   problems(): string[] {
     return [...byReplica(this.#cluster, this.#records)].flatMap(([node, expected]) => {
-      const { storage } = this.#cluster.engine(node);
+      const { storage } = this.#cluster.engine(node).parts;
       const wrong = expected.filter(({ key, record }) => !isSame(storage.get(key), record));
       const [first] = wrong;
       if (first === undefined) return [];

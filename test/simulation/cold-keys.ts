@@ -76,13 +76,13 @@ export class ColdKeys {
     const isIntact = (node: string) =>
       cluster.names.includes(node) &&
       cluster.isUp(node) &&
-      cluster.engine(node).rebuild?.status().isOver !== false;
+      cluster.engine(node).parts.rebuild?.status().isOver !== false;
     for (const [text, version] of this.#acknowledged) {
       const key = encodeText(text);
       const replicas = ring.preferenceList(ring.partitioner.tokenOf(key));
       if (this.problems.length > 0 || !replicas.every(isIntact)) continue;
       const holders = replicas.filter(
-        (node) => formatVersion(cluster.engine(node).storage.versionOf(key)) >= version,
+        (node) => formatVersion(cluster.engine(node).parts.storage.versionOf(key)) >= version,
       );
       if (holders.length >= intersectingCount(replicas.length)) continue;
       this.problems.push(

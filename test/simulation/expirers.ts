@@ -93,7 +93,7 @@ export class Expirers {
   async #ask(by: string, ttlMs: number | undefined, timeoutMs: number): Promise<Outcome> {
     const request = { key, level: 'QUORUM', isExplained: false, ttlMs, timeoutMs } as const;
     try {
-      const result = await this.#cluster.engine(by).coordinator.expire(request);
+      const result = await this.#cluster.engine(by).parts.coordinator.expire(request);
       if (!result.isApplied) {
         return {
           outcome: 'ok',

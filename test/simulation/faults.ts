@@ -255,7 +255,7 @@ export class Faults {
     const wish = (ring: Ring) => (isDone(ring) ? undefined : abortChange(ring));
     this.#cluster
       .engine(node)
-      .ringChanges.decide(wish)
+      .parts.ringChanges.decide(wish)
       .catch(() => undefined);
   }
 

@@ -86,7 +86,7 @@ export class Listers {
     query: Pick<ListQuery, 'range' | 'isReverse' | 'limit'>,
   ): Promise<readonly PackedRecord[]> {
     const host = this.#cluster.host(by);
-    const { coordinator } = this.#cluster.engine(by);
+    const { coordinator } = this.#cluster.engine(by).parts;
     const page: PackedRecord[] = [];
     const parts = coordinator.list({ ...query, isKeysOnly: false, level: 'QUORUM' });
     for await (const entries of parts) page.push(...entries);

@@ -148,7 +148,7 @@ class LivenessRun {
     );
     await time.settle(client.close());
     const tokens = await this.#makeGcDue(
-      names.flatMap((node) => cluster.engine(node).storage.keys(everything, 1_000)),
+      names.flatMap((node) => cluster.engine(node).parts.storage.keys(everything, 1_000)),
     );
     const isAged = (token: number) =>
       cluster.gcThresholdOf(cluster.ring.ownerOf(token), token) > 0n;
@@ -177,7 +177,7 @@ class LivenessRun {
       const request = { key, level: 'ALL', timeoutMs: 5_000, isExplained: false } as const;
       return this.#cluster
         .engine('replica0')
-        .coordinator.write({ ...request, value: textValue('session'), ttlMs: 1 });
+        .parts.coordinator.write({ ...request, value: textValue('session'), ttlMs: 1 });
     });
     await time.settle(Promise.all([...writes, time.sleep(1_500)]));
     time.skip(gcDueMs, 1_500 + 4 * this.#profile.roundTripMs);
@@ -201,7 +201,7 @@ class LivenessRun {
     const load = this.#clients.run();
     if (!endsInGcRound) return time.advance(durationMs).then(() => ({ load }));
     const isInRound = (node: string) => {
-      const gcThresholds = cluster.isUp(node) ? cluster.engine(node).gcThresholds : undefined;
+      const gcThresholds = cluster.isUp(node) ? cluster.engine(node).parts.gcThresholds : undefined;
       return tokens.some(
         (token) => gcThresholds?.closedTimestampOf(token) !== gcThresholds?.gcThresholdOf(token),
       );

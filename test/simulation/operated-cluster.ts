@@ -49,7 +49,7 @@ export class OperatedCluster extends SimulatedCluster {
 
   /** The running nodes that have a cluster ID. */
   get joined(): readonly string[] {
-    return this.names.filter((node) => this.isUp(node) && this.engine(node).links.isJoined);
+    return this.names.filter((node) => this.isUp(node) && this.engine(node).parts.links.isJoined);
   }
 
   /** The cluster IDs that running nodes have. */
@@ -64,7 +64,7 @@ export class OperatedCluster extends SimulatedCluster {
 
   /** Whether a running node asks for `--join` and was started without it. */
   waitsForSeed(node: string): boolean {
-    return this.#toldToJoin.has(node) && this.isUp(node) && !this.engine(node).links.isJoined;
+    return this.#toldToJoin.has(node) && this.isUp(node) && !this.engine(node).parts.links.isJoined;
   }
 
   /** Decides whether a founder's next start passes `--join`, regardless of what it asked for. */
@@ -86,7 +86,7 @@ export class OperatedCluster extends SimulatedCluster {
       const { addresses, disk } = this.#resourcesOf(node);
       const cluster = { clusterName: simulatedClusterName, clusterId: () => '', addresses };
       const handlers = clusterHandlers(
-        { ...engine.context, ...engine, snapshots: disk.snapshots },
+        { ...engine.context, ...engine.parts, snapshots: disk.snapshots },
         {
           ...cluster,
           mode: 'BOTH',
@@ -167,7 +167,8 @@ export class OperatedCluster extends SimulatedCluster {
     const seed = named ?? (members.length > 0 ? this.random.pick(members) : undefined);
     if (seed === undefined) throw unreachable();
     const response = await this.#onNode(seed, () => {
-      const { context, links, ringChanges } = this.engine(seed);
+      const { context, parts } = this.engine(seed);
+      const { links, ringChanges } = parts;
       const { addresses, clusterName, disk } = this.#resourcesOf(seed);
       const admission = new JoinAdmission({
         ...{ ...context, addresses, clusterName, links, ringChanges },

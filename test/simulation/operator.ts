@@ -215,7 +215,8 @@ export class Operator {
     const { joined, ring } = this.#cluster;
     const current = joined.filter(
       (node) =>
-        this.#cluster.engine(node).ring.current.epoch === ring.epoch && ring.nodes.includes(node),
+        this.#cluster.engine(node).parts.ring.current.epoch === ring.epoch &&
+        ring.nodes.includes(node),
     );
     if (current.length === 0) return Promise.reject(new QuorateError('NODE_NOT_READY'));
     const defaults = { node: '', replaced: '', first: 0, last: 0, planId: '', without: '' };
@@ -230,7 +231,7 @@ export class Operator {
     const cluster = this.#cluster;
     const { change, epoch, nodes } = cluster.ring;
     const hasRing = (node: string) =>
-      cluster.joined.includes(node) && cluster.engine(node).ring.current.epoch === epoch;
+      cluster.joined.includes(node) && cluster.engine(node).parts.ring.current.epoch === epoch;
     return change === undefined && nodes.every(hasRing);
   }
 
@@ -264,7 +265,7 @@ export class Operator {
   #isBootstrapped(node: string): boolean {
     return (
       this.#cluster.joined.includes(node) &&
-      this.#cluster.engine(node).rebuild?.status().isOver !== false
+      this.#cluster.engine(node).parts.rebuild?.status().isOver !== false
     );
   }
 

@@ -53,7 +53,7 @@ export async function missingWrites(
       if (cluster.joined.length === 0) continue;
       const node = cluster.random.pick(cluster.joined);
       const read = await cluster
-        .ask(node, () => cluster.engine(node).coordinator.get(request))
+        .ask(node, () => cluster.engine(node).parts.coordinator.get(request))
         .catch(rethrowUnlessFailedRequest);
       if (!read) continue;
       const found = read.record?.value && formatVersion(read.record.version);
@@ -77,12 +77,13 @@ export async function unrebuiltWrites(
   acknowledged: Acknowledged,
 ): Promise<string[]> {
   const isServing = () =>
-    cluster.joined.includes(node) && cluster.engine(node).links.replicaStatusOf(node).servesReads;
+    cluster.joined.includes(node) &&
+    cluster.engine(node).parts.links.replicaStatusOf(node).servesReads;
   while (!isServing()) await cluster.time.sleep(retryMs);
   if (cluster.ring.change !== undefined) return [];
   return [...acknowledged].flatMap(([name, version]) => {
     const key = encodeText(name);
-    const record = cluster.engine(node).storage.get(key);
+    const record = cluster.engine(node).parts.storage.get(key);
     const isHeld = record !== undefined && formatVersion(record.version) >= version;
     return isHeld || !cluster.replicasOf(key).includes(node)
       ? []

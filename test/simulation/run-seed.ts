@@ -181,9 +181,9 @@ export async function quieten(
 
 function isBootstrapped(cluster: SimulatedCluster, node: string): boolean {
   if (!cluster.isUp(node)) return false;
-  const { rebuild, storage } = cluster.engine(node);
-  const isHealed = rebuild?.status().isOver !== false && storage.corruptKeys().length === 0;
-  return isHealed && storage.proposalCount() === 0;
+  const { rebuild, storage } = cluster.engine(node).parts;
+  const isHealed = rebuild?.status().isOver !== false && storage.corrupt.size === 0;
+  return isHealed && storage.proposals.count === 0;
 }
 
 /** One message for each key whose replicas differ. */
@@ -199,7 +199,7 @@ function differences(cluster: SimulatedCluster, keys: readonly Uint8Array[]): st
 function heldBy(cluster: SimulatedCluster, node: string, key: Uint8Array): string {
   if (!cluster.isUp(node)) return `nothing, for ${node} is down`;
   try {
-    const record = cluster.engine(node).storage.get(key);
+    const record = cluster.engine(node).parts.storage.get(key);
     if (record === undefined) return '';
     const { version, value } = record;
     return `${formatVersion(version)} ${value === undefined ? 'deleted' : textOf(value)}`;

@@ -21,7 +21,7 @@ export async function statusProblems(
   if (!cluster.isUp(node) && mayExit) return [];
   const status = await statusOf(cluster, node);
   const { tone, state, effect } = summarizeHealth(status);
-  const isReady = cluster.engine(node).healthMonitor.unavailability('QUORUM') === undefined;
+  const isReady = cluster.engine(node).parts.healthMonitor.unavailability('QUORUM') === undefined;
   if (isReady !== (failure === undefined)) {
     return [
       `${node} is ${isReady ? `ready, but ${failure?.reason}` : 'not ready, but its requests succeed'}`,
@@ -32,6 +32,6 @@ export async function statusProblems(
   if (failure !== undefined) return isReassuring ? [`${summary}, but ${failure.reason}`] : [];
   const hasRecentFailures = status.nodes.some(({ health }) => health?.failing.length);
   if (tone === 'bad' && !hasRecentFailures) return [`${summary}, but its requests succeed`];
-  const dead = cluster.engine(node).ring.current.owners.find((owner) => !cluster.isUp(owner));
+  const dead = cluster.engine(node).parts.ring.current.owners.find((owner) => !cluster.isUp(owner));
   return isReassuring && dead !== undefined ? [`${summary}, but ${dead} is dead`] : [];
 }

@@ -33,7 +33,7 @@ export class Watchers {
   async problems(keys: readonly Uint8Array[]): Promise<readonly string[]> {
     const { time } = this.#cluster;
     const [node = ''] = this.#cluster.names;
-    const { coordinator, links, ring } = this.#cluster.engine(node);
+    const { coordinator, links, ring } = this.#cluster.engine(node).parts;
     const problems: string[] = [];
     for (const [index, { client, range }] of this.#watching.entries()) {
       const complain = (problem: string) => problems.push(`watcher ${index}: ${problem}`);

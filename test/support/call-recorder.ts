@@ -121,7 +121,7 @@ export class CallRecorder {
 
   #copiesOf(key: Uint8Array): HeldCopy[] {
     return this.#cluster.replicasOf(key).map((node) => {
-      const { storage, gcThresholds, ring } = this.#cluster.engine(node);
+      const { storage, gcThresholds, ring } = this.#cluster.engine(node).parts;
       const record = storage.get(key);
       const threshold = gcThresholds.gcThresholdOf(ring.current.partitioner.tokenOf(key));
       const version = formatVersion(record?.version ?? thresholdVersion(threshold));
@@ -136,7 +136,7 @@ export class CallRecorder {
     text: string | undefined,
     identity: Pick<ConditionalRequest, 'requestId' | 'attempt'>,
   ): Promise<Heard> {
-    const { coordinator } = this.#cluster.engine(by);
+    const { coordinator } = this.#cluster.engine(by).parts;
     const { nowMs } = this.#cluster.time;
     const value = text === undefined ? undefined : textValue(text);
     const change: ConditionalChange =
@@ -177,7 +177,7 @@ export class CallRecorder {
     { by, key, kind, level = 'QUORUM', timeoutMs, ttlMs }: WantedCall,
     text: string | undefined,
   ): Promise<Heard> {
-    const { coordinator } = this.#cluster.engine(by);
+    const { coordinator } = this.#cluster.engine(by).parts;
     const request = { key, level, timeoutMs, isExplained: false };
     try {
       if (kind === 'get') {

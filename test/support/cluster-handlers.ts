@@ -5,7 +5,7 @@ import type { SimulatedCluster } from './simulated-cluster.ts';
 export function handlersOf(cluster: SimulatedCluster, node: string) {
   const engine = cluster.engine(node);
   return clusterHandlers(
-    { ...engine.context, ...engine, snapshots: undefined },
+    { ...engine.context, ...engine.parts, snapshots: undefined },
     {
       clusterName: 'simulated',
       clusterId: () => '',

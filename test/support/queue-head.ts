@@ -16,7 +16,7 @@ export async function firstKey(items: AsyncIterable<object>): Promise<unknown> {
 /** Runs `work` and counts the records that all replicas scan for it. */
 export async function countScanned(cluster: SimulatedCluster, work: () => Promise<unknown>) {
   let scanned = 0;
-  const storages = cluster.names.map((node) => cluster.engine(node).storage);
+  const storages = cluster.names.map((node) => cluster.engine(node).parts.storage);
   for (const storage of storages) {
     const visit = storage.visit.bind(storage);
     storage.visit = (walk, isWanted, onRecord) =>

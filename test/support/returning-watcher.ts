@@ -15,7 +15,7 @@ export class ReturningWatcher {
     this.#prefix = prefix;
   }
 
-  async catchUp({ watches }: Engine): Promise<void> {
+  async catchUp({ parts: { watches } }: Engine): Promise<void> {
     const range = rangeOfPrefix(encodeText(this.#prefix));
     for await (const event of watches.watch({
       range,

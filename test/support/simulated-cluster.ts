@@ -175,7 +175,7 @@ export class SimulatedCluster {
 
   /** Adds a new node to the ring and starts it. The caller must advance time. */
   async join(node: string, by: string): Promise<void> {
-    const { ringChanges } = this.engine(by);
+    const { ringChanges } = this.engine(by).parts;
     await ringChanges.decide((ring) => {
       return ring.nodes.includes(node)
         ? undefined
@@ -216,7 +216,7 @@ export class SimulatedCluster {
       },
     );
     this.#running.set(node, { host, engine });
-    this.network.attach(node, { host, accept: (channel) => engine.links.accept(channel) });
+    this.network.attach(node, { host, accept: (channel) => engine.parts.links.accept(channel) });
     return engine;
   }
 
@@ -286,7 +286,7 @@ export class SimulatedCluster {
     level: ConsistencyLevel = 'QUORUM',
   ): Promise<WriteResult> {
     const request = { key: Uint8Array.of(key), level, timeoutMs: 2_000, isExplained: true, ttlMs };
-    const { coordinator } = this.engine(node);
+    const { coordinator } = this.engine(node).parts;
     return this.time.settle(coordinator.write({ ...request, value: textValue(text) }));
   }
 
@@ -313,7 +313,7 @@ export class SimulatedCluster {
     timeoutMs: number,
   ): Promise<WriteResult> {
     const request = { key: Uint8Array.of(key), level, timeoutMs, isExplained: true, value };
-    return this.engine(node).coordinator.write(request);
+    return this.engine(node).parts.coordinator.write(request);
   }
 
   /** Makes a conditional write. */
@@ -334,7 +334,7 @@ export class SimulatedCluster {
     options: Partial<ConditionalRequest> = {},
   ): Promise<ConditionalResult> {
     const request = { key: Uint8Array.of(key), level: 'QUORUM', timeoutMs: 2_000 } as const;
-    const { coordinator } = this.engine(node);
+    const { coordinator } = this.engine(node).parts;
     return coordinator.writeIf({ ...request, isExplained: false, change, ...options });
   }
 
@@ -355,7 +355,7 @@ export class SimulatedCluster {
     timeoutMs: number,
   ): Promise<ReadResult> {
     const request = { key: Uint8Array.of(key), level, timeoutMs, isExplained: true };
-    return this.engine(node).coordinator.get(request);
+    return this.engine(node).parts.coordinator.get(request);
   }
 
   /** The text that a get answers; `undefined` if absent. */
@@ -370,12 +370,12 @@ export class SimulatedCluster {
 
   /** Stores a record on one node alone. */
   async give(node: string, key: Uint8Array, record: VersionedValue): Promise<void> {
-    await this.time.settle(this.engine(node).storage.applyBatch([{ key, record }]));
+    await this.time.settle(this.engine(node).parts.storage.applyBatch([{ key, record }]));
   }
 
   /** The text in a node's local storage; `undefined` if absent. */
   held(node: string, key: number): string | undefined {
-    const value = this.engine(node).storage.get(Uint8Array.of(key))?.value;
+    const value = this.engine(node).parts.storage.get(Uint8Array.of(key))?.value;
     return value && textOf(value);
   }
 
@@ -383,7 +383,7 @@ export class SimulatedCluster {
   get ring(): Ring {
     const rings = this.names
       .filter((node) => this.#running.has(node) && this.isUp(node))
-      .map((node) => this.engine(node).ring.current);
+      .map((node) => this.engine(node).parts.ring.current);
     return rings.reduce(
       (left, right) => (left.epoch <= right.epoch ? right : left),
       this.#firstRing,
@@ -392,7 +392,7 @@ export class SimulatedCluster {
 
   /** Reassigns tokens through node `by`. The caller must advance time. */
   changeRing(by: string, ownersOf: (ring: Ring) => readonly string[]): Promise<void> {
-    return this.engine(by).ringChanges.decide((ring) => {
+    return this.engine(by).parts.ringChanges.decide((ring) => {
       const change = { id: '', command: '', isPaused: false, without: [] };
       return ring.change ? undefined : beginChange(ring, { ...change, owners: ownersOf(ring) });
     });
@@ -415,7 +415,7 @@ export class SimulatedCluster {
     planOf: (ring: Ring) => RingPlan | undefined,
     without: readonly string[] = [],
   ): Promise<void> {
-    return this.engine(by).ringChanges.decide((ring) => {
+    return this.engine(by).parts.ringChanges.decide((ring) => {
       const plan = ring.change ? undefined : planOf(ring);
       if (plan === undefined) return undefined;
       const { shares: _, ...target } = plan;
@@ -427,7 +427,7 @@ export class SimulatedCluster {
   isRingSettled(): boolean {
     const { ring } = this;
     return ring.nodes.every((node) => {
-      const { storage, ring: known } = this.engine(node);
+      const { storage, ring: known } = this.engine(node).parts;
       const keys = storage.keys(everything, 10_000);
       const isOwn = (key: Uint8Array) => ring.holds(node, ring.partitioner.tokenOf(key));
       return known.current.epoch === ring.epoch && !ring.change && keys.every(isOwn);
@@ -447,18 +447,18 @@ export class SimulatedCluster {
 
   /** How many hints a node keeps for another. */
   hints(holder: string, target: string): number {
-    return this.engine(holder).backlog.hintCount(target);
+    return this.engine(holder).parts.backlog.hints.hintCount(target);
   }
 
   /** A token's GC threshold on one node; 0 if it has none. */
   gcThresholdOf(node: string, token: number): bigint {
-    return this.engine(node).gcThresholds.gcThresholdOf(token);
+    return this.engine(node).parts.gcThresholds.gcThresholdOf(token);
   }
 
   #owesNothing(holder: string): boolean {
-    const { backlog } = this.engine(holder);
+    const { backlog } = this.engine(holder).parts;
     return this.names.every(
-      (target) => backlog.hintCount(target) === 0 && backlog.dirtyTokens(target).isEmpty,
+      (target) => backlog.hints.hintCount(target) === 0 && backlog.dirty.of(target).isEmpty,
     );
   }
 

@@ -136,10 +136,10 @@ export class SimulatedConnection implements Connection {
 
   get #handlers(): Handlers {
     const engine = this.#cluster.engine(this.#node);
-    return reportingFailures(engine.healthMonitor, {
-      ...keyHandlers(engine.coordinator),
-      ...rangeHandlers(engine),
-      ...lockHandlers(engine.locks, () => ''),
+    return reportingFailures(engine.parts.healthMonitor, {
+      ...keyHandlers(engine.parts.coordinator),
+      ...rangeHandlers(engine.parts),
+      ...lockHandlers(engine.parts.locks, () => ''),
       ...handlersOf(this.#cluster, this.#node),
     });
   }

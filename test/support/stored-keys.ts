@@ -28,7 +28,7 @@ export async function storeKeys(
     .filter((node) => node !== missedBy)
     .map((node) => {
       const held = records.filter(({ key }) => ring.holds(node, ring.partitioner.tokenOf(key)));
-      return cluster.engine(node).storage.applyBatch(held);
+      return cluster.engine(node).parts.storage.applyBatch(held);
     });
   await cluster.time.settle(Promise.all([...writes, cluster.time.sleep(2)]));
 }

@@ -89,7 +89,7 @@ export class WatchingClient {
     // Without a position, the watch sends a full snapshot that omits deleted keys.
     if (this.#position === undefined) this.seen.clear();
     this.#beganMs = this.#cluster.time.nowMs;
-    const watch = this.#cluster.engine(by).watches.watch(query, (callback) => {
+    const watch = this.#cluster.engine(by).parts.watches.watch(query, (callback) => {
       cancel = callback;
     });
     const heartbeatStats = watch[Symbol.asyncIterator]();

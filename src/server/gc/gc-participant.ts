@@ -26,7 +26,9 @@ import { GcRecovery, type GcRecoveryContext } from './gc-recovery.ts';
 
 /** Dependencies of {@link GcParticipant}. */
 export interface GcParticipantContext extends GcRecoveryContext, FullDiskCopyContext {
-  readonly storage: Pick<Storage, 'versionOf' | 'doubtedKeys'>;
+  readonly storage: Pick<Storage, 'versionOf'> & {
+    readonly proposals: { readonly doubtedCount: number };
+  };
   /** The node's replica. */
   readonly replica: { readonly status: ReplicaStatus };
   readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyKeys' | 'copyTrackedKeys'>;
@@ -215,7 +217,7 @@ export class GcParticipant {
     if (clock > thresholdClock(time.realtimeMs() + clockDriftMsMax, ageMs)) return false;
     const isReplica = tokens.tokens().some((token) => ring.current.holds(node, token));
     const { status } = replica;
-    const hasNoKeysInDoubt = this.#context.storage.doubtedKeys().length === 0;
+    const hasNoKeysInDoubt = this.#context.storage.proposals.doubtedCount === 0;
     const canParticipate =
       this.#context.isDurable && status.servesReads && canStore(status, true) && hasNoKeysInDoubt;
     if (ring.current.change !== undefined || this.#wouldCollectLease(tokens, clock)) return false;

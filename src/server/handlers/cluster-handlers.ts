@@ -139,7 +139,7 @@ function describe(components: ClusterComponents, options: ClusterOptions): Descr
     clock: verdicts[clockMonitor.verdict(now)],
     entries: BigInt(storage.entryCount()),
     rebuild: rebuildToWire(components.rebuild),
-    damagedKeys: BigInt(storage.corruptKeys().length),
+    damagedKeys: BigInt(storage.corrupt.size),
     lastScrubTime: timestampToWire(components.scrubber.lastPassMs),
     lastComparisonTime: timestampToWire(components.antiEntropy.lastMs),
     warnings: [...options.warnings(), ...components.healthMonitor.warnings()],
@@ -190,8 +190,8 @@ function describeNode(
     zone: ring.current.targetZones.get(name),
     liveness: livenessOf(links, name),
     tokensOwned: ring.current.tokensOwned(name),
-    hintsWaiting: BigInt(backlog.hintCount(name)),
-    dirtyTokens: backlog.dirtyTokens(name).tokens().length,
+    hintsWaiting: BigInt(backlog.hints.hintCount(name)),
+    dirtyTokens: backlog.dirty.of(name).tokens().length,
     roundTripMilliseconds: roundMs(link?.roundTripMs),
     clockAheadMilliseconds: roundMs(clockMonitor.aheadMs(name)),
     problem: link?.problem ?? '',
@@ -245,19 +245,19 @@ function firstKeyFrom(storage: Storage, start: Uint8Array): Uint8Array | undefin
 
 function listHints(components: ClusterComponents): ListHintsResponse {
   const { node, backlog, ring } = components;
-  const isShown = (name: string) => name !== node || !backlog.dirtyTokens(name).isEmpty;
+  const isShown = (name: string) => name !== node || !backlog.dirty.of(name).isEmpty;
   const shown = ring.current.nodes.filter(isShown);
   return { targets: shown.map((name) => hintTarget(components, name)) };
 }
 
 function hintTarget({ backlog }: ClusterComponents, node: string): HintTarget {
-  const { count, bytes, oldestAgeMs, dropped } = backlog.hintSummary(node);
+  const { count, bytes, oldestAgeMs, dropped } = backlog.hints.hintSummary(node);
   return {
     node,
     count: BigInt(count),
     bytes: BigInt(bytes),
     oldestAge: durationToWire(oldestAgeMs),
-    dirtyTokens: [...backlog.dirtyTokens(node).tokens()],
+    dirtyTokens: [...backlog.dirty.of(node).tokens()],
     dropped: BigInt(dropped),
   };
 }
@@ -271,9 +271,9 @@ async function dropHints(
     const message = `The ring has no node "${node}": use one of ${nodes.join(', ')}`;
     throw QuorateError.invalid('node', message);
   }
-  const dropped = backlog.dropHints(node);
+  const dropped = backlog.hints.dropHints(node);
   if (dropped > 0) reached('hints: dropped by an operator');
   logger.warn('hints dropped by an operator', { target: node, dropped });
-  await backlog.settled();
+  await backlog.hints.settled();
   return { dropped: BigInt(dropped) };
 }

@@ -24,7 +24,7 @@ import { RecentFailures } from '../status/recent-failures.ts';
 interface HealthContext extends NodeContext {
   readonly clocks: { readonly monitor: ClockMonitor; readonly versionLeadMs: number };
   readonly disk: { measure(): Promise<DiskStats | undefined> };
-  readonly storage: { doubtedKeys(): readonly Uint8Array[] };
+  readonly storage: { readonly proposals: { readonly doubtedCount: number } };
   readonly watchdog: { readonly problem: StorageProblem | undefined };
   readonly links: Pick<LinkSet, 'isLive' | 'linkTo' | 'replicaStatusOf'>;
 }
@@ -134,7 +134,7 @@ export class HealthMonitor implements StorageHealth {
     const stats = this.#diskStats;
     const { problem } = this.#context.watchdog;
     // After a crash, this replica refuses reads of keys in doubt, and other replicas may too.
-    const hasDoubts = this.#context.storage.doubtedKeys().length >= reportedDoubtsMin;
+    const hasDoubts = this.#context.storage.proposals.doubtedCount >= reportedDoubtsMin;
     for (const kind of requestKinds) {
       const doubtCode = hasDoubts && readKinds.includes(kind) ? 'REPLICA_FAILURE' : undefined;
       const code = predict(kind) ?? this.#failures.codeOf(kind, nowMs) ?? doubtCode;

@@ -1,9 +1,8 @@
 import type { TokenSet } from '../../model/token-set.ts';
-import type { VersionedValue } from '../../model/versioned-value.ts';
 import type { ReplicaBacklog } from '../protocol/heartbeat-stats.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { DirtyTokens, type DirtyTokensContext } from './dirty-tokens.ts';
-import { HintStore, type HintStoreContext, type HintSummary } from './hint-store.ts';
+import { HintStore, type HintStoreContext } from './hint-store.ts';
 
 /**
  * The writes that replicas, this node included, may have missed: hints for known writes, and dirty
@@ -29,7 +28,7 @@ export class RepairBacklog {
     const nowMs = this.#context.clock.realtimeMs();
     const dirtySinceMs = dirtyTokens === 0 ? nowMs : (this.dirty.sinceMs(target) ?? nowMs);
     const sinceMs = Math.min(dirtySinceMs, oldestHintMs ?? nowMs);
-    return { node: target, count: this.hintCount(target), dirtyTokens, sinceMs };
+    return { node: target, count: this.hints.hintCount(target), dirtyTokens, sinceMs };
   }
 
   /** Whether the tokens are dirty on none of the targets, which have no hint older than `clock`. */
@@ -38,37 +37,5 @@ export class RepairBacklog {
       (target) =>
         this.dirty.of(target).common(tokens).isEmpty && this.hints.isClear(target, tokens, clock),
     );
-  }
-
-  dirtyTokens(target: string): TokenSet {
-    return this.dirty.of(target);
-  }
-
-  mark(target: string, tokens: TokenSet): Promise<void> {
-    return this.dirty.mark(target, tokens);
-  }
-
-  markUncleanStop(): Promise<void> {
-    return this.dirty.markUncleanStop();
-  }
-
-  keep(target: string, key: Uint8Array, record: VersionedValue): void {
-    this.hints.keep(target, key, record);
-  }
-
-  hintCount(target: string): number {
-    return this.hints.hintCount(target);
-  }
-
-  hintSummary(target: string): HintSummary {
-    return this.hints.hintSummary(target);
-  }
-
-  dropHints(target: string): number {
-    return this.hints.dropHints(target);
-  }
-
-  settled(): Promise<void> {
-    return this.hints.settled();
   }
 }

@@ -107,7 +107,7 @@ export class RepairScheduler {
       if (reply.outcome !== 'copying' || !reply.isDone) continue;
       this.#rounds = this.#rounds.filter((other) => other !== round);
       backlog.dirty.unmark(target, round.tokens.without(round.markedAgain));
-      const left = backlog.dirtyTokens(target).tokens().length;
+      const left = backlog.dirty.of(target).tokens().length;
       logger.info('dirty tokens copied', { target, copied: round.tokens.tokens().length, left });
       if (left > 0) this.wake();
     }
@@ -117,7 +117,7 @@ export class RepairScheduler {
   #updateRounds(): void {
     const { backlog, logger, random, ring } = this.#context;
     const target = this.#target;
-    const dirty = backlog.dirtyTokens(target);
+    const dirty = backlog.dirty.of(target);
     const held = dirty.common(ring.current.tokensHeld(target));
     // Tokens that have moved away reach their new replicas through bootstrap.
     if (held !== dirty) backlog.dirty.unmark(target, dirty.without(held));

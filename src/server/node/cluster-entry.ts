@@ -20,7 +20,7 @@ export class ClusterEntry {
     this.#engine = engine;
     this.#restore = restore;
     // One peer's refusal is final. Otherwise two nodes that lost their data could form a quorum.
-    engine.links.onDataRefused((refusal) => {
+    engine.parts.links.onDataRefused((refusal) => {
       const isKnown = this.#dataRefusal !== undefined;
       this.#dataRefusal = refusal;
       if (!isKnown) onDataRefused(refusal.message);
@@ -42,7 +42,8 @@ export class ClusterEntry {
    * @returns the refusal, if no peer accepts this node.
    */
   async #untilJoined(isOver: () => boolean): Promise<Refusal | undefined> {
-    const { context, links } = this.#engine;
+    const { context } = this.#engine;
+    const { links } = this.#engine.parts;
     const untilMs = context.clock.monotonicMs() + 2 * liveSilenceMsMax;
     while (!isOver()) {
       const refusals = links.peerRefusals();

@@ -60,7 +60,7 @@ export class ClusterRestore {
     const { addresses, clock, logger, marker } = this.#context;
     while (!isStopping() && marker.isSet) {
       try {
-        await engine.ringChanges.decide((ring) =>
+        await engine.parts.ringChanges.decide((ring) =>
           addresses.hasRelocations ? nextEpoch(ring, { addresses: addresses.all }) : undefined,
         );
         if (addresses.hasRelocations || isStopping()) continue;

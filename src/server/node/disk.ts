@@ -128,7 +128,7 @@ export async function openDisk(
   const context = { ...runtime, ring };
   const state = new DurableState(directory.stateFile, onFailure);
   const backlog = new RepairBacklog({ ...context, state, tables, limits });
-  await backlog.markUncleanStop();
+  await backlog.dirty.markUncleanStop();
   const storage = new DurableStorage(tables);
   const gcThresholds = new GcThresholdStore(tables);
   const bootstrapStates = new BootstrapStates(runtime.node, tables, firstRing);
@@ -176,7 +176,7 @@ export async function openDisk(
     takeChangeLog: () => directory.takeChangeLog?.(),
     close: async (isClean, changeLog) => {
       await storage.close();
-      await backlog.settled();
+      await backlog.hints.settled();
       await writeGuard.stop(isClean);
       await state.stop();
       await ring.stop();

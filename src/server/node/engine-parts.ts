@@ -5,7 +5,9 @@ import { TombstoneGc, tombstoneAgeMsDefault } from '../gc/tombstone-gc.ts';
 import { HealthMonitor } from '../handlers/health-monitor.ts';
 import { Locks } from '../locks/locks.ts';
 import { LinkSet } from '../peers/link-set.ts';
+import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
+import type { HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { AntiEntropy } from '../repair/anti-entropy.ts';
@@ -33,7 +35,9 @@ import { StorageWatchdog } from './storage-watchdog.ts';
 
 /** The components of an engine, constructed but not started. */
 export interface EngineParts
-  extends ReplicaParts,
+  extends Pick<Disk, 'ring' | 'storage' | 'gcThresholds' | 'backlog'>,
+    Pick<EngineContext, 'membership'>,
+    ReplicaParts,
     ClusterParts,
     StreamingParts,
     RepairParts,
@@ -42,6 +46,8 @@ export interface EngineParts
 /** The local replica. */
 interface ReplicaParts {
   readonly clocks: ClockSupervisor;
+  readonly clockMonitor: ClockMonitor;
+  readonly hybridClock: HybridClock;
   readonly changes: RecentChanges;
   readonly leases: LeaseTimers;
   readonly bootstrap: Bootstrap;
@@ -68,6 +74,7 @@ interface StreamingParts {
 
 /** Background repair. */
 interface RepairParts {
+  /** Set if the node started with a rebuild, and remains set after the rebuild completes. */
   readonly rebuild: Rebuild | undefined;
   readonly corruptionRepair: CorruptionRepair;
   readonly splits: SplitDetector;
@@ -108,7 +115,16 @@ export function createEngineParts(wiring: Wiring): EngineParts {
   const streaming = createStreamingParts(wiring, local, cluster, lazy);
   const repair = createRepairParts(wiring, local, cluster, streaming);
   const requests = createRequestParts(wiring, local, cluster);
-  const parts: EngineParts = { ...local, ...cluster, ...streaming, ...repair, ...requests };
+  const { ring, storage, gcThresholds, backlog } = wiring.disk;
+  const given = { ring, storage, gcThresholds, backlog, membership: wiring.network.membership };
+  const parts: EngineParts = {
+    ...given,
+    ...local,
+    ...cluster,
+    ...streaming,
+    ...repair,
+    ...requests,
+  };
   return parts;
 }
 
@@ -116,6 +132,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
   const { ring, storage, gcThresholds, promises, outcomes, bootstrapStates, backlog } = disk;
   const { incarnation } = options;
   const clocks = new ClockSupervisor(context, disk);
+  const { monitor: clockMonitor, hybridClock } = clocks;
   const saved = disk.takeChangeLog();
   const changes = new RecentChanges({ ...context, storage, incarnation, saved });
   const leases = new LeaseTimers({ ...context, storage });
@@ -140,7 +157,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     leases,
     sharedDigests: disk.sharedDigests,
     reserve: disk.reserve,
-    hybridClock: clocks.hybridClock,
+    hybridClock,
     bootstrap,
     knowsThresholds: () => lazy().thresholdExchange.knowsAll,
     hasHandedOver: () => lazy().decommission.isOver,
@@ -160,12 +177,12 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
       raiseTo: (token, threshold) => lazy().gcParticipant.raiseTo(token, threshold),
     },
   });
-  return { clocks, changes, leases, bootstrap, replica };
+  return { clocks, clockMonitor, hybridClock, changes, leases, bootstrap, replica };
 }
 
 function createClusterParts(
   { context, disk, network, options, heartbeatStats }: Wiring,
-  { clocks, replica }: ReplicaParts,
+  { clocks, clockMonitor, hybridClock, replica }: ReplicaParts,
 ): ClusterParts {
   const { ring, ownData, peerData, restoreMarker } = disk;
   const links = new LinkSet({
@@ -174,8 +191,8 @@ function createClusterParts(
     ownData,
     peerData,
     restoreMarker,
-    hybridClock: clocks.hybridClock,
-    clockMonitor: clocks.monitor,
+    hybridClock,
+    clockMonitor,
     dialerOf: network.dialerOf,
     membership: network.membership,
     register: network.register,
@@ -203,7 +220,7 @@ function createClusterParts(
 
 function createStreamingParts(
   { context, disk, options, onOutdated, requestRate }: Wiring,
-  { clocks, leases, bootstrap, replica }: ReplicaParts,
+  { clockMonitor, leases, bootstrap, replica }: ReplicaParts,
   { links, replicas }: ClusterParts,
   lazy: LazyParts,
 ): StreamingParts {
@@ -255,7 +272,7 @@ function createStreamingParts(
     leases,
     tombstoneAgeMs,
     collectsDenseTombstones: options.tombstoneAgeMs === undefined,
-    clockMonitor: clocks.monitor,
+    clockMonitor,
     capabilities: links.capabilities,
     recovery: gcParticipant.recovery,
   });
@@ -264,7 +281,7 @@ function createStreamingParts(
 
 function createRepairParts(
   { context, disk, options }: Wiring,
-  { clocks, changes, leases, replica }: ReplicaParts,
+  { clockMonitor, hybridClock, changes, leases, replica }: ReplicaParts,
   { links, replicas }: ClusterParts,
   { streamer }: StreamingParts,
 ): RepairParts {
@@ -281,8 +298,8 @@ function createRepairParts(
       outcomes,
       replica,
       streamer,
-      clockMonitor: clocks.monitor,
-      hybridClock: clocks.hybridClock,
+      clockMonitor,
+      hybridClock,
       progress: disk.rebuild,
       links,
     });
@@ -313,11 +330,10 @@ function createRepairParts(
 
 function createRequestParts(
   { context, disk, options, onDeparting }: Wiring,
-  { clocks, changes, bootstrap }: ReplicaParts,
+  { clockMonitor, hybridClock, changes, bootstrap }: ReplicaParts,
   { links, replicas, healthMonitor }: ClusterParts,
 ): RequestParts {
   const { ring, storage, gcThresholds, backlog, writeGuard } = disk;
-  const { monitor: clockMonitor, hybridClock } = clocks;
   const readRepair = new ReadRepair(context.clock, replicas);
   const coordinator = new Coordinator({
     ...context,
@@ -328,7 +344,8 @@ function createRequestParts(
     readRepair,
     mode: options.mode,
     capabilities: links.capabilities,
-    hints: backlog,
+    hints: backlog.hints,
+    dirty: backlog.dirty,
     storageHealth: healthMonitor,
   });
   const decommission = new Decommission(

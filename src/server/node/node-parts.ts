@@ -82,7 +82,7 @@ export function createNodeParts(
   const service = new NodeEngineService(
     {
       ...context,
-      ...engine,
+      ...engine.parts,
       snapshots: disk.snapshots,
       stats: () => engine.stats(),
       exchangeActivity: (recent) => engine.exchangeActivity(recent),
@@ -96,8 +96,8 @@ export function createNodeParts(
       status,
       warnings: () => [
         ...warnings.sentences,
-        ...engine.links.warnings(),
-        ...engine.splits.warnings(),
+        ...engine.parts.links.warnings(),
+        ...engine.parts.splits.warnings(),
         ...(zookeeper?.problem === undefined ? [] : [zookeeper.problem]),
       ],
     },
@@ -109,7 +109,7 @@ export function createNodeParts(
 function createServers(
   { context, clusterName, addresses, disk, identity }: NodeResources,
   options: QuorateNodeOptions,
-  { links, ringChanges }: Engine,
+  { parts: { links, ringChanges } }: Engine,
   service: NodeEngineService,
 ): NodeServers {
   const own = addresses.of(context.node);

@@ -88,7 +88,7 @@ export class QuorateNode {
       this.#onDataRefused(message, onOutdated),
     );
     this.#reportMembership();
-    parts.engine.healthMonitor.onRefusalChange(() => this.#reportHealth());
+    parts.engine.parts.healthMonitor.onRefusalChange(() => this.#reportHealth());
   }
 
   #reportMembership(): void {
@@ -153,18 +153,18 @@ export class QuorateNode {
 
   /** Whether a peer is currently reachable. */
   isLive(peer: string): boolean {
-    return this.#engine.links.isLive(peer);
+    return this.#engine.parts.links.isLive(peer);
   }
 
   /** Whether a peer is reachable and its clock offset has been measured. */
   hasMet(peer: string): boolean {
-    return this.isLive(peer) && this.#engine.clockMonitor.aheadMs(peer) !== undefined;
+    return this.isLive(peer) && this.#engine.parts.clockMonitor.aheadMs(peer) !== undefined;
   }
 
   /** Measures a peer's clock offset again. {@link hasMet} is false until the sample arrives. */
   compareClock(peer: string): void {
-    this.#engine.clockMonitor.forget(peer);
-    this.#engine.links.linkTo(peer)?.ping();
+    this.#engine.parts.clockMonitor.forget(peer);
+    this.#engine.parts.links.linkTo(peer)?.ping();
   }
 
   /**
@@ -214,7 +214,7 @@ export class QuorateNode {
     return new Promise((resolve) => {
       const limit = this.#context.clock.schedule(drainMsMax, resolve);
       // Lock waiters need the coordinator to leave their queues.
-      void this.#engine.locks
+      void this.#engine.parts.locks
         .stop()
         .then(() => this.#engine.drain())
         .then(() => {
@@ -225,7 +225,7 @@ export class QuorateNode {
   }
 
   #reportHealth(): void {
-    const takesWrites = !this.#isClockSkewed && !this.#engine.healthMonitor.writeRefusal();
+    const takesWrites = !this.#isClockSkewed && !this.#engine.parts.healthMonitor.writeRefusal();
     this.#service.report({ isReady: this.#status === 'ready' && takesWrites });
   }
 }

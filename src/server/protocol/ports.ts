@@ -52,7 +52,10 @@ export interface WriteGuard {
 export interface HintSink {
   /** Stores a hint for the target, or marks the token dirty if it cannot. Never throws. */
   keep(target: string, key: Uint8Array, record: VersionedValue): void;
-  /** Marks tokens dirty: the target may be missing writes for which no hint exists. */
+}
+
+/** Records that a replica may be missing writes for which no hint exists. */
+export interface DirtyTokenSink {
   mark(target: string, tokens: TokenSet): Promise<void>;
 }
 

@@ -3,13 +3,12 @@ import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
-import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import { isSucceededBy } from '../paxos/acceptor.ts';
 import { BackgroundTask } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { byVersion, type Proposal } from '../protocol/paxos-messages.ts';
-import type { Leases, ReplicaDirectory } from '../protocol/ports.ts';
+import type { DirtyTokenSink, Leases, ReplicaDirectory } from '../protocol/ports.ts';
 import type { ReplicaReply } from '../protocol/replica-messages.ts';
 import type { CorruptionRegistry } from '../storage/records/storage.ts';
 
@@ -17,7 +16,7 @@ import type { CorruptionRegistry } from '../storage/records/storage.ts';
 export interface CorruptionRepairContext extends NodeContext {
   readonly storage: CorruptionRegistry;
   readonly replicas: ReplicaDirectory;
-  readonly backlog: Pick<RepairBacklog, 'mark'>;
+  readonly backlog: { readonly dirty: DirtyTokenSink };
   readonly leases: Pick<Leases, 'note'>;
   /** Notifies watches of repaired records. */
   readonly changes: { note(key: Uint8Array, version: Version): void };
@@ -63,8 +62,8 @@ export class CorruptionRepair {
 
   start(): void {
     const { storage } = this.#context;
-    for (const key of storage.corruptKeys()) this.#onDetected(key);
-    storage.onCorruption((key) => this.#onDetected(key));
+    for (const key of storage.corrupt.keys()) this.#onDetected(key);
+    storage.corrupt.onFound((key) => this.#onDetected(key));
   }
 
   /** Waits for the repairs in progress. */
@@ -165,7 +164,7 @@ export class CorruptionRepair {
   async #markOwnTokens(): Promise<void> {
     const { backlog, logger, node, ring } = this.#context;
     logger.error('corrupt key: an unknown key is missing, so all local tokens will be repaired');
-    await backlog.mark(node, ring.current.tokensHeld(node));
+    await backlog.dirty.mark(node, ring.current.tokensHeld(node));
   }
 
   /** Logs repeatedly, because only an operator can resolve the condition. */

@@ -3,9 +3,9 @@ import { requestLifeMsMax } from '../../base/limits.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, formatVersion, type Version } from '../../model/version.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
-import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import { BackgroundTask } from '../process/background-task.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import type { DirtyTokenSink } from '../protocol/ports.ts';
 import type { ProposalStore, RecordStore } from '../storage/records/storage.ts';
 import { visibleVersion } from '../storage/records/visible-version.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
@@ -14,7 +14,7 @@ import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 export interface PaxosRepairContext extends NodeContext {
   readonly storage: ProposalStore & RecordStore;
   readonly gcThresholds: GcThresholdStore;
-  readonly backlog: Pick<RepairBacklog, 'mark'>;
+  readonly backlog: { readonly dirty: DirtyTokenSink };
   /** Notifies watches. */
   readonly changes: { note(key: Uint8Array, version: Version): void };
   /** Completes any unfinished Paxos round for a key. @returns the resulting version. */
@@ -55,7 +55,7 @@ export class PaxosRepair {
       step: () => this.#repairDue(),
       delayMs: () => this.#delayMs(),
     });
-    context.storage.onDoubt(() => {
+    context.storage.proposals.onDoubt(() => {
       if (this.#isWaitingForScan) this.#task.reschedule();
     });
   }
@@ -71,7 +71,7 @@ export class PaxosRepair {
 
   #delayMs(): number {
     const { random, storage } = this.#context;
-    this.#isWaitingForScan = storage.doubtedKeys().length === 0;
+    this.#isWaitingForScan = storage.proposals.doubtedCount === 0;
     // Jitter keeps the nodes from preempting each other's ballots.
     return (
       (this.#isWaitingForScan ? scanIntervalMs : inDoubtIntervalMs) * (0.5 + random.fraction())
@@ -80,7 +80,7 @@ export class PaxosRepair {
 
   async #repairDue(): Promise<void> {
     const { logger, storage } = this.#context;
-    const doubted = storage.doubtedKeys();
+    const doubted = storage.proposals.doubtedKeys();
     const due = doubted.length > 0 ? doubted : this.#findAbandoned();
     const creates =
       due.length > createConcurrency ? due.filter((key) => this.#isSmallCreate(key)) : [];
@@ -131,7 +131,7 @@ export class PaxosRepair {
     const seen = new Map<string, number>();
     const abandoned: Uint8Array[] = [];
     for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
-      const { found, next } = storage.proposals(start, pageSize);
+      const { found, next } = storage.proposals.list(start, pageSize);
       for (const { key, record } of found) {
         const name = `${formatVersion(record.version)} ${bytesToMapKey(key)}`;
         const sinceMs = this.#seen.get(name) ?? clock.monotonicMs();
@@ -151,9 +151,9 @@ export class PaxosRepair {
       const newest = await finish(key);
       const held = visibleVersion(storage, key, gcThresholds.gcThresholdOf(token));
       // No coordinator stores a hint for a write that this replica acknowledged before it crashed.
-      const isBehind = storage.isDoubted(key) && compareVersions(held, newest) < 0;
-      if (isBehind) await backlog.mark(node, TokenSet.of([token]));
-      storage.trust(key);
+      const isBehind = storage.proposals.isDoubted(key) && compareVersions(held, newest) < 0;
+      if (isBehind) await backlog.dirty.mark(node, TokenSet.of([token]));
+      storage.proposals.trust(key);
       // The record was withheld from watches while it was in doubt.
       const stored = storage.versionOf(key);
       if (stored !== undefined) changes.note(key, stored);

@@ -333,9 +333,9 @@ export class RangeStreamer {
         const own = storage.proposalOf(proposal.key);
         if (!isSucceededBy(own, proposal, byVersion)) continue;
         reached('stream: proposal is copied');
-        await storage.propose(proposal.key, proposal);
+        await storage.propose([proposal]);
         // The source may have served this proposal as committed, so the local record may be stale.
-        storage.doubt(proposal.key);
+        storage.proposals.doubt(proposal.key);
       }
       if (listed.next === undefined) return listed.promised;
       key = listed.next;

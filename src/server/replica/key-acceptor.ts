@@ -104,7 +104,7 @@ export class KeyAcceptor {
       known: undefined,
     } as const;
     // After a crash the record may be older than one already read, so it must not fail a condition.
-    if (condition && storage.isDoubted(key)) return refused('not-now');
+    if (condition && storage.proposals.isDoubted(key)) return refused('not-now');
     if (condition && holds(condition, version, record, judgedAtMs, isLeaseRunning) === false)
       return reply;
     if (isTooFarAhead(ballot.clock, this.#versionTimeMs())) return refused('clock-ahead');
@@ -135,7 +135,7 @@ export class KeyAcceptor {
     if (isTooFarAhead(newestClock, this.#versionTimeMs())) return refused('clock-ahead');
     const refusal = this.#refusalOf(token, key, proposal);
     if (refusal !== undefined) return refusal;
-    if (storage.proposalCount() >= proposalsMax && storage.proposalOf(key) === undefined)
+    if (storage.proposals.count >= proposalsMax && storage.proposalOf(key) === undefined)
       return refused('not-now');
     outcomes.noteAccepted(key, record, ballot.node);
     const durable = Promise.all([
@@ -143,7 +143,7 @@ export class KeyAcceptor {
       // After a restart, attempts up to the durable bound count as forgotten. It must cover this
       // one.
       promises.cover(newestClock),
-      storage.propose(key, proposal),
+      storage.propose([{ key, ...proposal }]),
     ]);
     return durable.then(() => {
       const clockMs = clock.realtimeMs();
@@ -192,7 +192,7 @@ export class KeyAcceptor {
     const timeMs = this.#versionTimeMs();
     const succeeded = new Uint8Array(records.length);
     // The other half is reserved for conditional writes of other keys.
-    const room = proposalsMax / 2 - storage.proposalCount();
+    const room = proposalsMax / 2 - storage.proposals.count;
     const accepted: KeyedProposal[] = [];
     for (const [index, { key, record }] of records.entries()) {
       const proposal = { key, ballot, record };
@@ -206,7 +206,7 @@ export class KeyAcceptor {
     }
     const durable = accepted.length > 0 && [
       promises.cover(ballot.clock),
-      storage.proposeAll(accepted),
+      storage.propose(accepted),
     ];
     return Promise.all(durable || []).then(() => ({ outcome: 'batch', succeeded }), failure);
   }
@@ -257,7 +257,7 @@ export class KeyAcceptor {
     const { promises, ring, storage } = this.#context;
     const promised = promises.bound;
     const tokens = TokenSet.fromBytes(bytes);
-    const { found, next } = storage.proposals(start, listedMax);
+    const { found, next } = storage.proposals.list(start, listedMax);
     const listed: KeyedProposal[] = [];
     let size = 0;
     for (const proposal of found) {

@@ -19,7 +19,9 @@ import { isCorruptionError } from './replica-reads.ts';
 export interface RecentChangesContext {
   readonly clock: Clock;
   readonly memoryBytes?: number;
-  readonly storage: Pick<Storage, 'isDoubted' | 'newestVersionOf' | 'versionOf'>;
+  readonly storage: Pick<Storage, 'newestVersionOf' | 'versionOf'> & {
+    readonly proposals: Pick<Storage['proposals'], 'isDoubted'>;
+  };
   /** A random 64-bit ID of this process run. */
   readonly incarnation: bigint;
   /** What {@link RecentChanges.save} returned, if the records have not changed since. */
@@ -186,7 +188,7 @@ export class RecentChanges {
   #isHeld(key: Uint8Array, version: Version): boolean {
     const { storage } = this.#context;
     // Readers may have seen a newer version before a crash. It is logged once it is recovered.
-    if (storage.isDoubted(key)) return false;
+    if (storage.proposals.isDoubted(key)) return false;
     try {
       if (compareVersions(storage.newestVersionOf(key), version) === 0) return true;
       // The newest version may be unflushed, and its flush may fail.

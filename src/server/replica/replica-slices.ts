@@ -122,7 +122,7 @@ export class ReplicaSlices {
    */
   #isDoubted(bytes: Uint8Array): boolean {
     const tokens = TokenSet.fromBytes(bytes);
-    return this.#storage.doubtedKeys().some((key) => tokens.has(this.#tokenOf(key)));
+    return this.#storage.proposals.doubtedKeys().some((key) => tokens.has(this.#tokenOf(key)));
   }
 
   /**
@@ -135,7 +135,7 @@ export class ReplicaSlices {
     const tokens = TokenSet.fromBytes(slice.tokens);
     const last = this.#visit(slice, tokens, visit, skip);
     // A key with a corrupt record must not look absent.
-    const corrupt = this.#storage.corruptKeys().filter((key) => {
+    const corrupt = this.#storage.corrupt.keys().filter((key) => {
       const isBehind = last !== undefined && compareBytes(key, last) * (isReverse ? -1 : 1) > 0;
       return !isBehind && isWithin(key, range) && tokens.has(this.#tokenOf(key));
     });

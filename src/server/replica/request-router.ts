@@ -114,7 +114,8 @@ export class RequestRouter {
     // After a crash the record may be stale until Paxos repair completes. Repair and streaming
     // cannot wait for that: they send no epoch, and copy the proposal as well.
     const isCounted = request.epoch !== undefined;
-    if (isCounted && this.#context.storage.isDoubted(request.key)) return refused('not-now');
+    if (isCounted && this.#context.storage.proposals.isDoubted(request.key))
+      return refused('not-now');
     try {
       return this.#handlers.reads.read(token, request);
     } catch (error: unknown) {

@@ -5,12 +5,11 @@ import type { Token } from '../../model/partitioner.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { laterClock } from '../../model/version.ts';
-import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import { BackgroundTask } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { DirtyTokenSink, ReplicaDirectory } from '../protocol/ports.ts';
 import type { RangeStreamer } from '../repair/range-streamer.ts';
 import { copiersOf } from '../ring/ring-change.ts';
 import type { OutcomeCache } from '../storage/records/outcome-cache.ts';
@@ -34,7 +33,7 @@ export interface BootstrapContext extends NodeContext {
   readonly promises: PromisedBallots;
   readonly outcomes: OutcomeCache;
   readonly bootstrapStates: BootstrapStates;
-  readonly backlog: Pick<RepairBacklog, 'mark'>;
+  readonly backlog: { readonly dirty: DirtyTokenSink };
 }
 
 /** Passed to `start` rather than the constructor, because they depend on the bootstrap state. */
@@ -326,7 +325,7 @@ export class Bootstrap {
       reached('ring: remaining replica streams');
     const hasLostSource = (token: Token) =>
       ring.placeOf(token).replicas.some((source) => without.includes(source));
-    await backlog.mark(node, TokenSet.of(done.filter(hasLostSource)));
+    await backlog.dirty.mark(node, TokenSet.of(done.filter(hasLostSource)));
     await gcThresholds.raise(done, (token) => highest.of(token));
     await bootstrapStates.set(done, (token) => {
       return { enteredAt: enteredAt(ring, node, token), isBootstrapped: true };

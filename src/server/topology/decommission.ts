@@ -61,7 +61,7 @@ export class Decommission {
     const { change, nodes } = ring.current;
     return nodes.some((other) => {
       if (other === node || change?.without.includes(other)) return false;
-      return backlog.hintCount(other) > 0 || !backlog.dirtyTokens(other).isEmpty;
+      return backlog.hints.hintCount(other) > 0 || !backlog.dirty.of(other).isEmpty;
     });
   }
 }

@@ -202,10 +202,10 @@ export async function* keySlices(
  * readable, so that it can be compared and deleted.
  */
 export async function abandonCorruptKeys(
-  storage: Pick<Storage, 'corruptKeys' | 'repair'>,
+  storage: Pick<Storage, 'corrupt' | 'repair'>,
   isAbandoned: (key: Uint8Array) => boolean,
 ): Promise<void> {
-  for (const key of storage.corruptKeys())
+  for (const key of storage.corrupt.keys())
     if (isAbandoned(key)) await storage.repair(key, undefined);
 }
 
@@ -229,7 +229,7 @@ export async function removeProposals(
   isRemoved: (key: Uint8Array) => boolean,
 ): Promise<void> {
   for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
-    const { found, next } = storage.proposals(start, sliceKeys);
+    const { found, next } = storage.proposals.list(start, sliceKeys);
     const removed = found.filter(({ key }) => isRemoved(key));
     await Promise.all(removed.map(({ key, ...proposal }) => storage.dropProposal(key, proposal)));
     start = next;

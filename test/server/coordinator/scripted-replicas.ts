@@ -51,7 +51,6 @@ export class ScriptedReplicas {
     };
     const hints: HintSink = {
       keep: (target, _key, record) => this.hints.push([target, record]),
-      mark: async (target) => void this.marked.push(target),
     };
     this.coordinator = new Coordinator({
       ...contextOf(this.host),
@@ -60,6 +59,7 @@ export class ScriptedReplicas {
       clockMonitor: this.clockMonitor,
       replicas,
       hints,
+      dirty: { mark: async (target) => void this.marked.push(target) },
       writeGuard: {
         cover: (_token, _clock, onCovered) => {
           if (this.isCovering) onCovered(true);

@@ -47,7 +47,14 @@ describe('GcParticipant', () => {
       bootstrap: noArrivals,
       leases: { isAnyRunningBelow: () => false },
       gcThresholds,
-      storage: { versionOf: ([key = 0]) => versions.get(key), doubtedKeys: () => doubted },
+      storage: {
+        versionOf: ([key = 0]) => versions.get(key),
+        proposals: {
+          get doubtedCount() {
+            return doubted.length;
+          },
+        },
+      },
       streamer: {
         copyFrom: () => assert.fail('the disk is not full'),
         copyKeys: () => assert.fail('the disk is not full'),

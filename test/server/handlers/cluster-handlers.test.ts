@@ -88,10 +88,10 @@ describe('DescribeCluster', () => {
     const markedMs = Math.floor(cluster.host('replica0').realtimeMs());
     cluster.kill('replica1');
     // Half of its tokens are dirty, so the estimate is half of its four keys.
-    const { backlog, ring } = cluster.engine('replica0');
+    const { backlog, ring } = cluster.engine('replica0').parts;
     const held = ring.current.tokensHeld('replica1').tokens();
     await cluster.time.settle(
-      backlog.mark('replica1', TokenSet.of(held.filter((_, index) => index % 2 === 0))),
+      backlog.dirty.mark('replica1', TokenSet.of(held.filter((_, index) => index % 2 === 0))),
     );
     await cluster.time.advance(3_000);
     assert.deepEqual(await backlogOf('replica1'), { mayLack: 2, mayLackSinceMs: markedMs });

@@ -13,7 +13,7 @@ describe('an import as new', () => {
 
   /** Imports a value for the key, with client operations interleaved before the write. */
   async function importWhile(cluster: SimulatedCluster, meanwhile: () => Promise<unknown>) {
-    const { coordinator, hybridClock, ring } = cluster.engine('replica0');
+    const { coordinator, hybridClock, ring } = cluster.engine('replica0').parts;
     await cluster.put('replica0', 7, 'old');
     const { record } = await cluster.read('replica0', 7);
     assert.ok(record !== undefined);
@@ -65,7 +65,7 @@ describe('an import as new', () => {
 describe('a plain import', () => {
   it('preserves a later conditional write even if its version is lower', async () => {
     const cluster = await SimulatedCluster.start();
-    const { coordinator, hybridClock, ring } = cluster.engine('replica0');
+    const { coordinator, hybridClock, ring } = cluster.engine('replica0').parts;
     const clock = cluster.host('replica0');
     const textOf = (text: string) => ({ kind: 'text', bytes: Buffer.from(text) }) as const;
     const importOf = async (atMs: number) => {
@@ -100,13 +100,13 @@ describe('the import of a sorted batch', () => {
     const recordOf = (text: string) =>
       ({ version, value: { kind: 'text', bytes: Buffer.from(text) } }) as const;
     const entries = keys.map((key) =>
-      entryToWire({ key, record: recordOf('imported') }, engine.ring.current),
+      entryToWire({ key, record: recordOf('imported') }, engine.parts.ring.current),
     );
     const request = { entries, asNew: false, overwrite: false, dryRun: false };
     const run = async () =>
       (
         await cluster.time.settle(
-          importEntries({ ...engine, clock }, request, { timeoutMs: 5_000 }),
+          importEntries({ ...engine.parts, clock }, request, { timeoutMs: 5_000 }),
         )
       ).outcomes;
     return { cluster, engine, version, recordOf, run };
@@ -114,7 +114,7 @@ describe('the import of a sorted batch', () => {
 
   it('reads no single keys if its range is empty', async (t) => {
     const { engine, run } = await prepare();
-    const { mock } = t.mock.method(engine.coordinator, 'get');
+    const { mock } = t.mock.method(engine.parts.coordinator, 'get');
     assert.deepEqual(await run(), Array(3).fill(Outcome.STORED));
     assert.equal(mock.callCount(), 0);
   });
@@ -130,10 +130,10 @@ describe('the import of a sorted batch', () => {
   it('stores nothing below the GC threshold of an empty range', async () => {
     const { cluster, engine, version, run } = await prepare();
     await cluster.time.settle(
-      cluster.engine('replica2').gcThresholds.raise([7], () => version.clock + 1n),
+      cluster.engine('replica2').parts.gcThresholds.raise([7], () => version.clock + 1n),
     );
     assert.deepEqual(await run(), Array(3).fill(Outcome.BELOW_FLOOR));
-    assert.equal(engine.storage.entryCount(), 0);
+    assert.equal(engine.parts.storage.entryCount(), 0);
   });
 
   it('waits for an unresponsive replica no longer than the timeout of the range check', async () => {
@@ -141,7 +141,7 @@ describe('the import of a sorted batch', () => {
     const clock = cluster.host('replica0');
     cluster.host('replica2').pause();
     const startMs = clock.monotonicMs();
-    const probed = engine.coordinator.probeEmptyRange(
+    const probed = engine.parts.coordinator.probeEmptyRange(
       { start: new Uint8Array(), end: undefined },
       20,
     );

@@ -12,7 +12,7 @@ import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 async function prepare() {
   const cluster = await SimulatedCluster.start();
-  const { coordinator, ring } = cluster.engine('replica0');
+  const { coordinator, ring } = cluster.engine('replica0').parts;
   const { importEntries } = handlersOf(cluster, 'replica0');
   // The single-key path, as during an outage.
   coordinator.writeBatch = async () => noResult;

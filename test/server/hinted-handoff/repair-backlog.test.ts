@@ -80,10 +80,10 @@ for (const { name, open } of kinds) {
     afterEach(() => tables.close());
 
     const keep = (key: number, record: VersionedValue, target = 'b') =>
-      backlog.keep(target, numberKey(key), record);
+      backlog.hints.keep(target, numberKey(key), record);
     const kept = (target = 'b') =>
       [...backlog.hints.hintsFor(target)].map(({ key, record }) => [key[0], record.version]);
-    const dirtyOf = (target = 'b') => backlog.dirtyTokens(target).tokens();
+    const dirtyOf = (target = 'b') => backlog.dirty.of(target).tokens();
 
     it('reports whether any replica may be missing older writes in a set of tokens', async () => {
       keep(7, textRecord(v2));
@@ -92,13 +92,13 @@ for (const { name, open } of kinds) {
       assert.deepEqual([isClear(7), isClear(8), isClear(7, v2)], [false, true, true]);
       backlog.hints.removeHint('b', numberKey(7), v2);
       assert.equal(isClear(7), true);
-      await backlog.mark('c', TokenSet.of([7]));
+      await backlog.dirty.mark('c', TokenSet.of([7]));
       assert.deepEqual([isClear(7, v1), isClear(8, v1)], [false, true]);
       assert.equal(backlog.isClear(TokenSet.of([7]), v1.clock, ['b']), true);
       backlog.dirty.unmark('c', TokenSet.of([7]));
       // Above the scan limit, the result is conservatively false.
       for (let index = 0; index <= 10_000; index++) {
-        backlog.keep('b', Uint8Array.of(70, index >> 8, index), textRecord(v2));
+        backlog.hints.keep('b', Uint8Array.of(70, index >> 8, index), textRecord(v2));
       }
       assert.equal(isClear(7), false);
     });
@@ -117,8 +117,9 @@ for (const { name, open } of kinds) {
 
     it('keeps long keys out of the heap, and still tells them apart', async () => {
       const keyOf = (index: number) => Buffer.from(String(index).padStart(1_024, 'F'));
-      for (let index = 0; index < 5_000; index++) backlog.keep('b', keyOf(index), textRecord(v1));
-      await backlog.settled();
+      for (let index = 0; index < 5_000; index++)
+        backlog.hints.keep('b', keyOf(index), textRecord(v1));
+      await backlog.hints.settled();
       const loaded = [backlog];
       const bytes = await heapGrowth(async () => reopen());
       loaded.push(backlog);
@@ -130,7 +131,7 @@ for (const { name, open } of kinds) {
         assert.equal(hints.dropHints('b'), 4_999);
       }
       assert.deepEqual(dirtyOf(), [ring.partitioner.tokenOf(keyOf(1))]);
-      await Promise.all(loaded.map((each) => each.settled()));
+      await Promise.all(loaded.map((each) => each.hints.settled()));
     });
 
     it('stores hints separately per target', () => {
@@ -139,7 +140,7 @@ for (const { name, open } of kinds) {
       backlog.hints.removeHint('b', numberKey(1), v1);
       assert.deepEqual(kept('b'), []);
       assert.deepEqual(kept('c'), [[1, v2]]);
-      assert.equal(backlog.hintSummary('d').count, 0);
+      assert.equal(backlog.hints.hintSummary('d').count, 0);
     });
 
     it('replaces a hint with a newer version in the same position', () => {
@@ -151,12 +152,12 @@ for (const { name, open } of kinds) {
         [1, v3],
         [2, v1],
       ]);
-      assert.equal(backlog.hintSummary('b').count, 2);
+      assert.equal(backlog.hints.hintSummary('b').count, 2);
     });
 
     it('shares no memory with the key it was given', () => {
       const key = numberKey(1);
-      backlog.keep('b', key, textRecord(v1));
+      backlog.hints.keep('b', key, textRecord(v1));
       key.fill(9);
       assert.deepEqual(kept(), [[1, v1]]);
     });
@@ -169,7 +170,7 @@ for (const { name, open } of kinds) {
       assert.deepEqual(kept(), [[1, v2]]);
       backlog.hints.removeHint('b', numberKey(1), v2);
       assert.deepEqual(kept(), []);
-      assert.deepEqual(backlog.hintSummary('b'), {
+      assert.deepEqual(backlog.hints.hintSummary('b'), {
         count: 0,
         bytes: 0,
         oldestAgeMs: undefined,
@@ -186,7 +187,7 @@ for (const { name, open } of kinds) {
         [9, v1],
       ]);
       assert.deepEqual(dirtyOf(), [100, 200]);
-      assert.equal(backlog.hintSummary('b').dropped, 2);
+      assert.equal(backlog.hints.hintSummary('b').dropped, 2);
       assert.deepEqual(dirtyOf('c'), []);
     });
 
@@ -194,12 +195,12 @@ for (const { name, open } of kinds) {
       const record = textRecord(v1, 'x'.repeat(100));
       reopen({ hintBytesPerTargetMax: 2 * recordBytes(numberKey(1), record) });
       for (const key of [1, 2, 3]) keep(key, record);
-      assert.equal(backlog.hintSummary('b').count, 2);
+      assert.equal(backlog.hints.hintSummary('b').count, 2);
       assert.deepEqual(dirtyOf(), [3]);
       backlog.hints.removeHint('b', numberKey(1), v1);
       keep(4, record);
-      assert.equal(backlog.hintSummary('b').count, 2);
-      assert.equal(backlog.hintSummary('b').dropped, 1);
+      assert.equal(backlog.hints.hintSummary('b').count, 2);
+      assert.equal(backlog.hints.hintSummary('b').dropped, 1);
     });
 
     it('drops the older hint when its replacement does not fit', () => {
@@ -209,7 +210,7 @@ for (const { name, open } of kinds) {
       keep(1, textRecord(v2, 'x'.repeat(1_000)));
       assert.deepEqual(kept(), []);
       assert.deepEqual(dirtyOf(), [1]);
-      assert.equal(backlog.hintSummary('b').bytes, 0);
+      assert.equal(backlog.hints.hintSummary('b').bytes, 0);
     });
 
     it('drops an undeliverable hint and marks its token dirty', () => {
@@ -217,7 +218,7 @@ for (const { name, open } of kinds) {
       backlog.hints.abandonHint('b', numberKey(1), v1);
       assert.deepEqual(kept(), []);
       assert.deepEqual(dirtyOf(), [1]);
-      assert.equal(backlog.hintSummary('b').dropped, 1);
+      assert.equal(backlog.hints.hintSummary('b').dropped, 1);
     });
 
     it('keeps a hint that is newer than the abandoned one', () => {
@@ -235,13 +236,13 @@ for (const { name, open } of kinds) {
       keep(3, textRecord(v1));
       await time.advance(399);
       backlog.hints.expireHints('b');
-      assert.equal(backlog.hintSummary('b').count, 3);
-      assert.equal(backlog.hintSummary('b').oldestAgeMs, 999);
+      assert.equal(backlog.hints.hintSummary('b').count, 3);
+      assert.equal(backlog.hints.hintSummary('b').oldestAgeMs, 999);
       await time.advance(1);
       backlog.hints.expireHints('b');
       assert.deepEqual(kept(), [[3, v1]]);
       assert.deepEqual(dirtyOf(), [1, 2]);
-      assert.equal(backlog.hintSummary('b').oldestAgeMs, 400);
+      assert.equal(backlog.hints.hintSummary('b').oldestAgeMs, 400);
     });
 
     it('preserves order, count, bytes and the oldest hint across a restart', async () => {
@@ -256,15 +257,15 @@ for (const { name, open } of kinds) {
       backlog.hints.removeHint('b', numberKey(9), v2);
       keep(5, deleted);
       const before = [...backlog.hints.hintsFor('b')];
-      const summary = backlog.hintSummary('b');
-      await backlog.settled();
+      const summary = backlog.hints.hintSummary('b');
+      await backlog.hints.settled();
       await time.advance(250);
       reopen();
       assert.deepEqual([...backlog.hints.hintsFor('b')].map(plain), before.map(plain));
-      assert.deepEqual(backlog.hintSummary('b'), { ...summary, oldestAgeMs: 750 });
+      assert.deepEqual(backlog.hints.hintSummary('b'), { ...summary, oldestAgeMs: 750 });
       assert.deepEqual(kept('d'), [[7, v1]]);
       keep(6, textRecord(v1));
-      await backlog.settled();
+      await backlog.hints.settled();
       reopen();
       assert.deepEqual(kept(), [
         [3, v3],
@@ -277,40 +278,40 @@ for (const { name, open } of kinds) {
 
     it('measures age across a restart', async () => {
       keep(1, textRecord(v1));
-      await backlog.settled();
+      await backlog.hints.settled();
       await time.advance(999);
       reopen({ hintAgeMsMax: 1_000 });
       backlog.hints.expireHints('b');
-      assert.equal(backlog.hintCount('b'), 1);
+      assert.equal(backlog.hints.hintCount('b'), 1);
       await time.advance(1);
       backlog.hints.expireHints('b');
-      assert.deepEqual([backlog.hintCount('b'), dirtyOf()], [0, [1]]);
-      await backlog.settled();
+      assert.deepEqual([backlog.hints.hintCount('b'), dirtyOf()], [0, [1]]);
+      await backlog.hints.settled();
       assert.equal(tables.count('hints'), 0);
     });
 
     it('deletes the rows of delivered and dropped hints', async () => {
       for (const key of [1, 2, 3, 4]) keep(key, textRecord(v1));
-      await backlog.settled();
+      await backlog.hints.settled();
       backlog.hints.removeHint('b', numberKey(1), v1);
       backlog.hints.abandonHint('b', numberKey(2), v1);
-      await backlog.settled();
+      await backlog.hints.settled();
       assert.equal(tables.count('hints'), 2);
-      assert.equal(backlog.dropHints('b'), 2);
-      await backlog.settled();
+      assert.equal(backlog.hints.dropHints('b'), 2);
+      await backlog.hints.settled();
       assert.equal(tables.count('hints'), 0);
       reopen();
-      assert.equal(backlog.hintCount('b'), 0);
+      assert.equal(backlog.hints.hintCount('b'), 0);
     });
 
     it('drops all hints of a target on request and marks their tokens dirty', () => {
       for (const key of [1, 2, 100]) keep(key, textRecord(v1));
       keep(1, textRecord(v1), 'c');
-      assert.equal(backlog.dropHints('b'), 3);
+      assert.equal(backlog.hints.dropHints('b'), 3);
       assert.deepEqual(dirtyOf(), [1, 2, 100]);
-      assert.deepEqual([backlog.hintCount('b'), backlog.hintCount('c')], [0, 1]);
-      assert.equal(backlog.hintSummary('b').dropped, 3);
-      assert.equal(backlog.dropHints('b'), 0);
+      assert.deepEqual([backlog.hints.hintCount('b'), backlog.hints.hintCount('c')], [0, 1]);
+      assert.equal(backlog.hints.hintSummary('b').dropped, 3);
+      assert.equal(backlog.hints.dropHints('b'), 0);
     });
 
     it('reflects additions and removals during iteration', () => {
@@ -327,7 +328,7 @@ for (const { name, open } of kinds) {
 
     /** Simulates bit rot in one byte of a row. */
     const damage = async (row: number, offset: number) => {
-      await backlog.settled();
+      await backlog.hints.settled();
       const { key, value } = rows(tables)[row] ?? assert.fail('no such row');
       const flipped = Uint8Array.from(value);
       const at = offset < 0 ? flipped.length + offset : offset;
@@ -343,8 +344,8 @@ for (const { name, open } of kinds) {
         [3, v1],
       ]);
       assert.deepEqual([dirtyOf(), dirtyOf('c')], [[2], []]);
-      await backlog.settled();
-      assert.deepEqual([tables.count('hints'), backlog.hintSummary('b').dropped], [2, 1]);
+      await backlog.hints.settled();
+      assert.deepEqual([tables.count('hints'), backlog.hints.hintSummary('b').dropped], [2, 1]);
     });
 
     it('marks the token of a record found corrupt at startup', async () => {
@@ -352,8 +353,8 @@ for (const { name, open } of kinds) {
       await damage(1, -1);
       reopen();
       assert.deepEqual([dirtyOf(), dirtyOf('c')], [[2], []]);
-      assert.equal(backlog.hintCount('b'), 2);
-      await backlog.settled();
+      assert.equal(backlog.hints.hintCount('b'), 2);
+      await backlog.hints.settled();
       assert.equal(tables.count('hints'), 2);
     });
 
@@ -368,23 +369,23 @@ for (const { name, open } of kinds) {
         [1, v1],
         [3, v1],
       ]);
-      await backlog.settled();
+      await backlog.hints.settled();
       assert.equal(tables.count('hints'), 2);
     });
 
     it('detects corruption in any byte of a row', async () => {
       keep(1, textRecord(v1));
-      await backlog.settled();
+      await backlog.hints.settled();
       const [row] = rows(tables);
       for (let offset = 0; offset < (row?.value.length ?? 0); offset++) {
         await damage(0, offset);
         reopen();
         assert.deepEqual(
-          [backlog.hintCount('b'), backlog.dirtyTokens('b').has(1)],
+          [backlog.hints.hintCount('b'), backlog.dirty.of('b').has(1)],
           [0, true],
           `${offset}`,
         );
-        await backlog.settled();
+        await backlog.hints.settled();
         keep(1, textRecord(v1));
       }
     });
@@ -392,28 +393,28 @@ for (const { name, open } of kinds) {
     it('detects a row stored under the wrong key', async () => {
       keep(1, textRecord(v1), 'b');
       keep(2, textRecord(v1), 'c');
-      await backlog.settled();
+      await backlog.hints.settled();
       const [ofB, ofC] = rows(tables);
       assert.ok(ofB !== undefined && ofC !== undefined);
       await tables.write([{ table: 'hints', key: ofB.key, value: ofC.value }]);
       reopen();
-      assert.deepEqual([backlog.hintCount('b'), backlog.hintCount('c')], [0, 1]);
-      assert.ok(backlog.dirtyTokens('b').has(1));
+      assert.deepEqual([backlog.hints.hintCount('b'), backlog.hints.hintCount('c')], [0, 1]);
+      assert.ok(backlog.dirty.of('b').has(1));
     });
 
     it('reloads a hint addressed to the local node', async () => {
       keep(1, textRecord(v1), 'a');
-      await backlog.settled();
+      await backlog.hints.settled();
       reopen();
       assert.deepEqual([kept('a'), dirtyOf('a'), dirtyOf('b')], [[[1, v1]], [], []]);
     });
 
     it('marks the current replicas dirty for the hints of a removed node', async () => {
       keep(70, textRecord(v1), 'gone');
-      await backlog.settled();
+      await backlog.hints.settled();
       reopen();
       assert.deepEqual([dirtyOf('b'), dirtyOf('c'), dirtyOf('d')], [[70], [70], [70]]);
-      await backlog.settled();
+      await backlog.hints.settled();
       assert.equal(tables.count('hints'), 0);
     });
 
@@ -428,9 +429,9 @@ for (const { name, open } of kinds) {
         [hintsPerTargetMax, hintBytesPerTargetMax]: readonly [number, number],
       ) => {
         reopen({ hintsPerTargetMax, hintBytesPerTargetMax });
-        for (const [key, record] of written) backlog.keep('b', key, record);
+        for (const [key, record] of written) backlog.hints.keep('b', key, record);
         const found = [...backlog.hints.hintsFor('b')];
-        const { count, bytes } = backlog.hintSummary('b');
+        const { count, bytes } = backlog.hints.hintSummary('b');
         const byKey = new Map(found.map((hint) => [formatHex(hint.key), hint.record.version]));
         assert.deepEqual([count, byKey.size], [found.length, found.length]);
         assert.ok(count <= hintsPerTargetMax && bytes <= hintBytesPerTargetMax);
@@ -441,15 +442,18 @@ for (const { name, open } of kinds) {
         );
         for (const [key, record] of written) {
           const isKept = compareVersions(byKey.get(formatHex(key)), record.version) >= 0;
-          const isDirty = backlog.dirtyTokens('b').has(byteOrderedPartitioner.tokenOf(key));
+          const isDirty = backlog.dirty.of('b').has(byteOrderedPartitioner.tokenOf(key));
           assert.ok(isKept || isDirty, formatHex(key));
         }
-        await backlog.settled();
+        await backlog.hints.settled();
         reopen();
         assert.deepEqual([...backlog.hints.hintsFor('b')].map(plain), found.map(plain));
-        assert.deepEqual([backlog.hintCount('b'), backlog.hintSummary('b').bytes], [count, bytes]);
-        backlog.dropHints('b');
-        await backlog.settled();
+        assert.deepEqual(
+          [backlog.hints.hintCount('b'), backlog.hints.hintSummary('b').bytes],
+          [count, bytes],
+        );
+        backlog.hints.dropHints('b');
+        await backlog.hints.settled();
         assert.equal(tables.count('hints'), 0);
       };
       await fc.assert(fc.asyncProperty(writes, limits, check), { numRuns: 50 });
@@ -477,7 +481,7 @@ describe('a RepairBacklog on a disk that fails', () => {
   });
 
   const keep = (key: number, version = v1) =>
-    backlog.keep('b', numberKey(key), textRecord(version));
+    backlog.hints.keep('b', numberKey(key), textRecord(version));
 
   it('marks tokens dirty while the disk is full, then stores hints again', async () => {
     keep(1);
@@ -485,11 +489,14 @@ describe('a RepairBacklog on a disk that fails', () => {
     disk.isFull = true;
     for (const key of [1, 2, 3]) keep(key, v2);
     await time.advance(10);
-    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [1, 2, 3]);
-    assert.deepEqual([backlog.hintCount('b'), backlog.hintSummary('b').dropped], [0, 3]);
+    assert.deepEqual(backlog.dirty.of('b').tokens(), [1, 2, 3]);
+    assert.deepEqual(
+      [backlog.hints.hintCount('b'), backlog.hints.hintSummary('b').dropped],
+      [0, 3],
+    );
     keep(4);
     await time.advance(10);
-    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [1, 2, 3, 4]);
+    assert.deepEqual(backlog.dirty.of('b').tokens(), [1, 2, 3, 4]);
     disk.isFull = false;
     await time.advance(2_000);
     keep(5);
@@ -506,8 +513,8 @@ describe('a RepairBacklog on a disk that fails', () => {
     keep(1);
     keep(2);
     await time.advance(10);
-    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [1, 2]);
-    assert.equal(backlog.hintCount('b'), 0);
+    assert.deepEqual(backlog.dirty.of('b').tokens(), [1, 2]);
+    assert.equal(backlog.hints.hintCount('b'), 0);
   });
 
   it('ignores the failed write of a hint that was replaced or delivered', async () => {
@@ -515,7 +522,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     keep(1);
     backlog.hints.removeHint('b', numberKey(1), v1);
     await time.advance(10);
-    assert.ok(backlog.dirtyTokens('b').isEmpty);
+    assert.ok(backlog.dirty.of('b').isEmpty);
   });
 
   it('keeps the newer of two rows left for one key by a full disk', async () => {
@@ -537,7 +544,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     );
     await time.advance(10);
     assert.equal(disk.tables.count('hints'), 1);
-    assert.ok(backlog.dirtyTokens('b').isEmpty);
+    assert.ok(backlog.dirty.of('b').isEmpty);
   });
 
   it('recovers flushed hints after a power loss', async () => {
@@ -565,7 +572,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     await time.advance(10);
     backlog.hints.abandonHint('b', numberKey(1), v1);
     await time.advance(10);
-    assert.equal(backlog.hintCount('b'), 0);
+    assert.equal(backlog.hints.hintCount('b'), 0);
     assert.equal(disk.tables.count('hints'), 1);
     isDurable();
     await time.advance(10);
@@ -588,21 +595,24 @@ describe('the dirty tokens of a RepairBacklog', () => {
   it('survive a restart once the mark resolves', async () => {
     const file = new MemoryStateFile(initialNodeState);
     const { backlog } = open(file);
-    const marked = backlog.mark('b', TokenSet.of([1, 2]));
-    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [1, 2]);
+    const marked = backlog.dirty.mark('b', TokenSet.of([1, 2]));
+    assert.deepEqual(backlog.dirty.of('b').tokens(), [1, 2]);
     assert.equal(dirtyIn(file, 'b'), undefined);
     await marked;
     assert.deepEqual(dirtyIn(file, 'b'), [1, 2]);
     const again = open(file).backlog;
-    assert.deepEqual(again.dirtyTokens('b').tokens(), [1, 2]);
-    assert.ok(again.dirtyTokens('c').isEmpty);
+    assert.deepEqual(again.dirty.of('b').tokens(), [1, 2]);
+    assert.ok(again.dirty.of('c').isEmpty);
   });
 
   it('accumulate, and are cleared individually', async () => {
     const file = new MemoryStateFile({ ...initialNodeState, ceiling: 7n });
     const { backlog, state } = open(file);
-    await Promise.all([backlog.mark('b', TokenSet.of([1])), backlog.mark('c', TokenSet.of([9]))]);
-    await backlog.mark('b', TokenSet.of([2, 3]));
+    await Promise.all([
+      backlog.dirty.mark('b', TokenSet.of([1])),
+      backlog.dirty.mark('c', TokenSet.of([9])),
+    ]);
+    await backlog.dirty.mark('b', TokenSet.of([2, 3]));
     backlog.dirty.unmark('b', TokenSet.of([1, 3]));
     await state.stop();
     assert.deepEqual([dirtyIn(file, 'b'), dirtyIn(file, 'c')], [[2], [9]]);
@@ -612,16 +622,16 @@ describe('the dirty tokens of a RepairBacklog', () => {
   it('cause no write when marked again', async () => {
     const file = new MemoryStateFile(initialNodeState);
     const { backlog } = open(file);
-    await backlog.mark('b', TokenSet.of([1, 2]));
+    await backlog.dirty.mark('b', TokenSet.of([1, 2]));
     const before = file.read();
-    await backlog.mark('b', TokenSet.of([2]));
+    await backlog.dirty.mark('b', TokenSet.of([2]));
     assert.equal(file.read(), before);
   });
 
   it('cover in-flight tokens on all replicas after an unclean stop', async () => {
     const writing = TokenSet.of([0, 64, 200]);
     const file = new MemoryStateFile({ ...initialNodeState, writing, isClean: false });
-    await open(file).backlog.markUncleanStop();
+    await open(file).backlog.dirty.markUncleanStop();
     const marks = ring.nodes.map((node) => dirtyIn(file, node));
     assert.deepEqual(marks, [
       [0, 200],
@@ -636,14 +646,14 @@ describe('the dirty tokens of a RepairBacklog', () => {
     const { backlog } = open(
       new MemoryStateFile({ ...initialNodeState, writing: TokenSet.of([0]), isClean: false }),
     );
-    await backlog.markUncleanStop();
-    await backlog.mark('d', TokenSet.of([64]));
+    await backlog.dirty.markUncleanStop();
+    await backlog.dirty.mark('d', TokenSet.of([64]));
     assert.equal(backlog.backlogOf('b')?.sinceMs, backlog.dirty.sinceMs('d') ?? assert.fail());
   });
 
   it('are empty after a clean stop', async () => {
     const file = new MemoryStateFile({ ...initialNodeState, writing: TokenSet.of([7]) });
-    await open(file).backlog.markUncleanStop();
+    await open(file).backlog.dirty.markUncleanStop();
     assert.equal(file.read().dirty.size, 0);
   });
 });

@@ -109,9 +109,10 @@ describe('RepairScheduler', () => {
   });
 
   const keep = (count: number) => {
-    for (let index = 0; index < count; index++) backlog.keep('b', keyOf(index), textRecord(v1));
+    for (let index = 0; index < count; index++)
+      backlog.hints.keep('b', keyOf(index), textRecord(v1));
   };
-  const left = () => backlog.hintCount('b');
+  const left = () => backlog.hints.hintCount('b');
 
   it('reassigns the hints of a removed node to the new replicas', async () => {
     const first = ringOf('a', 'b', 'c', 'd');
@@ -125,7 +126,7 @@ describe('RepairScheduler', () => {
     keep(3);
     await time.advance(20_000);
     assert.deepEqual(
-      ['a', 'b', 'c', 'd'].map((node) => backlog.hintCount(node)),
+      ['a', 'b', 'c', 'd'].map((node) => backlog.hints.hintCount(node)),
       [0, 0, 0, 3],
     );
   });
@@ -204,7 +205,7 @@ describe('RepairScheduler', () => {
       await time.advance(1_000);
       await target.answer();
       assert.equal(left(), 0);
-      assert.deepEqual(backlog.dirtyTokens('b').tokens(), []);
+      assert.deepEqual(backlog.dirty.of('b').tokens(), []);
     });
   }
 
@@ -214,7 +215,7 @@ describe('RepairScheduler', () => {
     await time.advance(1_000);
     await target.answer({ outcome: 'refused', reason: 'not-a-replica' });
     assert.equal(left(), 0);
-    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [0]);
+    assert.deepEqual(backlog.dirty.of('b').tokens(), [0]);
   });
 
   it('deletes only the acknowledged hints of a batch', async () => {
@@ -236,7 +237,7 @@ describe('RepairScheduler', () => {
     keep(1);
     scheduler.wake();
     await time.advance(1_000);
-    backlog.keep('b', keyOf(0), textRecord(v2));
+    backlog.hints.keep('b', keyOf(0), textRecord(v2));
     await target.answer();
     assert.equal(left(), 1);
     await time.advance(50);
@@ -324,7 +325,7 @@ describe('RepairScheduler', () => {
   it('limits the bytes in a batch', async () => {
     const value = { kind: 'bytes', bytes: new Uint8Array(400_000) } as const;
     for (let index = 0; index < 20; index++) {
-      backlog.keep('b', keyOf(index), { version: v1, value });
+      backlog.hints.keep('b', keyOf(index), { version: v1, value });
     }
     scheduler.wake();
     await time.advance(1);
@@ -354,7 +355,7 @@ describe('RepairScheduler', () => {
     keep(1);
     await time.advance(defaultHintLimits.hintAgeMsMax + 10_000);
     assert.equal(left(), 0);
-    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [0]);
+    assert.deepEqual(backlog.dirty.of('b').tokens(), [0]);
   });
 
   it('sends each batch with a timeout', async () => {
@@ -384,8 +385,8 @@ describe('RepairScheduler', () => {
     assert.equal(target.requests.length, 0);
   });
 
-  const mark = (...tokens: number[]) => backlog.mark('b', TokenSet.of(tokens));
-  const dirty = (node = 'b') => backlog.dirtyTokens(node).tokens();
+  const mark = (...tokens: number[]) => backlog.dirty.mark('b', TokenSet.of(tokens));
+  const dirty = (node = 'b') => backlog.dirty.of(node).tokens();
 
   it('requests streaming within a second of a mark, and clears the mark on completion', async () => {
     await mark(3, 70);
@@ -510,7 +511,7 @@ describe('RepairScheduler', () => {
     assert.deepEqual(target.lastCopy().tokens, [3]);
     scheduler = schedulerOf('c');
     scheduler.start();
-    await backlog.mark('c', TokenSet.of([3]));
+    await backlog.dirty.mark('c', TokenSet.of([3]));
     await time.advance(30_000);
     assert.equal(target.requests.length, 1);
     assert.deepEqual(dirty('c'), [3]);

@@ -34,13 +34,13 @@ describe('an in-memory disk', () => {
     const [key, record] = [numberKey(7), textRecord(versionAt(1))];
     const first = await open(directory);
     await first.storage.applyBatch([{ key, record }]);
-    first.backlog.keep('b', key, record);
-    await first.backlog.mark('c', TokenSet.of([9]));
+    first.backlog.hints.keep('b', key, record);
+    await first.backlog.dirty.mark('c', TokenSet.of([9]));
     await first.close(true);
     const second = await open(directory);
     assert.deepEqual(second.storage.versionOf(key), record.version);
-    assert.equal(second.backlog.hintCount('b'), 1);
-    assert.deepEqual(second.backlog.dirtyTokens('c').tokens(), [9]);
+    assert.equal(second.backlog.hints.hintCount('b'), 1);
+    assert.deepEqual(second.backlog.dirty.of('c').tokens(), [9]);
     assert.equal(second.ownData.clusterId, clusterId);
   });
 });

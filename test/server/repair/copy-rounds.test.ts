@@ -29,11 +29,11 @@ describe('CopyRounds', () => {
       record: recordAt(-100, 'old'),
     }));
     for (const node of replicas) {
-      await cluster.time.settle(cluster.engine(node).storage.applyBatch(records));
+      await cluster.time.settle(cluster.engine(node).parts.storage.applyBatch(records));
     }
     questions = 0;
     for (const node of replicas.slice(1)) {
-      const { storage } = cluster.engine(node);
+      const { storage } = cluster.engine(node).parts;
       const isUnsettled = storage.isUnsettled.bind(storage);
       // Called once per digest.
       storage.isUnsettled = (range) => {
@@ -48,7 +48,8 @@ describe('CopyRounds', () => {
     const version: Version = { clock, node: 'replica1' };
     return { version, value: { kind: 'text', bytes: encodeText(text) } } as const;
   };
-  const want = (round: bigint) => cluster.engine('replica0').streamer.want(round, TokenSet.of([5]));
+  const want = (round: bigint) =>
+    cluster.engine('replica0').parts.streamer.want(round, TokenSet.of([5]));
   const untilDone = async (round: bigint) => {
     for (let ms = 0; ms < 20_000; ms++) {
       if (want(round)) return;
@@ -57,7 +58,7 @@ describe('CopyRounds', () => {
     assert.fail('the round is never done');
   };
   const held = (index: number) => {
-    const value = cluster.engine('replica0').storage.get(keyOf(index))?.value;
+    const value = cluster.engine('replica0').parts.storage.get(keyOf(index))?.value;
     return value && Buffer.from(value.bytes).toString();
   };
   /** Runs until each source has received some digest requests. */
@@ -90,7 +91,7 @@ describe('CopyRounds', () => {
   });
 
   it('counts as daily anti-entropy unless the replicas changed', async () => {
-    const { streamer, antiEntropy, ring } = cluster.engine('replica0');
+    const { streamer, antiEntropy, ring } = cluster.engine('replica0').parts;
     streamer.want(1n, allTokens);
     await untilAsked(2);
     const { places, epoch } = ring.current;
@@ -120,11 +121,11 @@ describe('CopyRounds', () => {
       } else if (chance < 8 && rounds.length < 6) {
         const round = { id: BigInt(step), node: below(3), before: new Map(given) };
         rounds.push(round);
-        nodeAt(round.node).streamer.want(round.id, tokens);
+        nodeAt(round.node).parts.streamer.want(round.id, tokens);
       }
       await cluster.time.advance(below(20));
       for (const round of [...rounds]) {
-        const { streamer, storage } = nodeAt(round.node);
+        const { streamer, storage } = nodeAt(round.node).parts;
         if (!streamer.want(round.id, tokens)) continue;
         rounds.splice(rounds.indexOf(round), 1);
         for (const [index, clock] of round.before) {

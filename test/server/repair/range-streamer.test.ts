@@ -22,11 +22,11 @@ describe('RangeStreamer', () => {
   const give = (node: string, key: Uint8Array, text: string, version: Version) =>
     cluster.give(node, key, { version, value: { kind: 'text', bytes: encodeText(text) } });
   const held = (key: Uint8Array) => {
-    const value = cluster.engine('replica0').storage.get(key)?.value;
+    const value = cluster.engine('replica0').parts.storage.get(key)?.value;
     return value && Buffer.from(value.bytes).toString();
   };
   const want = (round: bigint, tokens: readonly number[]) =>
-    cluster.engine('replica0').streamer.want(round, TokenSet.of(tokens));
+    cluster.engine('replica0').parts.streamer.want(round, TokenSet.of(tokens));
   const copied = async (round: bigint, tokens: readonly number[], limitMs = 20_000) => {
     for (let ms = 0; ms < limitMs; ms += 100) {
       if (want(round, tokens)) return true;
@@ -47,7 +47,10 @@ describe('RangeStreamer', () => {
     assert.equal(await copied(1n, [5]), true);
     assert.equal(held(k1), 'new');
     assert.equal(held(k2), 'own');
-    assert.deepEqual(cluster.engine('replica0').storage.versionOf(k3)?.clock !== undefined, true);
+    assert.deepEqual(
+      cluster.engine('replica0').parts.storage.versionOf(k3)?.clock !== undefined,
+      true,
+    );
     assert.equal(held(k3), undefined);
     assert.equal(held(other), undefined);
   });
@@ -69,11 +72,11 @@ describe('RangeStreamer', () => {
         key: keyOf(3, index),
         record,
       }));
-      await cluster.time.settle(cluster.engine('replica1').storage.applyBatch(records));
+      await cluster.time.settle(cluster.engine('replica1').parts.storage.applyBatch(records));
       await give('replica0', keyOf(3, 2_500), 'newer', at(-5));
       cluster.engine('replica2').exchangeActivity([{ second: 0, failed: 0, reads, writes: [] }]);
       await cluster.time.advance(1_000);
-      const { storage, streamer } = cluster.engine('replica0');
+      const { storage, streamer } = cluster.engine('replica0').parts;
       const { mock } = t.mock.method(storage, 'applyBatch');
       assert.equal(
         await cluster.time.settle(streamer.copyFrom('replica1', TokenSet.of([3]))),
@@ -113,7 +116,7 @@ describe('RangeStreamer', () => {
 
   it('accepts records below the closed timestamp only from a source with that GC threshold', async () => {
     const [key, clock] = [keyOf(5, 1), at(-10).clock];
-    const thresholdExchange = (node: string) => cluster.engine(node).gcThresholds;
+    const thresholdExchange = (node: string) => cluster.engine(node).parts.gcThresholds;
     await give('replica1', key, 'lost here', at(-20));
     await give('replica2', key, 'lost here', at(-20));
     await cluster.time.settle(thresholdExchange('replica0').setClosedTimestamps([5], () => clock));
@@ -134,11 +137,11 @@ describe('RangeStreamer', () => {
     const [corrupt, whole] = [keyOf(5, 1), keyOf(5, 2)];
     const origin = { madeAt: at(-10).clock, requestId: 'a', keyAbsentSince: undefined };
     const record = { version: { ...at(-20), number: 1 }, value: undefined, origin };
-    const source = cluster.engine('replica1').storage;
+    const source = cluster.engine('replica1').parts.storage;
     for (const key of [corrupt, whole]) {
-      await cluster.time.settle(source.propose(key, { ballot: at(-10), record }));
+      await cluster.time.settle(source.propose([{ key, ballot: at(-10), record }]));
     }
-    const { streamer, storage } = cluster.engine('replica0');
+    const { streamer, storage } = cluster.engine('replica0').parts;
     await cluster.time.settle(storage.markCorrupt([corrupt]));
     const copied = streamer.copyProposals('replica1', TokenSet.of([5]));
     assert.notEqual(await cluster.time.settle(copied), undefined);

@@ -86,7 +86,7 @@ class Node {
       hybridClock: { timeAt: (realtimeMs) => realtimeMs },
       clockMonitor: { verdict: () => (this.isClockApart ? 'apart' : 'agrees') },
       backlog: {
-        mark: async (target) => void this.events.push(`marks ${target}`),
+        dirty: { mark: async (target) => void this.events.push(`marks ${target}`) },
       },
     });
   }

@@ -93,8 +93,8 @@ describe('KeyAcceptor', () => {
   });
 
   it('votes on but refuses to read a key that may be stale after a restart', async () => {
-    storage.isDoubted = () => true;
-    storage.doubtedKeys = () => [key];
+    storage.proposals.isDoubted = () => true;
+    storage.proposals.doubtedKeys = () => [key];
     const range = { start: new Uint8Array(), end: undefined };
     const readSlice = (...tokens: number[]) => {
       const asked = TokenSet.of(tokens).toBytes();
@@ -132,7 +132,7 @@ describe('KeyAcceptor', () => {
     await time.advance(50);
     assert.deepEqual(outcomes, ['ok', 'ok']);
     assert.deepEqual(storage.versionOf(key), record.version);
-    assert.equal(storage.proposalCount(), 1, 'the proposal is applied later');
+    assert.equal(storage.proposals.count, 1, 'the proposal is applied later');
   });
 
   it('stores the record on a decisive vote, unless the request is too old', async () => {
@@ -174,6 +174,6 @@ describe('KeyAcceptor', () => {
 
   it('rejects a proposal if it holds that version or a newer one', async () => {
     assert.deepEqual(await accept(at(20), at(1)), { outcome: 'refused', reason: 'superseded' });
-    assert.equal(storage.proposalCount(), 0);
+    assert.equal(storage.proposals.count, 0);
   });
 });

@@ -34,7 +34,7 @@ describe('RecentChanges', () => {
       storage: {
         newestVersionOf: versionOf,
         versionOf,
-        isDoubted: (key) => doubted === Buffer.from(key).toString(),
+        proposals: { isDoubted: (key) => doubted === Buffer.from(key).toString() },
       },
       incarnation,
       saved,

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { formatHex } from '../../../src/base/bytes.ts';
-import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import {
   clockAtMs,
@@ -39,13 +38,11 @@ class SlowStorage extends DurableStorage {
   readonly batches: (readonly KeyedRecord[])[] = [];
   readonly flushes: (() => void)[] = [];
   failure: Error | undefined;
-  corrupt: Uint8Array | undefined;
   isClockKnown = true;
   /** The version that is written but not yet durable. */
-  onTheWay: Version | undefined;
+  inFlight: Version | undefined;
 
   override get(key: Uint8Array): VersionedValue | undefined {
-    if (this.corrupt?.[0] === key[0]) throw new QuorateError('RECORD_DAMAGED');
     const record = super.get(key);
     const { value } = record ?? {};
     return (
@@ -58,15 +55,11 @@ class SlowStorage extends DurableStorage {
   }
 
   override newestVersionOf(key: Uint8Array): Version | undefined {
-    return newerVersion(this.versionOf(key), this.onTheWay);
+    return newerVersion(this.versionOf(key), this.inFlight);
   }
 
   override newestClock(): bigint | undefined {
     return this.isClockKnown ? super.newestClock() : undefined;
-  }
-
-  override corruptKeys(): readonly Uint8Array[] {
-    return this.corrupt === undefined ? [] : [this.corrupt];
   }
 
   override async applyBatch(records: readonly KeyedRecord[]): Promise<readonly Version[]> {
@@ -376,7 +369,7 @@ describe('Replica', () => {
   });
 
   it('never reports a corrupt record as absent', () => {
-    storage.corrupt = numberKey(7);
+    storage.corrupt.report(numberKey(7));
     for (const operation of ['read-value', 'read-version', 'query-version'] as const) {
       handle({ operation, key: numberKey(7) }, { operation, key: numberKey(8) });
       assert.deepEqual(replies.splice(0), [
@@ -600,7 +593,7 @@ describe('Replica', () => {
     ]);
     assert.deepEqual(compare([2, undefined]), [{ index: 0, version: same }]);
     const notHeld = 100;
-    storage.corrupt = numberKey(6);
+    storage.corrupt.report(numberKey(6));
     assert.deepEqual(compare([notHeld, same], [6, same]), []);
     await time.settle(gcThresholds.setClosedTimestamps([7], () => same.clock));
     await time.settle(gcThresholds.raise([7], () => same.clock));
@@ -620,11 +613,11 @@ describe('Replica', () => {
       operation: 'compare',
       compared: [{ key: numberKey(7), version: newer }],
     };
-    storage.onTheWay = newer;
+    storage.inFlight = newer;
     handle(request);
-    storage.onTheWay = aheadBy(3);
+    storage.inFlight = aheadBy(3);
     handle(request);
-    storage.onTheWay = undefined;
+    storage.inFlight = undefined;
     handle(request);
     assert.deepEqual(replies, [
       [0, { outcome: 'compared', differences: [] }],
@@ -675,7 +668,7 @@ describe('Replica', () => {
     const proposal = { ...textRecord({ ...root, number: 1 }), origin };
     const ballotAt = (ms: number) => ({ clock: clockAtMs(nowMs + ms), node: 'replica1' });
     // Store the proposal directly, as repair does.
-    await storage.propose(numberKey(7), { ballot: ballotAt(0), record: proposal });
+    await storage.propose([{ key: numberKey(7), ballot: ballotAt(0), record: proposal }]);
     const accept = { operation: 'accept', key: numberKey(7), proposal } as const;
     handle({ ...accept, ballot: ballotAt(-50) });
     assert.deepEqual(replies, [[0, { outcome: 'preempted', promised: ballotAt(0) }]]);

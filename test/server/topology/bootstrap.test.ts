@@ -44,7 +44,7 @@ describe('Bootstrap', () => {
       gcThresholds: new GcThresholdStore(tables),
       promises: new PromisedBallots(tables, 0n),
       outcomes: new OutcomeCache(0n),
-      backlog: { mark: async () => undefined },
+      backlog: { dirty: { mark: async () => undefined } },
     });
     const send = (_: unknown, _deadlineMs: number, onReply: (reply: ReplicaReply) => void) =>
       onReply(refused('not-sent'));

@@ -163,13 +163,13 @@ export class CasScheduler {
    * replicas.
    */
   #markDirtyLater({ token, replicas }: ReplicaPlan): void {
-    const { clock, hints, mode } = this.#context;
+    const { clock, dirty, mode } = this.#context;
     if (!keepsHints(mode)) return;
     this.#host.onWriteStart();
     clock.schedule(decisiveMsMax + 2 * clockDriftMsMax, () => {
       const tokens = TokenSet.of([token]);
       // If the marks cannot be persisted, the next start detects an unclean shutdown.
-      Promise.all(replicas.map((node) => hints.mark(node, tokens)))
+      Promise.all(replicas.map((node) => dirty.mark(node, tokens)))
         .catch(() => undefined)
         .finally(this.#host.onWriteEnd);
     });

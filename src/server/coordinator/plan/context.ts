@@ -5,6 +5,7 @@ import type { ClockMonitor } from '../../protocol/clock-monitor.ts';
 import type { HybridClock } from '../../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../../protocol/node-context.ts';
 import type {
+  DirtyTokenSink,
   HintSink,
   ReplicaDirectory,
   StorageHealth,
@@ -22,6 +23,7 @@ export interface CoordinatorContext extends NodeContext {
   /** Without it, the coordinator uses only features that every release supports. */
   readonly capabilities?: Pick<CapabilityGate, 'allSupport' | 'supports'>;
   readonly hints: HintSink;
+  readonly dirty: DirtyTokenSink;
   readonly writeGuard: WriteGuard;
   readonly readRepair: ReadRepair;
   readonly storageHealth?: StorageHealth;

@@ -38,6 +38,7 @@ export class CorruptKeys {
     if (this.has(key)) throw new QuorateError('RECORD_DAMAGED');
   }
 
+  /** Calls the listener synchronously, once for each key found corrupt. */
   onFound(listener: (key: Uint8Array) => void): void {
     this.#listeners.push(listener);
   }

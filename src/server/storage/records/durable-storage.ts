@@ -17,7 +17,7 @@ import { NewestClock } from './newest-clock.ts';
 import { Proposals } from './proposals.ts';
 import { decodeRecord, decodeVersion, encodeRecord, isIntact } from './record-format.ts';
 import { RecordWriter } from './record-writer.ts';
-import type { ProposalSlice, RecordWalk, Storage } from './storage.ts';
+import type { RecordWalk, Storage } from './storage.ts';
 import { VersionCache } from './version-cache.ts';
 import { visitRecords } from './visit-records.ts';
 
@@ -32,22 +32,22 @@ export class DurableStorage implements Storage {
   readonly #tables: Tables;
   readonly #known = new VersionCache(knownKeysMax);
   readonly #newestClock: NewestClock;
-  readonly #proposals: Proposals;
-  readonly #corrupt: CorruptKeys;
+  readonly proposals: Proposals;
+  readonly corrupt: CorruptKeys;
   readonly #writer: RecordWriter;
 
   /** @param tables remain open after {@link close}; the caller owns them. */
   constructor(tables: Tables) {
     this.#tables = tables;
     this.#newestClock = new NewestClock(tables);
-    this.#proposals = new Proposals(tables);
-    this.#corrupt = new CorruptKeys(tables, this.#known, this.#proposals.corruptKeys());
+    this.proposals = new Proposals(tables);
+    this.corrupt = new CorruptKeys(tables, this.#known, this.proposals.corruptKeys());
     this.#writer = new RecordWriter({
       tables,
       known: this.#known,
       newestClock: this.#newestClock,
-      proposals: this.#proposals,
-      corrupt: this.#corrupt,
+      proposals: this.proposals,
+      corrupt: this.corrupt,
     });
   }
 
@@ -57,7 +57,7 @@ export class DurableStorage implements Storage {
   }
 
   view(key: Uint8Array): VersionedValue | undefined {
-    this.#corrupt.checkIntact(key);
+    this.corrupt.checkIntact(key);
     const unapplied = this.#writer.unappliedRecord(key);
     if (unapplied !== undefined) return unapplied;
     const bytes = this.#tables.view('data', key);
@@ -66,7 +66,7 @@ export class DurableStorage implements Storage {
   }
 
   versionOf(key: Uint8Array): Version | undefined {
-    this.#corrupt.checkIntact(key);
+    this.corrupt.checkIntact(key);
     const unapplied = this.#writer.unappliedRecord(key);
     if (unapplied !== undefined) return unapplied.version;
     const bytes = this.#tables.view('data', key);
@@ -75,7 +75,7 @@ export class DurableStorage implements Storage {
   }
 
   newestVersionOf(key: Uint8Array): Version | undefined {
-    this.#corrupt.checkIntact(key);
+    this.corrupt.checkIntact(key);
     const known = this.#known.of(bytesToMapKey(key));
     const version = known.flight?.version ?? known.durable;
     if (version === undefined) known.durable = this.versionOf(key);
@@ -84,7 +84,7 @@ export class DurableStorage implements Storage {
 
   newestClock(): bigint | undefined {
     // A corrupt key's newest version may have been lost with a previous disk.
-    return this.#corrupt.size === 0 ? this.#newestClock.clock : undefined;
+    return this.corrupt.size === 0 ? this.#newestClock.clock : undefined;
   }
 
   applyBatch(records: readonly KeyedRecord[], isFlushed = false): Promise<readonly Version[]> {
@@ -99,13 +99,13 @@ export class DurableStorage implements Storage {
     this.#tables.scan('data', slice.start, ({ key, value }: Entry) => {
       const record = decodeRecord(key, value);
       if (record === undefined) corrupt.push(key);
-      else if (!this.#corrupt.has(key)) {
+      else if (!this.corrupt.has(key)) {
         found.push({ key, record });
         bytes += recordBytes(key, record);
       }
       return found.length < slice.limit && bytes <= slice.bytesMax;
     });
-    for (const key of corrupt) this.#corrupt.report(key);
+    for (const key of corrupt) this.corrupt.report(key);
     return found;
   }
 
@@ -128,8 +128,8 @@ export class DurableStorage implements Storage {
 
   isUnsettled(range: KeyRange): boolean {
     const { unapplied } = this.#writer;
-    if (this.#corrupt.size === 0 && unapplied.size === 0) return false;
-    const keys = [...this.#corrupt.keys(), ...[...unapplied.keys()].map(mapKeyToBytes)];
+    if (this.corrupt.size === 0 && unapplied.size === 0) return false;
+    const keys = [...this.corrupt.keys(), ...[...unapplied.keys()].map(mapKeyToBytes)];
     return keys.some((key) => isWithin(key, range));
   }
 
@@ -142,7 +142,7 @@ export class DurableStorage implements Storage {
     let [keysLeft, last]: [number, Uint8Array | undefined] = [keysMax, undefined];
     const visitRow = (key: Uint8Array, record: Uint8Array) => {
       let isDone = --keysLeft <= 0;
-      if (isWanted(key, record) && !this.#corrupt.has(key)) {
+      if (isWanted(key, record) && !this.corrupt.has(key)) {
         if (!isIntact(key, record)) corrupt.push(key);
         else if (!visit(key, record)) isDone = true;
       }
@@ -150,7 +150,7 @@ export class DurableStorage implements Storage {
       return !isDone;
     };
     visitRecords(this.#tables, this.#writer.unapplied, range, isReverse, visitRow);
-    for (const key of corrupt) this.#corrupt.report(key);
+    for (const key of corrupt) this.corrupt.report(key);
     return last;
   }
 
@@ -158,16 +158,8 @@ export class DurableStorage implements Storage {
     return this.#tables.count('data');
   }
 
-  corruptKeys(): readonly Uint8Array[] {
-    return this.#corrupt.keys();
-  }
-
   markCorrupt(keys: readonly Uint8Array[]): Promise<void> {
     return this.#writer.markCorrupt(keys);
-  }
-
-  onCorruption(listener: (key: Uint8Array) => void): void {
-    this.#corrupt.onFound(listener);
   }
 
   repair(key: Uint8Array, newest: VersionedValue | undefined, proposal?: Proposal): Promise<void> {
@@ -175,23 +167,19 @@ export class DurableStorage implements Storage {
   }
 
   proposalOf(key: Uint8Array): Proposal | undefined {
-    this.#corrupt.checkIntact(key);
-    const proposal = this.#proposals.of(key);
+    this.corrupt.checkIntact(key);
+    const proposal = this.proposals.of(key);
     if (proposal === 'corrupt') return this.#throwCorrupt(key);
     const isStored = proposal && this.#writer.isUnapplied(key, proposal.record.version);
     return isStored ? undefined : proposal;
   }
 
-  propose(key: Uint8Array, { ballot, record }: Proposal): Promise<void> {
-    return this.proposeAll([{ key, ballot, record }]);
-  }
-
-  async proposeAll(proposals: readonly KeyedProposal[]): Promise<void> {
+  async propose(proposals: readonly KeyedProposal[]): Promise<void> {
     // Cover the clock now: once chosen, a proposal is served before it is applied.
     const newest = proposals.reduce((clock, { record }) => laterClock(clock, madeAt(record)), 0n);
     const mark = this.#newestClock.cover(newest);
     try {
-      await this.#proposals.keep(proposals, mark && [mark]);
+      await this.proposals.keep(proposals, mark && [mark]);
     } catch (error: unknown) {
       this.#newestClock.forgetMark();
       throw error;
@@ -199,42 +187,14 @@ export class DurableStorage implements Storage {
   }
 
   accepting(key: Uint8Array, version: Version): Promise<void> | undefined {
-    const accepted = this.#proposals.hasAccepted(key, version);
+    const accepted = this.proposals.hasAccepted(key, version);
     return typeof accepted === 'boolean' ? undefined : accepted;
   }
 
-  isDoubted(key: Uint8Array): boolean {
-    return this.#proposals.isDoubted(key);
-  }
-
-  doubtedKeys(): readonly Uint8Array[] {
-    return this.#proposals.doubtedKeys();
-  }
-
-  doubt(key: Uint8Array): void {
-    this.#proposals.doubt(key);
-  }
-
-  onDoubt(listener: () => void): void {
-    this.#proposals.onDoubt(listener);
-  }
-
-  trust(key: Uint8Array): void {
-    this.#proposals.trust(key);
-  }
-
   async dropProposal(key: Uint8Array, { ballot }: Proposal): Promise<void> {
-    const current = this.#proposals.of(key);
+    const current = this.proposals.of(key);
     const isSame = current !== 'corrupt' && compareVersions(current?.ballot, ballot) === 0;
-    if (current !== undefined && isSame) await this.#proposals.remove(key);
-  }
-
-  proposals(start: Uint8Array, limit: number): ProposalSlice {
-    return this.#proposals.list(start, limit);
-  }
-
-  proposalCount(): number {
-    return this.#proposals.count;
+    if (current !== undefined && isSame) await this.proposals.remove(key);
   }
 
   remove(keyed: readonly KeyedVersion[]): Promise<void> {
@@ -253,7 +213,7 @@ export class DurableStorage implements Storage {
   }
 
   #throwCorrupt(key: Uint8Array): never {
-    this.#corrupt.report(key);
+    this.corrupt.report(key);
     throw new QuorateError('RECORD_DAMAGED');
   }
 }

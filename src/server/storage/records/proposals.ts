@@ -4,7 +4,12 @@ import { isSucceededBy } from '../../paxos/acceptor.ts';
 import { byVersion, type KeyedProposal, type Proposal } from '../../protocol/paxos-messages.ts';
 import type { TableChange, Tables } from '../tables/tables.ts';
 import { decodeProposal, encodeProposal } from './proposal-row.ts';
-import type { ProposalSlice } from './storage.ts';
+
+/** One page of proposals. `next` starts the following page and is `undefined` on the last. */
+export interface ProposalSlice {
+  readonly found: readonly KeyedProposal[];
+  readonly next: Uint8Array | undefined;
+}
 
 /**
  * The `proposals` table: the Paxos value that this replica has accepted for each key but not yet
@@ -37,10 +42,16 @@ export class Proposals {
     return this.#index.size;
   }
 
+  get doubtedCount(): number {
+    return this.#doubted.size;
+  }
+
+  /** The keys in doubt, unordered. */
   doubtedKeys(): readonly Uint8Array[] {
     return [...this.#doubted].map(mapKeyToBytes);
   }
 
+  /** Whether the key is in doubt. Until {@link trust}, its record may be older than one already read. */
   isDoubted(key: Uint8Array): boolean {
     return this.#doubted.size > 0 && this.#doubted.has(bytesToMapKey(key));
   }
@@ -53,6 +64,7 @@ export class Proposals {
     for (const listener of this.#doubtListeners) listener();
   }
 
+  /** Calls the listener whenever streaming or corruption repair puts a key in doubt. */
   onDoubt(listener: () => void): void {
     this.#doubtListeners.push(listener);
   }

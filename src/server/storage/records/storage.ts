@@ -4,6 +4,8 @@ import type { KeyedRecord, VersionedValue } from '../../../model/versioned-value
 import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import type { KeyedProposal, Proposal } from '../../protocol/paxos-messages.ts';
 import type { RangeSlice } from '../tables/tables.ts';
+import type { CorruptKeys } from './corrupt-keys.ts';
+import type { Proposals } from './proposals.ts';
 
 /** A replica's local storage. The three parts share one transaction path. */
 export interface Storage extends RecordStore, ProposalStore, CorruptionRegistry {
@@ -83,36 +85,22 @@ export interface RecordStore {
  * never see a proposal. The transaction that stores the same or a newer version deletes it.
  */
 export interface ProposalStore {
+  readonly proposals: Pick<
+    Proposals,
+    'count' | 'list' | 'doubtedCount' | 'doubtedKeys' | 'isDoubted' | 'doubt' | 'onDoubt' | 'trust'
+  >;
   /** @throws QuorateError RECORD_DAMAGED. */
   proposalOf(key: Uint8Array): Proposal | undefined;
   /**
-   * Durably replaces the key's proposal.
+   * Durably replaces the proposals of some keys, in one transaction.
    *
-   * @throws StorageError if the write fails; the previous proposal then remains.
+   * @throws StorageError if the write fails; the previous proposals then remain.
    */
-  propose(key: Uint8Array, proposal: Proposal): Promise<void>;
-  /** As {@link propose}, for several keys in one transaction. */
-  proposeAll(proposals: readonly KeyedProposal[]): Promise<void>;
+  propose(proposals: readonly KeyedProposal[]): Promise<void>;
   /** Returns the pending flush of the proposal for this version, if there is one. */
   accepting(key: Uint8Array, version: Version): Promise<void> | undefined;
-  /**
-   * Whether the key is in doubt: a previous run may have served its proposal as committed and
-   * exited before applying it. Until {@link trust}, the record may be older than one already read.
-   */
-  isDoubted(key: Uint8Array): boolean;
-  /** The keys in doubt, unordered. */
-  doubtedKeys(): readonly Uint8Array[];
-  /** Puts a key in doubt because its proposal came from a replica that may have served it. */
-  doubt(key: Uint8Array): void;
-  /** Calls the listener whenever streaming or corruption repair puts a key in doubt. */
-  onDoubt(listener: () => void): void;
-  /** Clears the doubt, once any value that may have been chosen has been committed. */
-  trust(key: Uint8Array): void;
   /** Removes a proposal that can no longer be chosen, unless another has replaced it. */
   dropProposal(key: Uint8Array, proposal: Proposal): Promise<void>;
-  /** Lists proposals in key order from `start`, inclusive, skipping corrupt ones. */
-  proposals(start: Uint8Array, limit: number): ProposalSlice;
-  proposalCount(): number;
 }
 
 /**
@@ -121,16 +109,13 @@ export interface ProposalStore {
  * because the lost record may have been newer still.
  */
 export interface CorruptionRegistry {
-  /** The corrupt keys awaiting repair, unordered. */
-  corruptKeys(): readonly Uint8Array[];
+  readonly corrupt: Pick<CorruptKeys, 'size' | 'keys' | 'onFound'>;
   /**
    * Durably marks keys whose local records are lost and whose copies on another replica are corrupt.
    *
    * @throws StorageError if the write fails.
    */
   markCorrupt(keys: readonly Uint8Array[]): Promise<void>;
-  /** Calls the listener synchronously, once for each key found corrupt. */
-  onCorruption(listener: (key: Uint8Array) => void): void;
   /**
    * Repairs a key with the newest record and the highest-ballot proposal among ALL other replicas.
    * A newer record or proposal that arrived in the meantime is preserved.
@@ -146,10 +131,4 @@ export interface RecordWalk {
   readonly isReverse: boolean;
   /** Maximum number of keys to examine, including those filtered out. */
   readonly keysMax: number;
-}
-
-/** One page of proposals. `next` starts the following page and is `undefined` on the last. */
-export interface ProposalSlice {
-  readonly found: readonly KeyedProposal[];
-  readonly next: Uint8Array | undefined;
 }

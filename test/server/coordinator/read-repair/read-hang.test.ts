@@ -49,7 +49,8 @@ describe('a QUORUM get at a replica', () => {
       hybridClock: new HybridClock(),
       clockMonitor: new ClockMonitor(start, 2),
       replicas,
-      hints: { keep: () => undefined, mark: async () => undefined },
+      hints: { keep: () => undefined },
+      dirty: { mark: async () => undefined },
       writeGuard: { cover: (_token, _clock, onCovered) => onCovered(true) },
       readRepair: new ReadRepair(host, replicas),
     });

@@ -41,7 +41,7 @@ describe('DurableStorage with an accepted record', () => {
 
   const store = (record: VersionedValue) => storage.applyBatch([{ key, record }]);
   const accept = (record: VersionedValue) =>
-    time.settle(storage.propose(key, { ballot: versionAt(5), record }));
+    time.settle(storage.propose([{ key, ballot: versionAt(5), record }]));
   const cut = () => {
     disk.cut();
     storage = new DurableStorage(disk.tables);
@@ -58,7 +58,7 @@ describe('DurableStorage with an accepted record', () => {
     assert.equal(disk.flushes, flushes);
     await time.advance(120);
     assert.equal(disk.flushes, flushes + 1);
-    assert.equal(storage.proposalCount(), 0);
+    assert.equal(storage.proposals.count, 0);
     assert.deepEqual(storage.versionOf(key), next);
   });
 
@@ -89,7 +89,7 @@ describe('DurableStorage with an accepted record', () => {
     for (const number of [0, 2]) {
       const record = written(versionAfter(undefined));
       const created = { ballot: versionAt(5), record };
-      await time.settle(storage.propose(numberKey(number), created));
+      await time.settle(storage.propose([{ key: numberKey(number), ...created }]));
       await storage.applyBatch([{ key: numberKey(number), record }]);
     }
     const keys = (start: number, limit: number) =>
@@ -104,14 +104,14 @@ describe('DurableStorage with an accepted record', () => {
     await accept(written(next));
     await store(written(next));
     cut();
-    assert.deepEqual([storage.versionOf(key), storage.isDoubted(key)], [v1, true]);
-    storage.trust(key);
-    assert.deepEqual(storage.doubtedKeys(), []);
+    assert.deepEqual([storage.versionOf(key), storage.proposals.isDoubted(key)], [v1, true]);
+    storage.proposals.trust(key);
+    assert.deepEqual(storage.proposals.doubtedKeys(), []);
     cut();
     await accept(written(second));
-    assert.equal(storage.isDoubted(key), true);
+    assert.equal(storage.proposals.isDoubted(key), true);
     await time.settle(store(textRecord(versionAt(9))));
-    assert.equal(storage.isDoubted(key), false);
+    assert.equal(storage.proposals.isDoubted(key), false);
   });
 
   it('still bounds its clock after a power loss', async () => {
@@ -140,7 +140,7 @@ describe('DurableStorage with an accepted record', () => {
     await store(written(next));
     await time.settle(storage.close());
     cut();
-    assert.deepEqual([storage.versionOf(key), storage.doubtedKeys()], [next, []]);
+    assert.deepEqual([storage.versionOf(key), storage.proposals.doubtedKeys()], [next, []]);
   });
 
   it('recovers every acknowledged record after a power loss, or has its proposal in doubt', async () => {
@@ -161,7 +161,7 @@ describe('DurableStorage with an accepted record', () => {
           const newest = newerVersion(current.newestVersionOf(key), accepted);
           if (random.fraction() < 0.6 && compareVersions(record.version, newest) > 0) {
             const ballot = versionAt(step);
-            current.propose(key, { ballot, record }).catch(() => assert.fail('no disk fails'));
+            current.propose([{ key, ballot, record }]).catch(() => assert.fail('no disk fails'));
           }
           if (random.fraction() < 0.5) await time.advance(random.below(8));
           const held = current.applyBatch([{ key, record }]);
@@ -172,7 +172,7 @@ describe('DurableStorage with an accepted record', () => {
           await settlePromises();
           disk.cut(random.fraction() < 0.5);
           storage = new DurableStorage(disk.tables);
-          const doubted = storage.isDoubted(key) ? storage.proposalOf(key) : undefined;
+          const doubted = storage.proposals.isDoubted(key) ? storage.proposalOf(key) : undefined;
           const known = newerVersion(storage.versionOf(key), doubted?.record.version);
           assert.ok(compareVersions(known, promised) >= 0);
           promised = storage.versionOf(key);

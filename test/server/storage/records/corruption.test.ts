@@ -21,7 +21,7 @@ describe('a corrupt record', () => {
   function reopen(): void {
     storage = new DurableStorage(disk.tables);
     alarms = [];
-    storage.onCorruption((found) => alarms.push(formatHex(found)));
+    storage.corrupt.onFound((found) => alarms.push(formatHex(found)));
   }
 
   beforeEach(async () => {
@@ -64,7 +64,7 @@ describe('a corrupt record', () => {
       storage.range(all).map((found) => found.key[0]),
       [2],
     );
-    assert.deepEqual(storage.corruptKeys().map(formatHex), ['01']);
+    assert.deepEqual(storage.corrupt.keys().map(formatHex), ['01']);
     assert.deepEqual(alarms, ['01']);
   }
 
@@ -72,7 +72,7 @@ describe('a corrupt record', () => {
     assert.deepEqual(storage.versionOf(key), record?.version);
     assert.deepEqual(storage.get(key)?.version, record?.version);
     assert.equal(storage.range(all).length, record === undefined ? 1 : 2);
-    assert.deepEqual(storage.corruptKeys(), []);
+    assert.deepEqual(storage.corrupt.keys(), []);
     assert.equal(disk.tables.count('damaged'), 0);
   }
 
@@ -147,7 +147,7 @@ describe('a corrupt record', () => {
     assertCorrupt();
     disk.cut();
     reopen();
-    assert.deepEqual(storage.corruptKeys().map(formatHex), ['01']);
+    assert.deepEqual(storage.corrupt.keys().map(formatHex), ['01']);
     assert.throws(() => storage.get(key), corrupt);
     assert.deepEqual(await put(textRecord(v1)), [v3]);
   });

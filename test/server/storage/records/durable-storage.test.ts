@@ -60,7 +60,7 @@ describe('DurableStorage on a reopened LMDB database', () => {
 
     const second = new LmdbTables({ clock }, path);
     const again = new DurableStorage(second);
-    assert.deepEqual(again.corruptKeys().map(formatHex), ['07']);
+    assert.deepEqual(again.corrupt.keys().map(formatHex), ['07']);
     for (const [number, version] of newest) {
       if (number === 7) assert.throws(() => again.get(numberKey(7)), { code: 'RECORD_DAMAGED' });
       else assert.deepEqual(again.get(numberKey(number))?.version, version);
@@ -118,8 +118,8 @@ describe('DurableStorage on a reopened LMDB database', () => {
     const { key, tables, storage } = await openFlipped('place.mdb', 199, 7, 0x04);
     walk(storage);
     assert.equal(tables.state, 'open');
-    assert.equal(storage.corruptKeys().length, 1);
-    assert.notDeepEqual(storage.corruptKeys().map(formatHex), [formatHex(key)]);
+    assert.equal(storage.corrupt.size, 1);
+    assert.notDeepEqual(storage.corrupt.keys().map(formatHex), [formatHex(key)]);
     await tables.close();
   });
 });

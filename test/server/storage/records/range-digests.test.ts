@@ -114,7 +114,7 @@ describe('RangeDigests', () => {
     );
     const origin = { madeAt: v2.clock, requestId: 'a', keyAbsentSince: undefined };
     const record = { version: { ...v1, number: 1 }, value: undefined, origin };
-    await right.storage.propose(k1, { ballot: v2, record });
+    await right.storage.propose([{ key: k1, ballot: v2, record }]);
     await right.put(k1, record);
     assert.deepEqual(right.storage.versionOf(k1), record.version);
     assert.equal(right.sum(), undefined);
