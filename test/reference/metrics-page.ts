@@ -1,7 +1,7 @@
 /** Renders the metrics reference from a scrape of an in-process cluster. */
 import { DescribeClusterResponse } from '../../generated/quorate/v1/cluster.ts';
+import { writeZones } from '../../src/server/api/metrics/engine-metrics.ts';
 import { PrometheusText } from '../../src/server/api/metrics/prometheus-text.ts';
-import { writeZones } from '../../src/server/api/metrics/zone-metrics.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 import { code, page, table } from './markdown.ts';
 

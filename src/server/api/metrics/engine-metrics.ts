@@ -4,12 +4,12 @@ import {
   type NodeDescription,
   NodeDescription_Liveness,
 } from '../../../../generated/quorate/v1/cluster.ts';
+import { consistencyLevels } from '../../../model/consistency-level.ts';
+import { type NodeHealth, requestKinds, storageProblems } from '../../../model/node-health.ts';
 import { durationToMs, timestampToMs } from '../../../wire/version-proto.ts';
 import { programVersion } from '../../process/program-version.ts';
 import type { EngineService, EngineStats } from '../request/engine.ts';
-import { writeHealth } from './health-metrics.ts';
 import type { PrometheusText, Sample } from './prometheus-text.ts';
-import { writeZones } from './zone-metrics.ts';
 
 const context = { timeoutMs: 1_000 };
 
@@ -155,5 +155,49 @@ function writeStats(text: PrometheusText, stats: EngineStats): void {
     'quorate_disk_commit_duration_seconds',
     'Time to make a group of writes durable.',
     disk === undefined ? [] : [[disk.commits]],
+  );
+}
+
+/** Writes the zone metrics; a ring without zones has none. */
+export function writeZones(text: PrometheusText, cluster: DescribeClusterResponse): void {
+  if (cluster.toleratesZoneFailure === undefined) return;
+  text.gauge(
+    'quorate_zone_failure_tolerated',
+    'Whether every key would stay available at QUORUM if any one zone failed now.',
+    [[cluster.toleratesZoneFailure]],
+  );
+  const zone = cluster.nodes.find(({ name }) => name === cluster.node)?.zone ?? '';
+  text.gauge('quorate_zone_info', 'The availability zone of this node.', [[1, { zone }]]);
+}
+
+/** Writes the health that status and `/readyz?consistency=` report for this node. */
+function writeHealth(
+  text: PrometheusText,
+  engine: Pick<EngineService, 'health' | 'unavailability'>,
+  health: NodeHealth | undefined,
+): void {
+  text.gauge(
+    'quorate_level_available',
+    'Whether this node can serve every key at a consistency level.',
+    consistencyLevels.map(
+      (level): Sample => [engine.health.isReady && !engine.unavailability(level), { level }],
+    ),
+  );
+  text.gauge(
+    'quorate_requests_failing',
+    'Whether a kind of request cannot succeed at QUORUM, or failed in the last 10 seconds.',
+    requestKinds.map(
+      (kind): Sample => [health?.failing.some((each) => each.kind === kind), { kind }],
+    ),
+  );
+  text.gauge(
+    'quorate_storage_unhealthy',
+    'Whether the disk is stalled or very slow, or the data files were deleted or replaced.',
+    storageProblems.map((problem): Sample => [health?.storageProblem === problem, { problem }]),
+  );
+  text.gauge(
+    'quorate_version_clock_lead_seconds',
+    'How far new versions are ahead of the wall clock, after clocks were set back.',
+    [[health && health.versionLeadMs / 1_000]],
   );
 }
