@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { backlogSummary } from '../../src/cli/commands/backlog-summary.ts';
-import { healthExitCode, waitUntilHealthy } from '../../src/cli/commands/status-check.ts';
+import {
+  backlogSummary,
+  healthExitCode,
+  waitUntilHealthy,
+} from '../../src/cli/commands/status-command.ts';
 import { consistencyLevels } from '../../src/model/consistency-level.ts';
 import type { Handlers } from '../../src/server/api/request/engine.ts';
 import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';

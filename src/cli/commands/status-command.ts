@@ -1,19 +1,22 @@
+import { QuorateError } from '../../base/quorate-error.ts';
 import type { ClusterAnswer } from '../../client/transport/responses.ts';
 import { parseDuration } from '../../model/duration.ts';
+import { keepsHints, type RepairMode } from '../../model/repair-mode.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
+import { type Clock, sleep } from '../../runtime/clock.ts';
+import { formatTime } from '../../runtime/format-time.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { formatHostPort } from '../../server/config/replicas-file.ts';
 import { summarizeHealth } from '../../server/status/health-summary.ts';
+import type { ObservedCluster } from '../../server/status/observed-cluster.ts';
 import { failureLines } from '../../server/status/request-failures.ts';
 import { defineCommand } from '../framework/command.ts';
-import { exitCodes, usageError } from '../framework/exit-code.ts';
+import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { clientFlags, optional, toggle } from '../framework/flags.ts';
 import { countOf } from '../framework/progress-line.ts';
+import type { Session } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
 import { paintFor } from '../framework/terminal.ts';
-import { backlogSummary } from './backlog-summary.ts';
-import { healthExitCode, waitUntilHealthy } from './status-check.ts';
-import { versionsSummary } from './versions-summary.ts';
 
 /**
  * `quorate status`: the cluster as one node sees it. `-o json` is what the client's
@@ -156,3 +159,96 @@ const clockDescriptions = {
   uncompared: 'is not confirmed by a majority, so it rejects writes at ONE, TWO or THREE',
   apart: 'differs from the others, so it rejects writes',
 } as const;
+
+/** The line of `quorate status` that shows how far a rolling upgrade has come. */
+function versionsSummary(nodes: ClusterAnswer['nodes']): string {
+  const namesByVersion = new Map<string, readonly string[]>();
+  for (const { name, version = 'unknown' } of nodes) {
+    namesByVersion.set(version, [...(namesByVersion.get(version) ?? []), name]);
+  }
+  const groups = [...namesByVersion].map(
+    ([version, names]) =>
+      `${version} on ${names.length === nodes.length ? 'all nodes' : names.join(', ')}`,
+  );
+  return `version ${groups.join('; ')}`;
+}
+
+/**
+ * The line of `quorate status` that reports the largest repair backlog and the oldest missed write.
+ * `mayLack` is an upper bound on the number of stale keys on a node, but only in a mode with hints.
+ */
+export function backlogSummary({
+  nodes,
+  mode,
+  lastComparisonTimeMs,
+}: Pick<ClusterAnswer, 'mode' | 'lastComparisonTimeMs'> & {
+  readonly nodes: readonly Pick<
+    ClusterAnswer['nodes'][number],
+    'name' | 'liveness' | 'mayLack' | 'mayLackSinceMs'
+  >[];
+}): string {
+  const [worst] = [...nodes].sort((left, right) => right.mayLack - left.mayLack);
+  // An unreachable node may hold the only record of which writes other replicas missed.
+  const unseen = nodes.filter(({ liveness }) => liveness !== 'up').map(({ name }) => name);
+  const unknown = keepsHints(mode as RepairMode)
+    ? unseen.length > 0 &&
+      `unknown while ${unseen.join(', ')} ${unseen.length === 1 ? 'is' : 'are'} down`
+    : `unknown, because mode ${mode} does not track missed writes`;
+  if (worst !== undefined && worst.mayLack > 0) {
+    const since = Math.min(...nodes.map((node) => node.mayLackSinceMs ?? Number.POSITIVE_INFINITY));
+    const known = `${worst.name} may be missing up to ${countOf(worst.mayLack, 'key')}, since ${formatTime(since)}`;
+    return unknown ? `copies: ${unknown}; from reachable nodes: ${known}` : `copies: ${known}`;
+  }
+  if (unseen.length > 0) return `copies: ${unknown}`;
+  const compared =
+    lastComparisonTimeMs === undefined
+      ? ''
+      : `; all keys were last compared at ${formatTime(lastComparisonTimeMs)}`;
+  return `copies: ${unknown || 'no known repair backlog'}${compared}`;
+}
+
+const pollMs = 500;
+
+/** 0 if the cluster is healthy, 1 if it is degraded but serves QUORUM, 3 if requests fail. */
+export function healthExitCode(cluster: ObservedCluster): ExitCode {
+  const { tone } = summarizeHealth(cluster);
+  if (tone === 'good') return exitCodes.ok;
+  const isFailing =
+    tone === 'bad' || cluster.status !== 'ready' || failureLines(cluster).length > 0;
+  return isFailing ? exitCodes.retryable : exitCodes.unmet;
+}
+
+/**
+ * Polls until the cluster is healthy or `limitMs` has passed, and prints each new state.
+ *
+ * @returns the last description, healthy or not.
+ * @throws QuorateError if the last poll failed, or at once if retrying cannot help.
+ */
+export async function waitUntilHealthy<Cluster extends ObservedCluster>(
+  describe: () => Promise<Cluster>,
+  limitMs: number,
+  clock: Clock,
+  session: Pick<Session, 'say' | 'interruption'>,
+): Promise<Cluster> {
+  const untilMs = clock.monotonicMs() + limitMs;
+  for (let shown = ''; ; await sleep(clock, pollMs)) {
+    const result = await describe().catch((error: unknown) => QuorateError.from(error));
+    const { state, isFinal } = progressOf(result);
+    const isOver = clock.monotonicMs() >= untilMs || session.interruption.aborted;
+    if (isOver && !isFinal) session.say('quorate: stopped waiting; the cluster is not healthy');
+    if (isFinal || isOver) {
+      if (result instanceof QuorateError) throw result;
+      return result;
+    }
+    if (state !== shown) session.say(`waiting: ${state}`);
+    shown = state;
+  }
+}
+
+function progressOf(result: ObservedCluster | QuorateError): { state: string; isFinal: boolean } {
+  if (result instanceof QuorateError) {
+    return { state: `no node responds (${result.code})`, isFinal: !result.retryable };
+  }
+  const { state, tone } = summarizeHealth(result);
+  return { state, isFinal: tone === 'good' };
+}

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { backlogSummary } from '../../../src/cli/commands/backlog-summary.ts';
+import { backlogSummary } from '../../../src/cli/commands/status-command.ts';
 import { nodeAnswer } from '../../support/cluster-answer.ts';
 
 const atMs = Date.UTC(2026, 0, 2, 3, 4, 5);
