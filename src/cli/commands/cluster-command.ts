@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
 import { parseMode } from '../../model/choices.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
@@ -13,7 +15,6 @@ import {
 } from '../cluster/cluster-layout.ts';
 import { chooseZookeeper } from '../cluster/cluster-zookeeper.ts';
 import { checkPorts } from '../cluster/free-ports.ts';
-import { invocation } from '../cluster/invocation.ts';
 import { Keyboard } from '../cluster/keyboard.ts';
 import { LocalCluster } from '../cluster/local-cluster.ts';
 import { type LocalSecurity, prepareSecurity } from '../cluster/local-security.ts';
@@ -209,4 +210,14 @@ function stopRequest(): Promise<'stop'> {
     process.on('SIGTERM', () => stop(143));
     process.on('SIGHUP', () => stop(129));
   });
+}
+
+/** What to type in another terminal, in the current directory, to run Quorate. */
+function invocation(): string {
+  if (existsSync('bin/quorate.js')) return 'node bin/quorate.js';
+  // npm adds node_modules/.bin to the path of this process only.
+  const folders = (process.env['PATH'] ?? '')
+    .split(delimiter)
+    .filter((folder) => folder !== '' && !folder.includes('node_modules'));
+  return folders.some((folder) => existsSync(join(folder, 'quorate'))) ? 'quorate' : 'npx quorate';
 }

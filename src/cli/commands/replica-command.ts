@@ -1,14 +1,18 @@
+import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
+import type { NodeAddress } from '../../model/node-address.ts';
 import { everyHost, formatHostPort } from '../../model/node-address.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { hasStoredAddress } from '../../server/node/nodes-on-disk.ts';
 import { limitHeapGrowth } from '../../server/process/heap-growth.ts';
 import { openFilesMax } from '../../server/process/open-files.ts';
 import { defineCommand } from '../framework/command.ts';
 import { directoryOf } from '../framework/data-flags.ts';
-import { defaultReplicas } from '../framework/default-replicas.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import { readReplicas } from '../framework/readers.ts';
 import { requireServerPlatform } from '../framework/server-platform.ts';
+import { replicasFile } from '../framework/target.ts';
 import { nodeClock } from '../framework/test-clock.ts';
 import { type ReplicaArgs, replicaArguments, replicaFlags } from './replica-flags.ts';
 
@@ -208,4 +212,18 @@ function warnOfAddressMismatch(logger: Logger, args: ReplicaArgs) {
     listens: formatHostPort(listening),
     file: formatHostPort(own),
   });
+}
+
+/**
+ * The nodes of `./replicas.txt`, for a node that was started without a file. A node that joins, or has
+ * joined, takes its ring from the cluster: the file may have been extended since the cluster was founded.
+ */
+function defaultReplicas(
+  { name, join }: { readonly name: string; readonly join: string | undefined },
+  directory: string | undefined,
+): readonly NodeAddress[] {
+  if (join !== undefined || !existsSync(replicasFile)) return [];
+  if (directory !== undefined && hasStoredAddress(directory, name)) return [];
+  const replicas = readReplicas(replicasFile);
+  return replicas.some((replica) => replica.name === name) ? replicas : [];
 }
