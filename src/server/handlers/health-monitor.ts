@@ -18,7 +18,6 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import type { StorageHealth } from '../protocol/ports.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
 import { canStore } from '../protocol/replica-messages.ts';
-import { lowDiskWarning } from '../status/low-disk-warning.ts';
 import { RecentFailures } from '../status/recent-failures.ts';
 
 interface HealthContext extends NodeContext {
@@ -234,4 +233,17 @@ export class HealthMonitor implements StorageHealth {
     }
     this.#measureAtMs = this.#context.clock.monotonicMs() + measureEveryMs;
   }
+}
+
+const freeShareMin = 0.15;
+/** A large volume can be below the share and still be far from full. */
+const ampleBytes = 16 * 2 ** 30;
+
+/** A warning that a node's disk will soon be full; `undefined` if it has enough space. */
+function lowDiskWarning(node: string, disk: NodeHealth['disk']): string | undefined {
+  if (disk === undefined) return undefined;
+  const { freeBytes, sizeBytes } = disk;
+  if (freeBytes >= Math.min(freeShareMin * sizeBytes, ampleBytes)) return undefined;
+  const percent = Math.floor((100 * freeBytes) / sizeBytes);
+  return `the disk of ${node} has ${percent}% free space: expand it, or delete keys and run \`quorate compact\``;
 }
