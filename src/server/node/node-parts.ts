@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { type NodeAddress, peerPortOf } from '../../model/node-address.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { clientConnections } from '../../zookeeper/zookeeper-connection.ts';
@@ -7,6 +8,7 @@ import type { NodeStatus } from '../handlers/cluster-handlers.ts';
 import { NodeEngineService } from '../handlers/engine-service.ts';
 import { StaticMembership } from '../membership/membership.ts';
 import { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
+import { lineageOf } from '../protocol/cluster-lineage.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { Disk } from './disk.ts';
 import { Engine } from './engine.ts';
@@ -20,7 +22,6 @@ import {
 } from './node-options.ts';
 import type { NodeResources } from './node-resources.ts';
 import { PeerServer, servePeersOnClientPort } from './peer-server.ts';
-import { publicClusterId } from './public-cluster-id.ts';
 import { SocketDialer } from './socket-dialer.ts';
 import { Warnings } from './warnings.ts';
 
@@ -162,4 +163,13 @@ function createZookeeper(
 
 function peerAddress(address: NodeAddress): Pick<NodeAddress, 'host' | 'port'> {
   return { host: address.host, port: peerPortOf(address) };
+}
+
+/**
+ * Returns the ID that clients pin, or an empty string before the node has joined a cluster. It is
+ * a hash because peers use the internal ID to recognize each other.
+ */
+function publicClusterId(clusterId: string): string {
+  if (clusterId === '') return '';
+  return createHash('sha256').update(lineageOf(clusterId)).digest('hex').slice(0, 16);
 }
