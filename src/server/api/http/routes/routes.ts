@@ -7,9 +7,8 @@ import type { Route } from '../core/route.ts';
 import { contractRoutes } from './contract-routes.ts';
 import { dashboardRoutes } from './dashboard-routes.ts';
 import { hashRingRoutes } from './hash-ring-routes.ts';
-import { healthRoutes } from './health-routes.ts';
 import { keyRoutes } from './key-routes.ts';
-import { metricsRoute } from './metrics-route.ts';
+import { monitoringRoutes } from './monitoring-routes.ts';
 import { openapiRoute } from './openapi.ts';
 import { rangeRoutes } from './range-routes.ts';
 import { reflectionRoutes } from './reflection-routes.ts';
@@ -36,8 +35,7 @@ export function httpRoutes({
     ...rangeRoutes({ handlers, logger }),
     ...contractRoutes({ handlers, logger }),
     ...hashRingRoutes(handlers),
-    ...healthRoutes(engine, joinError),
-    metricsRoute(metrics),
+    ...monitoringRoutes(engine, joinError, metrics),
   ];
   return [
     ...routes,

@@ -1,16 +1,18 @@
 import { QuorateError } from '../../../../base/quorate-error.ts';
+import type { Metrics } from '../../metrics/metrics.ts';
 import type { EngineService } from '../../request/engine.ts';
 import type { JoinError } from '../../request/reject-until-joined.ts';
 import { errorResponse } from '../core/errors.ts';
 import { booleanIn, levelIn } from '../core/query.ts';
 import type { Route } from '../core/route.ts';
 
-/** Liveness and readiness probes. Supervisors and load balancers may use any host name. */
-export function healthRoutes(
+/** The Prometheus endpoint, and liveness and readiness probes, which accept any host name. */
+export function monitoringRoutes(
   engine: Pick<EngineService, 'health' | 'unavailability' | 'relativeUnavailability'>,
   joinError: JoinError,
+  metrics: Pick<Metrics, 'text'>,
 ): readonly Route[] {
-  const shared = {
+  const probe = {
     method: 'GET',
     isProbe: true,
     isPublic: true,
@@ -19,13 +21,13 @@ export function healthRoutes(
   const okResponse = { status: 200, headers: { 'content-type': 'text/plain' }, body: 'ok\n' };
   return [
     {
-      ...shared,
+      ...probe,
       path: '/healthz',
       summary: 'whether the process is alive',
       handle: () => okResponse,
     },
     {
-      ...shared,
+      ...probe,
       path: '/readyz',
       summary:
         'whether the node accepts requests; with ?consistency=, for every key at that level; with &relative=true, as well as its peers do',
@@ -37,6 +39,16 @@ export function healthRoutes(
             (isRelative ? engine.relativeUnavailability(level) : engine.unavailability(level))
           : (joinError() ?? new QuorateError('NODE_NOT_READY'));
         return error === undefined ? okResponse : { ...errorResponse(error), status: 503 };
+      },
+    },
+    {
+      method: 'GET',
+      path: '/metrics',
+      summary: 'Prometheus metrics',
+      answers: { 200: 'All metrics in the Prometheus text format.' },
+      handle: async () => {
+        const headers = { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' };
+        return { status: 200, headers, body: await metrics.text() };
       },
     },
   ];
