@@ -4,7 +4,6 @@ import type {
   Server,
   ServerDuplexStream,
   UntypedHandleCall,
-  UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import type { ReflectionService } from '@grpc/reflection';
 import { assert } from '../../../base/assert.ts';
@@ -16,44 +15,34 @@ const paths = ['v1', 'v1alpha'].map(
   (version) => `/grpc.reflection.${version}.ServerReflection/${methodName}`,
 );
 
-interface LoadedMethod {
+interface ReflectionMethod {
   readonly definition: MethodDefinition<unknown, unknown>;
   readonly handle: UntypedHandleCall;
 }
 
-let loaded: readonly LoadedMethod[] | undefined;
+let loaded: readonly ReflectionMethod[] | undefined;
 
 /**
  * Reflection v1 and v1alpha from the descriptors that buf wrote. (Descriptors that proto-loader
  * rebuilds have lost their imports and comments, and grpcurl then finds no service.) The library is
  * imported on the first call, because it is slow to load and most nodes never need it.
  */
-export function reflectionService(): Pick<ReflectionService, 'addToServer'> {
-  return {
-    addToServer(server) {
-      for (const path of paths) {
-        const handle = (call: unknown) => (methodAt(path).handle as (call: unknown) => void)(call);
-        server.addService({ [methodName]: definitionAt(path) }, { [methodName]: handle });
-      }
-    },
-  };
+export function reflectionMethods(): readonly ReflectionMethod[] {
+  return paths.map((path) => ({
+    definition: definitionAt(path),
+    handle: (call: unknown) => (methodAt(path).handle as (call: unknown) => void)(call),
+  }));
 }
 
 /** Adds gRPC reflection with backpressure; the library alone buffers responses without limit. */
 export function addReflection(server: Pick<Server, 'addService'>): void {
-  reflectionService().addToServer({
-    addService: (service, handlers: UntypedServiceImplementation) => {
-      const throttled = Object.entries(handlers).map(([name, handle]) => [
-        name,
-        withBackpressure(handle),
-      ]);
-      server.addService(service, Object.fromEntries(throttled) as UntypedServiceImplementation);
-    },
-  });
+  for (const { definition, handle } of reflectionMethods()) {
+    server.addService({ [methodName]: definition }, { [methodName]: withBackpressure(handle) });
+  }
 }
 
 /** Pauses the request stream until the previous response is sent. */
-function withBackpressure(handle: UntypedServiceImplementation[string]) {
+function withBackpressure(handle: UntypedHandleCall) {
   return (call: ServerDuplexStream<unknown, unknown>) => {
     const write = call.write.bind(call) as (response: unknown, onSent: () => void) => boolean;
     call.write = (response: unknown) => {
@@ -76,15 +65,15 @@ function definitionAt(path: string): MethodDefinition<unknown, unknown> {
   };
 }
 
-function methodAt(path: string): LoadedMethod {
+function methodAt(path: string): ReflectionMethod {
   loaded ??= loadMethods();
   const method = loaded.find(({ definition }) => definition.path === path);
   assert(method !== undefined, 'the library implements both versions of reflection');
   return method;
 }
 
-function loadMethods(): readonly LoadedMethod[] {
-  const methods: LoadedMethod[] = [];
+function loadMethods(): readonly ReflectionMethod[] {
+  const methods: ReflectionMethod[] = [];
   createService().addToServer({
     addService: ({ [methodName]: definition }, { [methodName]: handle }) => {
       if (definition !== undefined && handle !== undefined) methods.push({ definition, handle });

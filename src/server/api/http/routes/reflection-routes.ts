@@ -1,8 +1,8 @@
 import { EventEmitter } from 'node:events';
-import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
+import type { ServiceDefinition } from '@grpc/grpc-js';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
-import { reflectionService } from '../../grpc/reflection.ts';
+import { reflectionMethods } from '../../grpc/reflection.ts';
 import { toHandlerError } from '../../request/call-context.ts';
 import { endOfStream, envelope, messagesIn } from '../../request/envelopes.ts';
 import { errorToConnect } from '../core/connect-error.ts';
@@ -16,26 +16,19 @@ const requestBytesMax = 64 * 1024;
  * both reflection and calls. The stream is bidirectional and therefore requires HTTP/2.
  */
 export function reflectionRoutes(logger: Logger): readonly Route[] {
-  const routes: Route[] = [];
-  const addService = (service: ServiceDefinition, handlers: UntypedServiceImplementation) => {
-    for (const [name, method] of Object.entries(service)) {
-      routes.push({
-        method: 'POST',
-        path: method.path,
-        summary: 'gRPC server reflection',
-        isPublic: true,
-        accepts: ['application/connect+proto'],
-        answers: {},
-        handle: (request) => ({
-          status: 200,
-          headers: { 'content-type': 'application/connect+proto' },
-          body: serveStream(method, handlers[name] as Handler, request, logger),
-        }),
-      });
-    }
-  };
-  reflectionService().addToServer({ addService });
-  return routes;
+  return reflectionMethods().map(({ definition, handle }) => ({
+    method: 'POST',
+    path: definition.path,
+    summary: 'gRPC server reflection',
+    isPublic: true,
+    accepts: ['application/connect+proto'],
+    answers: {},
+    handle: (request) => ({
+      status: 200,
+      headers: { 'content-type': 'application/connect+proto' },
+      body: serveStream(definition, handle as Handler, request, logger),
+    }),
+  }));
 }
 
 /** Responds to each `data` event synchronously by calling `write`. */
