@@ -90,6 +90,11 @@ export const methods = {
   importEntries: { ...cluster.importEntries, requestDeserialize: decodeImport, ...manage },
 } as const;
 
+/** The full names of the public services, such as `quorate.v1.LockService`. */
+export const serviceNames: readonly string[] = [
+  ...new Set(Object.values(methods).map(({ path }) => path.slice(1, path.lastIndexOf('/')))),
+];
+
 const writes: ReadonlySet<string> = new Set(
   Object.values(methods).flatMap(({ path, isWrite }) => (isWrite ? path : [])),
 );

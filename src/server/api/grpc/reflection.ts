@@ -8,6 +8,7 @@ import type {
 import type { ReflectionService } from '@grpc/reflection';
 import { assert } from '../../../base/assert.ts';
 import { fileDescriptors } from '../../../wire/descriptors.ts';
+import { serviceNames } from '../../../wire/methods.ts';
 
 /** The only method of each version of the service. */
 const methodName = 'ServerReflectionInfo';
@@ -91,13 +92,6 @@ function createService(): ReflectionService {
   const definition: unknown = { quorate: type };
   return new library.ReflectionService(
     definition as ConstructorParameters<typeof ReflectionService>[0],
-    {
-      services: [
-        'quorate.v1.KeyValueService',
-        'quorate.v1.LockService',
-        'quorate.v1.ClusterService',
-        'grpc.health.v1.Health',
-      ],
-    },
+    { services: [...serviceNames, 'grpc.health.v1.Health'] },
   );
 }

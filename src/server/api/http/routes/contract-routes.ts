@@ -1,6 +1,7 @@
 import { requestBytesMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
+import { serviceNames } from '../../../../wire/methods.ts';
 import { toHandlerError } from '../../request/call-context.ts';
 import type { Handlers } from '../../request/engine.ts';
 import { endOfStream, envelope, messageIn } from '../../request/envelopes.ts';
@@ -23,9 +24,9 @@ const streamTypes: readonly PostType[] = ['application/connect+json', 'applicati
  */
 export function contractRoutes(components: ContractComponents): readonly Route[] {
   let methods: ReadonlyMap<string, ContractMethod> | undefined;
-  return ['KeyValueService', 'LockService', 'ClusterService'].map((service) => ({
+  return serviceNames.map((service) => ({
     method: 'POST',
-    path: `/quorate.v1.${service}/{method}`,
+    path: `/${service}/{method}`,
     summary: 'the gRPC methods over Connect, in JSON or protobuf; see /openapi.json',
     bodyBytesMax: requestBytesMax,
     acceptsGzip: true,
@@ -34,7 +35,7 @@ export function contractRoutes(components: ContractComponents): readonly Route[]
     handle: (request) => {
       // Loading descriptors is slow, and many nodes never need them.
       methods ??= contractMethods(components.handlers);
-      const path = `/quorate.v1.${service}/${request.rest}`;
+      const path = `/${service}/${request.rest}`;
       const method = methods.get(path);
       if (method === undefined) return noMethod(path, methods);
       return callMethod(path, method, request, components.logger);
