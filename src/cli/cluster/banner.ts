@@ -1,4 +1,4 @@
-import { formatHostPort, type NodeAddress } from '../../server/config/replicas-file.ts';
+import { formatHostPort, type NodeAddress } from '../../model/node-address.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { adminName, type LocalSecurity } from './local-security.ts';
 

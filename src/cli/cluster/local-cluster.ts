@@ -1,7 +1,7 @@
 import type { Credentials } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
+import { formatHostPort, type NodeAddress } from '../../model/node-address.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
-import { formatHostPort, type NodeAddress } from '../../server/config/replicas-file.ts';
 import { usageError } from '../framework/exit-code.ts';
 import { LaunchedNode } from './launched-node.ts';
 

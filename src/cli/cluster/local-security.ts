@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Credentials } from '../../client/transport/credentials.ts';
+import type { NodeAddress } from '../../model/node-address.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
-import type { NodeAddress } from '../../server/config/replicas-file.ts';
 import { withUser } from '../../server/config/users-file.ts';
 import { CertificateFolder } from '../../tls/certificate-folder.ts';
 import { hashOf, makeSecret } from '../../tls/secret.ts';

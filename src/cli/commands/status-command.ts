@@ -1,12 +1,12 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ClusterAnswer } from '../../client/transport/responses.ts';
 import { parseDuration } from '../../model/duration.ts';
+import { formatHostPort } from '../../model/node-address.ts';
 import { keepsHints, type RepairMode } from '../../model/repair-mode.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import { formatHostPort } from '../../server/config/replicas-file.ts';
 import { summarizeHealth } from '../../server/status/health-summary.ts';
 import type { ObservedCluster } from '../../server/status/observed-cluster.ts';
 import { failureLines } from '../../server/status/request-failures.ts';

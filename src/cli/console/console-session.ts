@@ -2,8 +2,8 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { Seed } from '../../client/routing/seeds.ts';
 import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
+import { formatHostPort } from '../../model/node-address.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import { formatHostPort } from '../../server/config/replicas-file.ts';
 import type { Settings } from '../../server/config/settings.ts';
 import {
   type CoordinatorSelector,

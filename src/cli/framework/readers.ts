@@ -1,9 +1,10 @@
 /** Parsers for flag and argument values. All throw QuorateError CONFIGURATION. */
 import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
+import type { NodeAddress } from '../../model/node-address.ts';
 import { parsePort } from '../../model/node-address.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
-import { type NodeAddress, parseReplicas } from '../../server/config/replicas-file.ts';
+import { parseReplicas } from '../../server/config/replicas-file.ts';
 import { usageError } from './exit-code.ts';
 
 /** A number, possibly with decimals. `what` names the flag or argument in the error. */

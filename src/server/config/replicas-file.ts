@@ -18,8 +18,6 @@ import { errorAt, type SourceLine } from './source-line.ts';
  * the ring, so all nodes need the same lines. Errors name the file and the line, as a compiler's do.
  */
 
-export { formatHostPort, type NodeAddress };
-
 /** A node owns at least one token. */
 const nodesMax = tokenCount;
 const namePattern = /^[A-Za-z0-9._-]{1,63}$/;

@@ -25,8 +25,6 @@ export interface User {
   readonly secretHash: string | undefined;
 }
 
-export type { KeyVerb };
-
 const hashPattern = /^sha256:([0-9a-f]{64})$/;
 
 /** Whether a text is a valid user name. Email addresses are. */

@@ -2,7 +2,8 @@ import { compareBytes, startsWith } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { commonRange, type KeyRange, rangeOfPrefix } from '../../../model/key-range.ts';
 import { formatKey } from '../../config/key-spelling.ts';
-import type { KeyVerb, User } from '../../config/users-file.ts';
+import type { KeyVerb } from '../../config/role-line.ts';
+import type { User } from '../../config/users-file.ts';
 
 /** Whether a user's prefix permissions allow `verb` on a key. */
 export function mayUse({ isAdmin, prefixes }: User, verb: KeyVerb, key: Uint8Array): boolean {
