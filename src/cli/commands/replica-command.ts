@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { NodeAddress } from '../../model/node-address.ts';
-import { everyHost, formatHostPort } from '../../model/node-address.ts';
+import { everyHost, formatHostPort, type NodeAddress } from '../../model/node-address.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { hasStoredAddress } from '../../server/node/nodes-on-disk.ts';
@@ -45,8 +44,8 @@ async function runReplica(args: ReplicaArgs): Promise<ExitCode> {
   const { PinoLogger } = await import('../../runtime/pino-logger.ts');
   const logger = new PinoLogger(process.stderr, { node: name, level: args.logLevel });
   exitOnUncaught(logger);
-  const replicasFile = args.replicasFile ?? defaultReplicas(args, directory);
-  await serve({ ...args, replicasFile }, directory, logger);
+  const replicas = args.replicasFile ?? defaultReplicas(args, directory);
+  await serve({ ...args, replicasFile: replicas }, directory, logger);
   logger.info('stopped');
   process.exit(exitCodes.ok);
 }
