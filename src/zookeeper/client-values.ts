@@ -43,9 +43,7 @@ export function fromClientStat(stat: ClientStat): Stat {
     createdMs: Number(fromLong(stat.ctime)),
     mzxid: fromLong(stat.mzxid),
     version: stat.version,
-    childrenVersion: stat.cversion,
     ephemeralOwner: fromLong(stat.ephemeralOwner),
-    childrenCount: stat.numChildren,
   };
 }
 
@@ -74,9 +72,7 @@ export function toTransaction(
       transaction.create(path, asBuffer(operation.data), access, modes[operation.mode]);
       continue;
     }
-    if (kind === 'set') transaction.setData(path, asBuffer(operation.data), anyVersion);
-    else if (kind === 'delete') transaction.remove(path, anyVersion);
-    else transaction.check(path, anyVersion);
+    transaction.remove(path, anyVersion);
     // Set afterwards, because as an argument 0 means any version.
     const added = transaction.ops.at(-1);
     if (added) added.version = operation.version ?? anyVersion;

@@ -16,10 +16,8 @@ export interface Stat {
   /** The transaction that last changed its data. */
   readonly mzxid: bigint;
   readonly version: number;
-  readonly childrenVersion: number;
   /** The owning session; 0 for a persistent znode. */
   readonly ephemeralOwner: bigint;
-  readonly childrenCount: number;
 }
 
 export type ZnodeMode = 'persistent' | 'ephemeral' | 'ephemeral-sequential';
@@ -32,13 +30,7 @@ export type ZnodeOperation =
       readonly data: Uint8Array;
       readonly mode: ZnodeMode;
     }
-  | {
-      readonly kind: 'set';
-      readonly path: string;
-      readonly data: Uint8Array;
-      readonly version?: number;
-    }
-  | { readonly kind: 'delete' | 'check'; readonly path: string; readonly version?: number };
+  | { readonly kind: 'delete'; readonly path: string; readonly version?: number };
 
 /** The credentials for resuming a session. */
 export interface SessionCredentials {

@@ -13,9 +13,7 @@ declare module 'node-zookeeper-client' {
     readonly ctime: ClientLong;
     readonly mzxid: ClientLong;
     readonly version: number;
-    readonly cversion: number;
     readonly ephemeralOwner: ClientLong;
-    readonly numChildren: number;
   }
 
   export interface ClientEvent {
@@ -45,8 +43,6 @@ declare module 'node-zookeeper-client' {
   export interface ClientTransaction {
     readonly ops: ClientOperation[];
     create(path: string, data: Buffer, acls: ACL[], mode: number): ClientTransaction;
-    setData(path: string, data: Buffer, version: number): ClientTransaction;
-    check(path: string, version: number): ClientTransaction;
     remove(path: string, version: number): ClientTransaction;
     commit(callback: ClientCallback<[results: ClientOperationResult[] | undefined]>): void;
   }

@@ -81,36 +81,29 @@ export function zookeeperSessionConformance(
       const error = await failure(
         session.multi([
           { kind: 'create', path: '/b', data: bytes(''), mode: 'persistent' },
-          { kind: 'set', path: '/a', data: bytes('1'), version: 7 },
+          { kind: 'delete', path: '/a', version: 7 },
           { kind: 'delete', path: '/a' },
         ]),
       );
       assert.equal(error.code, 'BAD_VERSION');
-      assert.match(error.message, /operation 1: set .*\/a/);
+      assert.match(error.message, /operation 1: delete .*\/a/);
       assert.equal(error.mayHaveApplied, false);
       assert.deepEqual(await settle(session.children('/')), ['a']);
       await settle(
         session.multi([
-          { kind: 'check', path: '/a', version: 0 },
           { kind: 'create', path: '/b', data: bytes('b'), mode: 'ephemeral' },
-          { kind: 'set', path: '/a', data: bytes('1'), version: 0 },
+          { kind: 'delete', path: '/a', version: 0 },
         ]),
       );
       assert.equal((await settle(session.exists('/b')))?.ephemeralOwner, session.sessionId);
-      assert.equal((await settle(session.exists('/a')))?.version, 1);
+      assert.equal(await settle(session.exists('/a')), undefined);
     });
 
     it('treats version 0 in a transaction as an exact version', async () => {
       await settle(session.createPersistent('/a', bytes('0')));
       await settle(session.set('/a', bytes('1')));
-      for (const kind of ['check', 'delete'] as const) {
-        assert.equal(
-          await codeOf(session.multi([{ kind, path: '/a', version: 0 }])),
-          'BAD_VERSION',
-        );
-      }
-      const set = { kind: 'set', path: '/a', data: bytes('x'), version: 0 } as const;
-      assert.equal(await codeOf(session.multi([set])), 'BAD_VERSION');
+      const deleted = session.multi([{ kind: 'delete', path: '/a', version: 0 }]);
+      assert.equal(await codeOf(deleted), 'BAD_VERSION');
     });
 
     it('assigns a new czxid to a znode recreated within one transaction', async () => {
