@@ -15,11 +15,11 @@ const textFileBytesMax = 4 * mebibyte;
  *
  * @throws QuorateError CONFIGURATION if the file is unreadable, too large or binary.
  */
-export function readTextFile(path: string, bytesMax: number = textFileBytesMax): string {
-  const bytes = readFileUpTo(path, bytesMax);
+export function readTextFile(path: string): string {
+  const bytes = readFileUpTo(path, textFileBytesMax);
   if (bytes === undefined) {
-    const message = `${path} is too large: the limit is ${bytesMax / mebibyte} MiB`;
-    throw new QuorateError('CONFIGURATION', { path, bytesMax }, message);
+    const message = `${path} is too large: the limit is ${textFileBytesMax / mebibyte} MiB`;
+    throw new QuorateError('CONFIGURATION', { path, bytesMax: textFileBytesMax }, message);
   }
   const text = toUtf8(bytes, path).toString().replace(/\r\n?/g, '\n');
   const nul = text.indexOf('\0');
