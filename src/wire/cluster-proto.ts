@@ -11,7 +11,7 @@ import { enumWords } from './enum-words.ts';
 import { timestampToMs } from './version-proto.ts';
 
 /** One node's view of the cluster: DescribeClusterResponse with plain numbers and strings. */
-export interface ClusterAnswer
+export interface DescribedCluster
   extends Omit<
     DescribeClusterResponse,
     | 'status'
@@ -34,7 +34,7 @@ export interface ClusterAnswer
   readonly lastScrubTimeMs: number | undefined;
   /** When anti-entropy last completed with every other replica; `undefined` if never. */
   readonly lastComparisonTimeMs: number | undefined;
-  readonly nodes: readonly NodeAnswer[];
+  readonly nodes: readonly DescribedNode[];
 }
 
 interface RebuildProgress {
@@ -43,7 +43,7 @@ interface RebuildProgress {
   readonly keysCopied: number;
 }
 
-export function clusterAnswer(response: DescribeClusterResponse): ClusterAnswer {
+export function clusterFromWire(response: DescribeClusterResponse): DescribedCluster {
   const { damagedKeys, lastScrubTime, lastComparisonTime, rebuild, ...same } = response;
   return {
     ...same,
@@ -68,7 +68,7 @@ export type RingAction = keyof typeof ringActions;
 export type RingChangeParameters = Omit<ChangeRingRequest, 'action'>;
 
 /** One node as another sees it. */
-export interface NodeAnswer
+export interface DescribedNode
   extends Omit<
     NodeDescription,
     | 'liveness'
@@ -97,7 +97,7 @@ export interface NodeAnswer
   readonly clockAheadMs: number | undefined;
 }
 
-function nodeFromWire(node: NodeDescription): NodeAnswer {
+function nodeFromWire(node: NodeDescription): DescribedNode {
   const { roundTripMilliseconds, clockAheadMilliseconds, liveness, entries, ...rest } = node;
   const { mayLackSince, ...same } = rest;
   return {

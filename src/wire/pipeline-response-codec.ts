@@ -29,12 +29,12 @@ const tags = {
 } as const;
 
 /** The result or error of one call. */
-export type PipelineAnswer =
+export type CallResponse =
   | { readonly id: number; readonly kind: KeyRequestKind; readonly result: KeyResult }
   | { readonly id: number; readonly kind: 'error'; readonly error: QuorateError };
 
 /** Estimates the encoded size of a response. */
-export function estimateResponseBytes(response: PipelineAnswer): number {
+export function estimateResponseBytes(response: CallResponse): number {
   if (response.kind === 'error') return errorBytes;
   const read = 'current' in response.result ? response.result.current : response.result;
   const overhead = read.explanation === undefined ? overheadBytes : explainedBytes;
@@ -47,13 +47,13 @@ const overheadBytes = 64;
 const explainedBytes = 1_024;
 const errorBytes = 512;
 
-export function encodeResponses(responses: readonly PipelineAnswer[]): Buffer {
+export function encodeResponses(responses: readonly CallResponse[]): Buffer {
   return encodeMessage((writer) => {
     for (const response of responses) writeResponse(writer, response);
   });
 }
 
-function writeResponse(writer: BinaryWriter, response: PipelineAnswer): void {
+function writeResponse(writer: BinaryWriter, response: CallResponse): void {
   writer.uint32(responseTag).fork();
   writer.uint32(idTag).uint32(response.id);
   writer.uint32(tags[response.kind]).fork();

@@ -91,7 +91,7 @@ export class ClusterDirectory {
       const timer = this.#components.clock.schedule(timeoutMs, () => resolve(undefined));
       const onFailure = (error: unknown) => {
         // After a connection failure, the session reconnects and the query runs again.
-        if (error instanceof ZookeeperError && !error.isAnswer) return;
+        if (error instanceof ZookeeperError && !error.isFromServer) return;
         timer.cancel();
         reject(error);
       };

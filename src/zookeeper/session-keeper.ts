@@ -145,8 +145,8 @@ export class SessionKeeper {
       this.#onResponse(connection, sentAtMs);
       return result;
     } catch (error: unknown) {
-      const isAnswer = error instanceof ZookeeperError && error.isAnswer;
-      if (isAnswer) this.#onResponse(connection, sentAtMs);
+      const isFromServer = error instanceof ZookeeperError && error.isFromServer;
+      if (isFromServer) this.#onResponse(connection, sentAtMs);
       throw error;
     }
   }

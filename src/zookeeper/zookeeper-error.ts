@@ -68,7 +68,7 @@ export class ZookeeperError extends Error {
   }
 
   /** Whether a server sent this error, which proves that the session was alive. */
-  get isAnswer(): boolean {
+  get isFromServer(): boolean {
     return !inconclusiveCodes.includes(this.code);
   }
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
-import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
+import type { DescribedCluster } from '../../src/client/transport/responses.ts';
 import {
   byFirstByte,
   CliProcess,
@@ -31,7 +31,7 @@ describe('a cluster with ZooKeeper', { skip }, () => {
     await zookeeper?.stop();
   });
 
-  const seenBy = async (name: string): Promise<ClusterAnswer> => {
+  const seenBy = async (name: string): Promise<DescribedCluster> => {
     const client = cluster.client(name);
     try {
       return await client.describeCluster();

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { formatHex } from '../../src/base/bytes.ts';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
-import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
+import type { DescribedCluster } from '../../src/client/transport/responses.ts';
 import { peerPortOffset } from '../../src/model/node-address.ts';
 import { keyFromWire, spellingToWire } from '../../src/wire/key-proto.ts';
 import { freePorts, ProcessCluster } from '../support/processes.ts';
@@ -100,7 +100,7 @@ export class NemesisCluster {
   }
 
   /** Describes the cluster through a healthy node. The ring epoch never goes backwards. */
-  async describe(): Promise<ClusterAnswer> {
+  async describe(): Promise<DescribedCluster> {
     const endMs = performance.now() + metMsMax;
     while (performance.now() < endMs) {
       const view = await this.outages.retry(() =>
@@ -183,7 +183,7 @@ export class NemesisCluster {
   /** Describes each key that is misplaced or whose replicas hold different versions. */
   async differences(): Promise<readonly string[]> {
     const held = new Map<string, { readonly token: number; readonly by: Map<string, string> }>();
-    let ranges: ClusterAnswer['tokenRanges'] = [];
+    let ranges: DescribedCluster['tokenRanges'] = [];
     for (const name of this.names) {
       const client = this.nodes.client(name);
       ({ tokenRanges: ranges } = await client.describeCluster());

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
+import type { DescribedCluster } from '../../src/client/transport/responses.ts';
 import type { RingAction, RingChangeParameters } from '../../src/wire/cluster-proto.ts';
 import { until } from '../support/processes.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
@@ -32,7 +32,7 @@ interface Change {
   readonly action: RingAction;
   readonly parameters: Partial<RingChangeParameters>;
   /** Whether a ring with no change in progress shows the result of this change. */
-  readonly isApplied: (view: ClusterAnswer) => boolean;
+  readonly isApplied: (view: DescribedCluster) => boolean;
 }
 
 const changedMsMax = 180_000;
@@ -110,7 +110,7 @@ export class RingOperator {
     // A node that has left cannot be restarted or rebuilt, so its current outage must end first.
     await until(`${node} is healthy`, () => cluster.outages.victim !== node, changedMsMax);
     cluster.dismiss(node);
-    const isApplied = (view: ClusterAnswer) => view.nodes.every(({ name }) => name !== node);
+    const isApplied = (view: DescribedCluster) => view.nodes.every(({ name }) => name !== node);
     await this.#change({ action: 'leave', parameters: { node }, isApplied });
     await cluster.nodes.stopNode(node);
   }
@@ -210,8 +210,8 @@ export class RingOperator {
   /** @returns the change once it shows the action's effect, or `undefined` if it is over. */
   async #control(
     action: 'pause' | 'resume' | 'abort',
-    hasEffect: (change: NonNullable<ClusterAnswer['ringChange']>) => boolean,
-  ): Promise<ClusterAnswer['ringChange']> {
+    hasEffect: (change: NonNullable<DescribedCluster['ringChange']>) => boolean,
+  ): Promise<DescribedCluster['ringChange']> {
     const cluster = this.#cluster;
     await cluster.outages.retry(async () => {
       const { ringChange } = await cluster.describe();
@@ -225,8 +225,8 @@ export class RingOperator {
   }
 
   /** Polls until the ring change status satisfies `holds`. */
-  #until(what: string, holds: (change: ClusterAnswer['ringChange']) => boolean): Promise<void> {
-    let change: ClusterAnswer['ringChange'];
+  #until(what: string, holds: (change: DescribedCluster['ringChange']) => boolean): Promise<void> {
+    let change: DescribedCluster['ringChange'];
     const look = async () => {
       await sleep(lookEveryMs);
       change = (await this.#cluster.describe()).ringChange;
@@ -236,7 +236,7 @@ export class RingOperator {
   }
 }
 
-function ownersOf({ nodes }: ClusterAnswer): readonly string[] {
+function ownersOf({ nodes }: DescribedCluster): readonly string[] {
   return nodes.filter(({ tokensOwned }) => tokensOwned > 0).map(({ name }) => name);
 }
 
@@ -249,7 +249,7 @@ function joinOf(node: string): Change {
 }
 
 function moveOf(first: number, last: number, node: string): Change {
-  const isApplied = ({ tokenRanges }: ClusterAnswer) =>
+  const isApplied = ({ tokenRanges }: DescribedCluster) =>
     tokenRanges
       .filter((range) => range.first <= last && range.last >= first)
       .every(({ preferenceList: [owner] }) => owner === node);
@@ -257,7 +257,7 @@ function moveOf(first: number, last: number, node: string): Change {
 }
 
 function replicasOf(replicationFactor: number): Change {
-  const isApplied = (view: ClusterAnswer) =>
+  const isApplied = (view: DescribedCluster) =>
     view.tokenRanges.every(({ preferenceList }) => preferenceList.length === replicationFactor);
   return {
     action: 'replicas',

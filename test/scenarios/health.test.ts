@@ -11,14 +11,14 @@ import type { Handlers } from '../../src/server/api/request/engine.ts';
 import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';
 import { summarizeHealth } from '../../src/server/status/health-summary.ts';
 import { failureLines } from '../../src/server/status/request-failures.ts';
-import { clusterAnswer } from '../../src/wire/cluster-proto.ts';
+import { clusterFromWire } from '../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../support/cluster-handlers.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 const context = { timeoutMs: 2_000 };
 
 async function statusOf(cluster: SimulatedCluster) {
-  return clusterAnswer(await handlersOf(cluster, 'replica0').describeCluster({}, context));
+  return clusterFromWire(await handlersOf(cluster, 'replica0').describeCluster({}, context));
 }
 
 async function startWithout(...dead: readonly string[]): Promise<SimulatedCluster> {

@@ -12,8 +12,8 @@ import {
   tokensMoving,
 } from '../../src/server/ring/ring-change.ts';
 import { planLeave } from '../../src/server/ring/ring-plan.ts';
-import type { ClusterAnswer, NodeAnswer } from '../../src/wire/cluster-proto.ts';
-import { clusterAnswer, nodeAnswer } from './cluster-answer.ts';
+import type { DescribedCluster, DescribedNode } from '../../src/wire/cluster-proto.ts';
+import { describedCluster, describedNode } from './described-cluster.ts';
 
 /**
  * A synthetic cluster state, for viewing the dashboard in situations that are hard to reproduce.
@@ -21,8 +21,8 @@ import { clusterAnswer, nodeAnswer } from './cluster-answer.ts';
 export interface Situation {
   readonly count?: number;
   readonly copies?: number;
-  readonly nodes?: Readonly<Record<string, Partial<NodeAnswer>>>;
-  readonly cluster?: Partial<ClusterAnswer>;
+  readonly nodes?: Readonly<Record<string, Partial<DescribedNode>>>;
+  readonly cluster?: Partial<DescribedCluster>;
   readonly seconds?: number;
   readonly isIdle?: boolean;
   /** Whether replica3 is halfway through decommissioning. */
@@ -48,7 +48,7 @@ const down = {
 } as const;
 
 /** The ring while replica4 bootstraps: replica0 owns two adjacent ranges. */
-const joiningRanges: ClusterAnswer['tokenRanges'] = [
+const joiningRanges: DescribedCluster['tokenRanges'] = [
   { first: 0, last: 31, preferenceList: ['replica0', 'replica1'], next: ['replica0', 'replica4'] },
   { first: 32, last: 63, preferenceList: ['replica0', 'replica1'], next: [] },
   { first: 64, last: 127, preferenceList: ['replica1', 'replica2'], next: [] },
@@ -105,9 +105,9 @@ export const situations = {
 export function invent(situation: Situation, nowMs: number): DashboardState {
   const { count = 4, copies = 3, seconds = 900, isIdle = false } = situation;
   const names = Array.from({ length: count }, (_, index) => `replica${index}`);
-  const nodes = names.map((name, index): NodeAnswer => {
+  const nodes = names.map((name, index): DescribedNode => {
     const isSelf = index === 0;
-    return nodeAnswer({
+    return describedNode({
       name,
       host: `10.0.0.${index + 1}`,
       port: 9_090,
@@ -130,7 +130,7 @@ export function invent(situation: Situation, nowMs: number): DashboardState {
     next: [...range.next],
     preferenceList: [...range.preferenceList],
   }));
-  const cluster = clusterAnswer({
+  const cluster = describedCluster({
     node: 'replica0',
     clusterName: 'shop',
     partitioner: 'hash',
@@ -156,7 +156,7 @@ function halfLeft(first: Ring, leaver: string): Ring {
   return ring;
 }
 
-function changeOf(ring: Ring, nodes: readonly NodeAnswer[]): ClusterAnswer['ringChange'] {
+function changeOf(ring: Ring, nodes: readonly DescribedNode[]): DescribedCluster['ringChange'] {
   const waitsFor = nodes.filter(({ liveness }) => liveness !== 'up').map(({ name }) => name);
   return {
     planId: ring.change?.id ?? '',

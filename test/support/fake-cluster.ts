@@ -15,9 +15,9 @@ import type { KeyView } from '../../src/client/keys/key-view.ts';
 import type { Connection } from '../../src/client/routing/call-attempt.ts';
 import { Calls, type CallsInit } from '../../src/client/routing/calls.ts';
 import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
-import type { ClusterAnswer, GetResult } from '../../src/client/transport/responses.ts';
+import type { DescribedCluster, GetResult } from '../../src/client/transport/responses.ts';
 import { errorToWire } from '../../src/wire/error-status.ts';
-import { clusterAnswer, nodeAnswer } from './cluster-answer.ts';
+import { describedCluster, describedNode } from './described-cluster.ts';
 import { FakeAnswers } from './fake-answers.ts';
 import { ringOf } from './node-context.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
@@ -80,15 +80,15 @@ export class FakeCluster {
     return new ClientKeyView(calls, init);
   }
 
-  describe(node: FakeNode): ClusterAnswer {
+  describe(node: FakeNode): DescribedCluster {
     const names = [...this.nodes.keys()];
     const ring = ringOf(...names);
-    return clusterAnswer({
+    return describedCluster({
       node: node.name,
       serverId: names.indexOf(node.name) + 1,
       clusterName: node.clusterName,
       status: node.status,
-      nodes: names.map((name) => nodeAnswer({ name, tokensOwned: ring.tokensOwned(name) })),
+      nodes: names.map((name) => describedNode({ name, tokensOwned: ring.tokensOwned(name) })),
       tokenRanges: ring.heldRanges().map((range) => {
         return { ...range, next: [], preferenceList: [...range.preferenceList] };
       }),
@@ -101,10 +101,10 @@ export class FakeNode {
   readonly name: string;
   readonly #cluster: FakeCluster;
   readonly #streams = new Set<FakeStream>();
-  status: ClusterAnswer['status'] = 'ready';
+  status: DescribedCluster['status'] = 'ready';
   clusterName = 'quorate';
   /** Overrides fields of its cluster description. */
-  description: Partial<ClusterAnswer> = {};
+  description: Partial<DescribedCluster> = {};
   latencyMs = 1;
   /** Service time per call. Calls are processed serially. */
   workMs = 0;

@@ -14,7 +14,7 @@ import {
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { Connection } from '../../src/client/routing/call-attempt.ts';
 import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
-import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
+import type { DescribedCluster } from '../../src/client/transport/responses.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { PipelineSession } from '../../src/server/api/grpc/pipeline-session.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from '../../src/server/api/request/engine.ts';
@@ -23,7 +23,7 @@ import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
 import { lockHandlers } from '../../src/server/handlers/lock-handlers.ts';
 import { rangeHandlers } from '../../src/server/handlers/range-handlers.ts';
 import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';
-import { clusterAnswer } from '../../src/wire/cluster-proto.ts';
+import { clusterFromWire } from '../../src/wire/cluster-proto.ts';
 import { type Method, methods } from '../../src/wire/methods.ts';
 import { handlersOf } from './cluster-handlers.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
@@ -38,8 +38,8 @@ interface ServedMethod<Request, Query, Part, Response> extends Method<Request, R
 const keepaliveMs = 13_000;
 
 /** The cluster as `quorate status` would receive it from a node. */
-export async function statusOf(cluster: SimulatedCluster, node: string): Promise<ClusterAnswer> {
-  return clusterAnswer(await handlersOf(cluster, node).describeCluster({}, { timeoutMs: 2_000 }));
+export async function statusOf(cluster: SimulatedCluster, node: string): Promise<DescribedCluster> {
+  return clusterFromWire(await handlersOf(cluster, node).describeCluster({}, { timeoutMs: 2_000 }));
 }
 
 /** A client connection to a simulated node: the real codecs and handlers, without gRPC. */
@@ -62,7 +62,7 @@ export class SimulatedConnection implements Connection {
     this.#keepAlive();
   }
 
-  describeCluster(): Promise<ClusterAnswer> {
+  describeCluster(): Promise<DescribedCluster> {
     return this.#onServer(() => statusOf(this.#cluster, this.#node));
   }
 

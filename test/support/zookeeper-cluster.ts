@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
-import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
+import type { DescribedCluster } from '../../src/client/transport/responses.ts';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
@@ -81,7 +81,7 @@ export class ZookeeperCluster {
   }
 
   /** The cluster as a node sees it. */
-  seenBy(name: string): Promise<ClusterAnswer> {
+  seenBy(name: string): Promise<DescribedCluster> {
     return this.client(name).describeCluster();
   }
 

@@ -19,8 +19,8 @@ import type { KeyForm } from '../../src/wire/key-proto.ts';
 import { levelToWire } from '../../src/wire/level-proto.ts';
 import { PipelineCallReader, writeCall } from '../../src/wire/pipeline-call-codec.ts';
 import {
+  type CallResponse,
   encodeResponses,
-  type PipelineAnswer,
   PipelineResponseReader,
 } from '../../src/wire/pipeline-response-codec.ts';
 import { decodeWithGeneratedCode, type KeyRequestKind } from '../../src/wire/request-codec.ts';
@@ -246,7 +246,7 @@ describe('the responses of a pipeline', () => {
     new QuorateError('INVALID_KEY', { field: 'key', mayHaveApplied: false }, 'a message'),
   );
   const id = fc.nat();
-  const answer: fc.Arbitrary<PipelineAnswer> = fc.oneof(
+  const answer: fc.Arbitrary<CallResponse> = fc.oneof(
     fc.record({ id, kind: fc.constant('get' as const), result: read }),
     fc.record({ id, kind: fc.constantFrom('put' as const, 'delete' as const), result: written }),
     fc.record({ id, kind: fc.constant('error' as const), error }),

@@ -8,7 +8,7 @@
  */
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ImportMode, ImportOutcome, NodeClient } from '../../client/transport/node-client.ts';
-import type { ClusterAnswer, ImportedEntry } from '../../client/transport/responses.ts';
+import type { DescribedCluster, ImportedEntry } from '../../client/transport/responses.ts';
 import type { Clock } from '../../runtime/clock.ts';
 
 export type PoolClient = Pick<
@@ -116,7 +116,7 @@ export class CoordinatorPool {
     await Promise.allSettled(this.#addresses.map((address) => this.#probe(address, reference)));
   }
 
-  async #probe(address: string, reference: ClusterAnswer): Promise<void> {
+  async #probe(address: string, reference: DescribedCluster): Promise<void> {
     const client = this.#components.open(address);
     this.#opened.push(client);
     await client.connect();
@@ -127,7 +127,7 @@ export class CoordinatorPool {
 }
 
 /** Whether another node would handle a batch as the reference node does. */
-function isEquivalent(other: ClusterAnswer, reference: ClusterAnswer): boolean {
+function isEquivalent(other: DescribedCluster, reference: DescribedCluster): boolean {
   const reachable = reachableFrom(other);
   return (
     other.clusterId === reference.clusterId &&
@@ -140,10 +140,10 @@ function isEquivalent(other: ClusterAnswer, reference: ClusterAnswer): boolean {
   );
 }
 
-function releaseOf({ node, nodes }: ClusterAnswer): string | undefined {
+function releaseOf({ node, nodes }: DescribedCluster): string | undefined {
   return nodes.find(({ name }) => name === node)?.version;
 }
 
-function reachableFrom({ nodes }: ClusterAnswer): readonly string[] {
+function reachableFrom({ nodes }: DescribedCluster): readonly string[] {
   return nodes.filter(({ liveness }) => liveness === 'up').map(({ name }) => name);
 }

@@ -1,6 +1,6 @@
 import { quote } from '../../base/quote.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import type { ClusterAnswer, RingPlanResult } from '../../client/transport/responses.ts';
+import type { DescribedCluster, RingPlanResult } from '../../client/transport/responses.ts';
 import { parseChoice } from '../../model/choices.ts';
 import { tokenCount } from '../../model/partitioner.ts';
 import { sleep } from '../../runtime/clock.ts';
@@ -267,6 +267,6 @@ async function showStatus(
   }
 }
 
-function describeChange(change: NonNullable<ClusterAnswer['ringChange']>): string {
+function describeChange(change: NonNullable<DescribedCluster['ringChange']>): string {
   return [changeSummary(change), changeObstacle(change)].filter(Boolean).join('; ');
 }

@@ -1,5 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { ClusterAnswer } from '../../client/transport/responses.ts';
+import type { DescribedCluster } from '../../client/transport/responses.ts';
 import { parseDuration } from '../../model/duration.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import { keepsHints, type RepairMode } from '../../model/repair-mode.ts';
@@ -79,7 +79,7 @@ const head = [
 const stateColours = { up: 'green', down: 'red', unknown: 'yellow' } as const;
 
 /** Only a ring with zones gets the zone column. */
-function tableOf({ nodes }: ClusterAnswer): {
+function tableOf({ nodes }: DescribedCluster): {
   readonly head: readonly string[];
   readonly rows: readonly (readonly (string | number)[])[];
 } {
@@ -90,7 +90,7 @@ function tableOf({ nodes }: ClusterAnswer): {
   };
 }
 
-function rowOf(node: ClusterAnswer['nodes'][number]): readonly (string | number)[] {
+function rowOf(node: DescribedCluster['nodes'][number]): readonly (string | number)[] {
   return [
     node.name,
     formatHostPort(node),
@@ -109,7 +109,7 @@ function formatMs(ms: number | undefined, plus: string): string {
   return `${ms >= 0 ? plus : ''}${ms.toFixed(1)} ms`;
 }
 
-function summaryOf(cluster: ClusterAnswer): readonly string[] {
+function summaryOf(cluster: DescribedCluster): readonly string[] {
   const { node, serverId, nodeCount, clusterName, status } = cluster;
   const { ringEpoch, partitioner, replicationFactor } = cluster;
   const headline = summarizeHealth(cluster);
@@ -129,7 +129,7 @@ function summaryOf(cluster: ClusterAnswer): readonly string[] {
   ];
 }
 
-function problemLines({ rebuild, damagedKeys, nodes }: ClusterAnswer): readonly string[] {
+function problemLines({ rebuild, damagedKeys, nodes }: DescribedCluster): readonly string[] {
   const lines: string[] = [];
   const unreported = nodes.filter(({ liveness, health }) => liveness === 'up' && !health);
   if (unreported.length > 0) {
@@ -146,7 +146,7 @@ function problemLines({ rebuild, damagedKeys, nodes }: ClusterAnswer): readonly 
   return lines;
 }
 
-function membershipOf(cluster: ClusterAnswer): string {
+function membershipOf(cluster: DescribedCluster): string {
   const { membership, membershipState, leader, standby, nodes } = cluster;
   if (membership === 'static') return 'static';
   const registered = nodes.filter((node) => node.registered).length;
@@ -161,7 +161,7 @@ const clockDescriptions = {
 } as const;
 
 /** The line of `quorate status` that shows how far a rolling upgrade has come. */
-function versionsSummary(nodes: ClusterAnswer['nodes']): string {
+function versionsSummary(nodes: DescribedCluster['nodes']): string {
   const namesByVersion = new Map<string, readonly string[]>();
   for (const { name, version = 'unknown' } of nodes) {
     namesByVersion.set(version, [...(namesByVersion.get(version) ?? []), name]);
@@ -181,9 +181,9 @@ export function backlogSummary({
   nodes,
   mode,
   lastComparisonTimeMs,
-}: Pick<ClusterAnswer, 'mode' | 'lastComparisonTimeMs'> & {
+}: Pick<DescribedCluster, 'mode' | 'lastComparisonTimeMs'> & {
   readonly nodes: readonly Pick<
-    ClusterAnswer['nodes'][number],
+    DescribedCluster['nodes'][number],
     'name' | 'liveness' | 'mayLack' | 'mayLackSinceMs'
   >[];
 }): string {

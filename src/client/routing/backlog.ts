@@ -34,7 +34,12 @@ export class Backlog {
    * abandoned.
    * @param pending number of calls still outstanding.
    */
-  answered(responses: number, waitedMs: number | undefined, pending: number, nowMs: number): void {
+  noteResponse(
+    responses: number,
+    waitedMs: number | undefined,
+    pending: number,
+    nowMs: number,
+  ): void {
     if (waitedMs !== undefined) {
       this.#latencyMsMin = Math.min(this.#latencyMsMin, waitedMs);
       this.#waitedMs = waitedMs;

@@ -10,7 +10,7 @@ import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
 import type { PlainValue } from '../../wire/value-proto.ts';
 import type { PipelineEvents, PipelineStream } from '../transport/pipeline-stream.ts';
 import type {
-  ClusterAnswer,
+  DescribedCluster,
   GetResult,
   KeyCallResult,
   WriteOutcome,
@@ -70,7 +70,7 @@ export interface Sender {
   /** Sends the attempts that stayed queued while `mayTransmit` returned false. */
   flush(): void;
   /** Attempts that were sent and await a response. */
-  readonly unanswered: Iterable<CallAttempt>;
+  readonly pendingAttempts: Iterable<CallAttempt>;
   /** Abandons an attempt. Its response will be ignored. */
   forget(attempt: CallAttempt): void;
   /** Fails all attempts that are left. */
@@ -93,7 +93,7 @@ export interface Connection {
   readonly receivedBytes?: number;
   /** @throws QuorateError CONNECTION_FAILED */
   connect(timeoutMs: number): Promise<void>;
-  describeCluster(): Promise<ClusterAnswer>;
+  describeCluster(): Promise<DescribedCluster>;
   openPipeline(events: PipelineEvents): PipelineStream;
   /** Makes one call. @throws QuorateError */
   call(request: OutgoingRequest, timeoutMs: number): Promise<KeyCallResult>;

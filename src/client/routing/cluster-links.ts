@@ -2,7 +2,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Ring } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
-import type { ClusterAnswer } from '../transport/responses.ts';
+import type { DescribedCluster } from '../transport/responses.ts';
 import type { CallAttempt } from './call-attempt.ts';
 import { ClusterPin } from './cluster-pin.ts';
 import { cheapestLink } from './link-choice.ts';
@@ -183,7 +183,7 @@ export class ClusterLinks {
     return this.#links.find((other) => other !== link && other.address === link.address);
   }
 
-  #onUp(link: NodeLink, cluster: ClusterAnswer): void {
+  #onUp(link: NodeLink, cluster: DescribedCluster): void {
     const stale = this.#twinOf(link);
     if (stale !== undefined) {
       if (this.#isUsable(stale) && !this.#isUsable(link)) return this.#remove(link);
@@ -224,7 +224,7 @@ export class ClusterLinks {
   }
 
   /** Adopts a node's description of the cluster. */
-  #adopt(cluster: ClusterAnswer): void {
+  #adopt(cluster: DescribedCluster): void {
     if (this.#ring !== undefined && cluster.ringEpoch < this.#ring.epoch) return;
     this.#ring = knownRingOf(cluster);
     const names = new Set(cluster.nodes.map(({ name }) => name));

@@ -1,5 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { ClusterAnswer } from '../transport/responses.ts';
+import type { DescribedCluster } from '../transport/responses.ts';
 
 /**
  * Keeps a client on one cluster when an address is reassigned to a node of another. Every
@@ -24,7 +24,7 @@ export class ClusterPin {
    *
    * @throws QuorateError CONNECTION_FAILED if the node belongs to another cluster.
    */
-  verify({ clusterName, clusterId, storage }: ClusterAnswer): void {
+  verify({ clusterName, clusterId, storage }: DescribedCluster): void {
     if (this.#name !== undefined && clusterName !== this.#name) {
       throw mismatch(`is named "${clusterName}", expected "${this.#name}"`);
     }

@@ -21,12 +21,12 @@ export class InFlightWindow {
   }
 
   /** Moving average of the response latency. */
-  get answerMs(): number {
+  get latencyMs(): number {
     return this.#averageMs;
   }
 
   /** Records a latency sample. One per response message is enough. */
-  answered(ms: number, nowMs: number): void {
+  noteResponse(ms: number, nowMs: number): void {
     this.#latencyMsMin = Math.min(this.#latencyMsMin, ms);
     this.#averageMs += (ms - this.#averageMs) / averagedOver;
     if (nowMs - this.#steppedAtMs < stepMs) return;

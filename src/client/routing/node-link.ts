@@ -2,7 +2,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
-import type { ClusterAnswer } from '../transport/responses.ts';
+import type { DescribedCluster } from '../transport/responses.ts';
 import { Backlog } from './backlog.ts';
 import type { CallAttempt, Connection, Sender } from './call-attempt.ts';
 import { FailureDetector } from './failure-detector.ts';
@@ -25,7 +25,7 @@ export interface NodeLinkInit {
   /** The expected node name. The name that the node reports replaces it. */
   readonly name: string | undefined;
   readonly isPipelining: boolean;
-  readonly onUp: (link: NodeLink, cluster: ClusterAnswer) => void;
+  readonly onUp: (link: NodeLink, cluster: DescribedCluster) => void;
   readonly onDown: (link: NodeLink) => void;
   /** A new connection to the same address may work better than the current one. */
   readonly onStale: (link: NodeLink) => void;
@@ -153,7 +153,7 @@ export class NodeLink {
     this.#revalidation?.cancel();
     const revalidation = this.#components.clock.schedule(revalidateMsMax, () => {
       // The probe may be queued behind responses, which closing the connection would lose.
-      if ([...sender.unanswered].length > 0) return;
+      if ([...sender.pendingAttempts].length > 0) return;
       const reason = 'no response after this process was paused';
       this.#onFailed(new QuorateError('CONNECTION_FAILED', { reason }));
     });
@@ -168,7 +168,7 @@ export class NodeLink {
   }
 
   /** The cluster as the node sees it now. @throws QuorateError */
-  async describeCluster(): Promise<ClusterAnswer> {
+  async describeCluster(): Promise<DescribedCluster> {
     try {
       const cluster = await (this.#connection ?? this.#disconnected()).describeCluster();
       this.#components.pin.verify(cluster);
@@ -229,11 +229,11 @@ export class NodeLink {
         pauses.check();
         return this.#revalidation === undefined;
       },
-      onLatency: (ms: number) => this.score.answered(ms, clock.monotonicMs()),
+      onLatency: (ms: number) => this.score.noteResponse(ms, clock.monotonicMs()),
       onResponses: (count: number, waitedMs: number | undefined) => {
         this.#failureDetector?.heard();
         this.score.heard(clock.monotonicMs());
-        backlog.answered(count, waitedMs, this.#outstanding, clock.monotonicMs());
+        backlog.noteResponse(count, waitedMs, this.#outstanding, clock.monotonicMs());
       },
       onEnd: (error: QuorateError) => {
         // Dropping a connection ends its sender too, which must not start a second reconnection.
@@ -248,7 +248,7 @@ export class NodeLink {
       receivedBytes: () => connection.receivedBytes ?? 0,
       probe: () => this.describeCluster(),
       onFrozen: () => {
-        for (const attempt of [...(this.#sender?.unanswered ?? [])]) attempt.onFrozen();
+        for (const attempt of [...(this.#sender?.pendingAttempts ?? [])]) attempt.onFrozen();
       },
     });
     this.#init.onUp(this, cluster);

@@ -22,7 +22,7 @@ export class NodeScore {
   }
 
   /** Records a latency sample. */
-  answered(latencyMs: number, nowMs: number): void {
+  noteResponse(latencyMs: number, nowMs: number): void {
     const averageMs = this.#decayedMs(nowMs);
     this.#averageMs = averageMs + weight * (latencyMs - averageMs);
     this.#sampledAtMs = nowMs;

@@ -68,7 +68,7 @@ export class PipelineSender implements Sender {
     return this.#abandoned + this.#fallback.givenUp;
   }
 
-  get unanswered(): Iterable<CallAttempt> {
+  get pendingAttempts(): Iterable<CallAttempt> {
     return this.#open.values();
   }
 
@@ -128,7 +128,7 @@ export class PipelineSender implements Sender {
    * capacity. `backlog.ts` rejects later calls before they are queued.
    */
   #isTooLate(attempt: CallAttempt, nowMs: number): boolean {
-    return attempt.deadlineMs <= nowMs + (this.#isBacklogged ? this.#window.answerMs : 0);
+    return attempt.deadlineMs <= nowMs + (this.#isBacklogged ? this.#window.latencyMs : 0);
   }
 
   #trimQueue(): void {
@@ -185,7 +185,7 @@ export class PipelineSender implements Sender {
   }
 
   #onLatency(ms: number, nowMs: number): void {
-    this.#window.answered(ms, nowMs);
+    this.#window.noteResponse(ms, nowMs);
     this.#init.onLatency(ms);
   }
 

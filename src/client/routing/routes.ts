@@ -1,7 +1,7 @@
 import { partitionerNamed, partitionerNames, tokenCount } from '../../model/partitioner.ts';
 import { type HeldRange, Ring } from '../../model/ring.ts';
 import type { PlainKey } from '../../wire/key-proto.ts';
-import type { ClusterAnswer } from '../transport/responses.ts';
+import type { DescribedCluster } from '../transport/responses.ts';
 import type { NodeLink } from './node-link.ts';
 
 /**
@@ -33,7 +33,7 @@ export class Routes {
 }
 
 /** Builds the ring from a node's description; `undefined` if it is incomplete or unsupported. */
-export function knownRingOf(cluster: ClusterAnswer): Ring | undefined {
+export function knownRingOf(cluster: DescribedCluster): Ring | undefined {
   const { ringEpoch: epoch, replicationFactor, tokenRanges } = cluster;
   const name = partitionerNames.find((known) => known === cluster.partitioner);
   const places = tokenRanges.flatMap(({ first, last, preferenceList: replicas }) => {

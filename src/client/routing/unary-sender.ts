@@ -33,7 +33,7 @@ export class UnarySender implements Sender {
     return this.#abandoned;
   }
 
-  get unanswered(): Iterable<CallAttempt> {
+  get pendingAttempts(): Iterable<CallAttempt> {
     return this.#open;
   }
 

@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { ClusterAnswer } from '../transport/responses.ts';
+import type { DescribedCluster } from '../transport/responses.ts';
 import type { Connection } from './call-attempt.ts';
 import type { ClusterPin } from './cluster-pin.ts';
 
@@ -18,7 +18,7 @@ const connectMsMax = 2_000;
 export async function verifyConnection(
   { clock, pin }: ConnectionComponents,
   connection: Connection,
-): Promise<{ readonly cluster: ClusterAnswer; readonly roundTripMs: number }> {
+): Promise<{ readonly cluster: DescribedCluster; readonly roundTripMs: number }> {
   await connection.connect(connectMsMax);
   const sentAtMs = clock.monotonicMs();
   const cluster = await connection.describeCluster();

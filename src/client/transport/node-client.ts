@@ -11,7 +11,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { type ConsistencyLevel, defaultConsistencyLevel } from '../../model/consistency-level.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import {
-  clusterAnswer,
+  clusterFromWire,
   type RingAction,
   type RingChangeParameters,
   ringActions,
@@ -29,7 +29,7 @@ import { Channel, type ChannelInit } from './channel.ts';
 import { type Credentials, credentialsOf } from './credentials.ts';
 import type { PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 import type {
-  ClusterAnswer,
+  DescribedCluster,
   EntryResult,
   GetResult,
   HintTargetResult,
@@ -232,8 +232,8 @@ export class NodeClient {
   }
 
   /** Describes the cluster as the coordinator sees it. @throws QuorateError */
-  async describeCluster(): Promise<ClusterAnswer> {
-    return clusterAnswer(await this.#call(methods.describeCluster, {}));
+  async describeCluster(): Promise<DescribedCluster> {
+    return clusterFromWire(await this.#call(methods.describeCluster, {}));
   }
 
   /** Summarizes the hints stored on this node, by target. @throws QuorateError */

@@ -13,7 +13,7 @@ import type {
 } from '../../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Explanation } from '../../model/request.ts';
-import type { ClusterAnswer } from '../../wire/cluster-proto.ts';
+import type { DescribedCluster } from '../../wire/cluster-proto.ts';
 import { explanationFromWire } from '../../wire/explanation-proto.ts';
 import { type PlainKey, plainKeyFromWire, spellingToWire } from '../../wire/key-proto.ts';
 import {
@@ -24,7 +24,7 @@ import {
 } from '../../wire/value-proto.ts';
 import { durationToMs, timestampToMs, timestampToWire } from '../../wire/version-proto.ts';
 
-export type { ClusterAnswer, Explanation, PlainValue };
+export type { DescribedCluster, Explanation, PlainValue };
 
 /** The result of reading a key: its value, if any, and metadata. */
 export interface KeyEntry<T> {

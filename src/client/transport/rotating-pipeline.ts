@@ -8,7 +8,7 @@ interface Segment {
   readonly stream: HalfClosableStream;
   readonly timer: Timer;
   bytes: number;
-  unanswered: number;
+  pendingCalls: number;
 }
 
 /** nginx's default `client_max_body_size`. */
@@ -54,7 +54,7 @@ export class RotatingPipeline implements PipelineStream {
         bytes > streamBytesMax ? new PipelineCallReader(batch).next()?.id : undefined,
       );
       this.#current.bytes += bytes;
-      this.#current.unanswered += calls;
+      this.#current.pendingCalls += calls;
       this.#current.stream.write(batch);
     }
     return this.#segments.size < streamsMax;
@@ -72,7 +72,7 @@ export class RotatingPipeline implements PipelineStream {
   /** @param oversizedId a call that exceeds the default size limit, and so has the stream to itself. */
   #open(oversizedId: number | undefined): Segment {
     const onMessage = (message: Buffer): void => {
-      segment.unanswered -= countResponses(message);
+      segment.pendingCalls -= countResponses(message);
       this.#events.onMessage(message);
     };
     const onEnd = (error: QuorateError | undefined): void => {
@@ -85,7 +85,7 @@ export class RotatingPipeline implements PipelineStream {
       stream: this.#openStream({ onMessage, onEnd, onDrain: () => undefined }),
       timer: this.#clock.schedule(streamAgeMsMax, () => this.#retire()),
       bytes: 0,
-      unanswered: 0,
+      pendingCalls: 0,
     };
     this.#segments.add(segment);
     return segment;
@@ -100,7 +100,7 @@ export class RotatingPipeline implements PipelineStream {
   #onEnd(segment: Segment, error: QuorateError | undefined): void {
     if (!this.#segments.delete(segment)) return;
     // A stream that ends with no open calls loses nothing, whatever its status.
-    if (segment.unanswered > 0) {
+    if (segment.pendingCalls > 0) {
       this.#state = 'draining';
       this.#error ??= error;
     }

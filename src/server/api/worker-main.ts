@@ -35,7 +35,7 @@ const sockets = new Map<number, Socket>();
 
 const engine = new Socket({ fd: frameDescriptor });
 const frames = new FrameSocket(engine, clock, (kind, number, body) => {
-  if (kind === frameKinds.answer) calls.answer(number, body);
+  if (kind === frameKinds.response) calls.succeed(number, body);
   else if (kind === frameKinds.failure) calls.fail(number, body);
   else sockets.get(number)?.destroy();
 });

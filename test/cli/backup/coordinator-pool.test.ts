@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { CoordinatorPool, type PoolClient } from '../../../src/cli/backup/coordinator-pool.ts';
-import type { ClusterAnswer } from '../../../src/client/transport/responses.ts';
+import type { DescribedCluster } from '../../../src/client/transport/responses.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const restore = { asNew: false, overwrite: false, dryRun: false };
@@ -11,7 +11,7 @@ const hang = () => new Promise<never>(() => undefined);
 const fail = (mayHaveApplied: boolean) => () =>
   Promise.reject(new QuorateError('CONNECTION_FAILED', { mayHaveApplied }));
 
-function answerOf(node: string, changes: object = {}, member: object = {}): ClusterAnswer {
+function answerOf(node: string, changes: object = {}, member: object = {}): DescribedCluster {
   const nodes = ['a', 'b', 'c'].map((name) => ({
     name,
     liveness: 'up',
@@ -19,7 +19,7 @@ function answerOf(node: string, changes: object = {}, member: object = {}): Clus
     ...member,
   }));
   const answer = { node, nodes, clusterId: 'one', status: 'ready', clock: 'agrees', ...changes };
-  return answer as unknown as ClusterAnswer;
+  return answer as unknown as DescribedCluster;
 }
 
 /** A pool of the nodes a, b and c whose probes have had time to finish. */

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { backlogSummary } from '../../../src/cli/commands/status-command.ts';
-import { nodeAnswer } from '../../support/cluster-answer.ts';
+import { describedNode } from '../../support/described-cluster.ts';
 
 const atMs = Date.UTC(2026, 0, 2, 3, 4, 5);
-const whole = nodeAnswer({ name: 'replica0' });
+const whole = describedNode({ name: 'replica0' });
 
 describe('the repair backlog summary', () => {
   it('reports the largest backlog and the oldest missed write', () => {
     const nodes = [
       whole,
-      nodeAnswer({ name: 'replica1', mayLack: 3, mayLackSinceMs: atMs }),
-      nodeAnswer({ name: 'replica2', mayLack: 1_250_000, mayLackSinceMs: atMs + 5_000 }),
+      describedNode({ name: 'replica1', mayLack: 3, mayLackSinceMs: atMs }),
+      describedNode({ name: 'replica2', mayLack: 1_250_000, mayLackSinceMs: atMs + 5_000 }),
     ];
     assert.equal(
       backlogSummary({ nodes, mode: 'BOTH', lastComparisonTimeMs: atMs }),
@@ -37,7 +37,7 @@ describe('the repair backlog summary', () => {
         backlogSummary({ nodes: [whole], mode, lastComparisonTimeMs: atMs }),
         `${unknown}; all keys were last compared at 2026-01-02T03:04:05.000Z`,
       );
-      const nodes = [nodeAnswer({ name: 'replica1', mayLack: 3, mayLackSinceMs: atMs })];
+      const nodes = [describedNode({ name: 'replica1', mayLack: 3, mayLackSinceMs: atMs })];
       assert.ok(backlogSummary({ nodes, mode, lastComparisonTimeMs: atMs }).startsWith(unknown));
     });
   }

@@ -12,7 +12,7 @@ import { CoordinatorSelector } from '../../../src/cli/framework/coordinator-sele
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
 import type { GetResult, Written } from '../../../src/client/transport/responses.ts';
-import { clusterAnswer, nodeAnswer } from '../../support/cluster-answer.ts';
+import { describedCluster, describedNode } from '../../support/described-cluster.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
@@ -20,7 +20,7 @@ const answers = { writeTimeMs: 0, explanation: undefined };
 const absent: GetResult = { ...answers, value: undefined, version: '', expireTimeMs: undefined };
 const stored: Written = { ...answers, version: 'v1' };
 
-const node = (name: string, port: number) => nodeAnswer({ name, host: '127.0.0.1', port });
+const node = (name: string, port: number) => describedNode({ name, host: '127.0.0.1', port });
 const nodes = [node('replica0', 9090), node('replica1', 9091)];
 
 /** A session with scripted responses that records its output, requests and connections. */
@@ -44,7 +44,7 @@ function startSession(told: Partial<NodeClient> = {}, target = '127.0.0.1:9090')
       get: answering('get', absent),
       put: answering('put', stored),
       delete: answering('delete', stored),
-      describeCluster: async () => clusterAnswer({ node: name, nodes }),
+      describeCluster: async () => describedCluster({ node: name, nodes }),
       close: () => undefined,
       ...told,
     } as unknown as NodeClient;

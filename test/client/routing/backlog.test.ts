@@ -5,7 +5,8 @@ import { Backlog } from '../../../src/client/routing/backlog.ts';
 
 /** Simulates 10 responses every 10 ms, at a fixed latency and number of pending calls. */
 function answering(backlog: Backlog, waitedMs: number, pending: number, fromMs = 0, forMs = 1_000) {
-  for (let ms = fromMs; ms < fromMs + forMs; ms += 10) backlog.answered(10, waitedMs, pending, ms);
+  for (let ms = fromMs; ms < fromMs + forMs; ms += 10)
+    backlog.noteResponse(10, waitedMs, pending, ms);
 }
 
 /** The same load on a node that was previously fast. */
@@ -44,7 +45,7 @@ describe('a backlog', () => {
   it('ignores a few pending calls and resets once drained', () => {
     assert.equal(late().isTooLongFor(20, 15), false);
     const done = late();
-    done.answered(10, 900, 15, 1_000);
+    done.noteResponse(10, 900, 15, 1_000);
     assert.equal(done.isTooLongFor(2_000, 60_000), false);
     const idle = late();
     idle.clear();
@@ -54,7 +55,7 @@ describe('a backlog', () => {
   it('tracks a change in node speed within a second', () => {
     for (const perTenMs of [2, 40]) {
       const backlog = late();
-      for (let ms = 1_000; ms < 2_000; ms += 10) backlog.answered(perTenMs, 800, 800, ms);
+      for (let ms = 1_000; ms < 2_000; ms += 10) backlog.noteResponse(perTenMs, 800, 800, ms);
       const waitMs = backlog.waitMs(1_000);
       const trueMs = 10_000 / perTenMs;
       assert.ok(Math.abs(Math.log(waitMs / trueMs)) < Math.log(2), `${waitMs}, not ${trueMs} ms`);
@@ -65,7 +66,7 @@ describe('a backlog', () => {
     const backlog = new Backlog(2);
     for (let ms = 0; ms < 500; ms += 10) {
       backlog.givenUp(100);
-      backlog.answered(10, undefined, 1_000, ms);
+      backlog.noteResponse(10, undefined, 1_000, ms);
     }
     assert.deepEqual(
       [20, 90].map((pending) => backlog.isTooLongFor(100, pending)),
@@ -76,7 +77,7 @@ describe('a backlog', () => {
 
   it('is not overestimated after a single stall', () => {
     const backlog = late();
-    backlog.answered(10, 800, 800, 3_000);
+    backlog.noteResponse(10, 800, 800, 3_000);
     assert.ok(backlog.waitMs(1_000) < 1_500, `${backlog.waitMs(1_000)} ms`);
   });
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { Calls } from '../../../src/client/routing/calls.ts';
-import type { ClusterAnswer } from '../../../src/client/transport/responses.ts';
+import type { DescribedCluster } from '../../../src/client/transport/responses.ts';
 import { FakeCluster } from '../../support/fake-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
@@ -15,7 +15,7 @@ describe('a client whose node is replaced', () => {
   type Case = [
     name: string,
     option: string | undefined,
-    nodes: Partial<ClusterAnswer>[],
+    nodes: Partial<DescribedCluster>[],
     isAccepted: boolean,
   ];
   const cases: Case[] = [

@@ -5,7 +5,7 @@ import { InFlightWindow } from '../../../src/client/routing/in-flight-window.ts'
 
 /** Feeds the window a constant latency for a period, in steps of 10 ms. */
 function answering(window: InFlightWindow, ms: number, fromMs: number, forMs: number): void {
-  for (let atMs = fromMs; atMs < fromMs + forMs; atMs += 10) window.answered(ms, atMs);
+  for (let atMs = fromMs; atMs < fromMs + forMs; atMs += 10) window.noteResponse(ms, atMs);
 }
 
 describe('the window of a pipeline', () => {
@@ -37,9 +37,9 @@ describe('the window of a pipeline', () => {
   it('adapts to the throughput of the node', () => {
     for (const perMs of [2.5, 4, 6]) {
       const window = new InFlightWindow();
-      window.answered(5, 0);
+      window.noteResponse(5, 0);
       // Each call queues behind a full window.
-      for (let atMs = 10; atMs < 10_000; atMs += 10) window.answered(window.size / perMs, atMs);
+      for (let atMs = 10; atMs < 10_000; atMs += 10) window.noteResponse(window.size / perMs, atMs);
       const waitMs = window.size / perMs;
       assert.ok(waitMs > 120 && waitMs < 400, `${window.size} calls, ${waitMs} ms`);
     }

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import { summarizeHealth } from '../../../src/server/status/health-summary.ts';
-import { clusterAnswer } from '../../../src/wire/cluster-proto.ts';
+import { clusterFromWire } from '../../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../../support/cluster-handlers.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 /** Calls DescribeCluster on a node of a simulated cluster. */
 async function describeCluster(cluster: SimulatedCluster, node: string) {
   const { describeCluster: ask } = handlersOf(cluster, node);
-  return clusterAnswer(await ask({}, { timeoutMs: 1_000 }));
+  return clusterFromWire(await ask({}, { timeoutMs: 1_000 }));
 }
 
 const allIsWell = {

@@ -6,9 +6,9 @@ import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { type PipelineCall, PipelineCallReader } from '../../../wire/pipeline-call-codec.ts';
 import {
+  type CallResponse,
   encodeResponses,
   estimateResponseBytes,
-  type PipelineAnswer,
 } from '../../../wire/pipeline-response-codec.ts';
 import { handlerTimeoutMs, toHandlerError } from '../request/call-context.ts';
 import type { Handlers } from '../request/engine.ts';
@@ -67,7 +67,7 @@ export class PipelineSession {
   #waiting: WaitingMessage[] = [];
   /** Calls in progress by id, with a cancellation callback for reads. */
   readonly #open = new ChurnMap<number, (() => void) | undefined>();
-  #responses: PipelineAnswer[] = [];
+  #responses: CallResponse[] = [];
   /** Estimated size of each queued response. */
   #responseSizes: number[] = [];
   readonly #delivery: Delivery;
@@ -194,7 +194,7 @@ export class PipelineSession {
     this.#complete(id, reserved, { id, kind: 'error', error });
   }
 
-  #complete(id: number, reserved: number, response: PipelineAnswer): void {
+  #complete(id: number, reserved: number, response: CallResponse): void {
     if (this.#isClosed) return;
     this.#open.delete(id);
     const bytes = estimateResponseBytes(response);
@@ -203,17 +203,17 @@ export class PipelineSession {
       this.#enqueue(reserved, response, bytes);
     } catch (thrown: unknown) {
       // Record the real size, so that the window admits fewer calls.
-      this.#window.answered(reserved, bytes);
+      this.#window.noteResponse(reserved, bytes);
       this.#enqueue(bytes, { id, kind: 'error', error: QuorateError.from(thrown) });
     }
   }
 
   #enqueue(
     reserved: number,
-    response: PipelineAnswer,
+    response: CallResponse,
     bytes = estimateResponseBytes(response),
   ): void {
-    this.#window.answered(reserved, bytes);
+    this.#window.noteResponse(reserved, bytes);
     this.#components.responseQuota.add(this.#delivery, bytes);
     this.#responses.push(response);
     this.#responseSizes.push(bytes);

@@ -30,7 +30,7 @@ export class PipelineWindow {
   }
 
   /** Replaces the reservation from {@link take} with the actual response size. */
-  answered(reserved: number, bytes: number): void {
+  noteResponse(reserved: number, bytes: number): void {
     this.#bytes += bytes - reserved;
     const decayed = this.#expectedBytes * decayFactor;
     this.#expectedBytes = Math.max(bytes, Math.floor(decayed));

@@ -32,7 +32,7 @@ export class EngineCalls {
   }
 
   /** Completes a call with the engine's response. */
-  answer(number: number, message: Buffer): void {
+  succeed(number: number, message: Buffer): void {
     this.#open.get(number)?.(null, message);
   }
 

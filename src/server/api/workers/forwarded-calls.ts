@@ -26,7 +26,7 @@ export class ForwardedCalls {
     this.#open.set(number, call);
     method(call, (error, bytes) => {
       if (call.cancelled) return;
-      if (error === null) return frames.send(frameKinds.answer, number, bytes ?? undefined);
+      if (error === null) return frames.send(frameKinds.response, number, bytes ?? undefined);
       const { code, details, metadata } = error;
       const failure: ForwardedFailure = { code, details, headers: metadata?.toHttp2Headers() };
       frames.send(frameKinds.failure, number, Buffer.from(JSON.stringify(failure)));

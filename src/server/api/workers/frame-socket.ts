@@ -12,7 +12,7 @@ export const frameKinds = {
   /** To the engine: a connection has closed. */
   closed: 3,
   /** To the worker: a response message. */
-  answer: 4,
+  response: 4,
   /** To the worker: the status of a failed call, as JSON. */
   failure: 5,
   /** To the worker: close this connection. */
@@ -68,7 +68,7 @@ export class FrameSocket {
   }
 
   send(kind: FrameKind, number: number, body: Uint8Array = emptyBuffer): void {
-    if (kind === frameKinds.answer && body.length >= largeBytesMin) {
+    if (kind === frameKinds.response && body.length >= largeBytesMin) {
       const head = Buffer.allocUnsafe(headBytes);
       writeHead(head, 0, kind, number, body);
       this.#largeResponses.push([head, body]);

@@ -31,7 +31,7 @@ describe('frames between the engine and a worker', () => {
     const sent = [
       [frameKinds.call, 2 ** 40, 'one'],
       [frameKinds.done, 0, ''],
-      [frameKinds.answer, 7, 'x'.repeat(300_000)],
+      [frameKinds.response, 7, 'x'.repeat(300_000)],
     ] as const;
     const pieces: Buffer[] = [];
     const write = raw.write;
@@ -54,8 +54,8 @@ describe('frames between the engine and a worker', () => {
   it('let small responses overtake large ones', async () => {
     come.length = 0;
     const long = Buffer.alloc(1024 * 1024);
-    for (let number = 0; number < 50; number++) near.send(frameKinds.answer, number, long);
-    near.send(frameKinds.answer, 50, Buffer.from('short'));
+    for (let number = 0; number < 50; number++) near.send(frameKinds.response, number, long);
+    near.send(frameKinds.response, 50, Buffer.from('short'));
     await until('all have come', () => come.length === 51);
     const place = come.findIndex(([, number]) => number === 50);
     assert.ok(place < 25, `the short one came after ${place} long ones`);

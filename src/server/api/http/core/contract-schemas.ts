@@ -25,7 +25,7 @@ export interface SchemaMethod {
   readonly name: string;
   readonly description: string;
   readonly request: Schema;
-  readonly answer: Schema;
+  readonly response: Schema;
 }
 
 export type Schema = Readonly<Record<string, unknown>>;
@@ -40,7 +40,7 @@ export function contractSchemas(): ContractSchemas {
     if (method === undefined || requestStream || responseStream) return [];
     const description = comments.get(`${service}.${name}`) ?? '';
     const request = schemas.refer(method.input, true);
-    return { path, service, name, description, request, answer: schemas.refer(method.output) };
+    return { path, service, name, description, request, response: schemas.refer(method.output) };
   });
   return { methods: found, schemas: schemas.written };
 }

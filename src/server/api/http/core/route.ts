@@ -25,7 +25,7 @@ export interface Route {
   /** Accepted media types of a POST; JSON by default. */
   readonly accepts?: readonly PostType[];
   /** Descriptions of the non-error responses by status, for OpenAPI. */
-  readonly answers: Readonly<Record<number, string>>;
+  readonly responses: Readonly<Record<number, string>>;
   /** Skips the `Host` and response quota checks. Only for probes, which reveal no data. */
   readonly isProbe?: boolean;
   /** Skips authentication. */

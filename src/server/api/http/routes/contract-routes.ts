@@ -31,7 +31,7 @@ export function contractRoutes(components: ContractComponents): readonly Route[]
     bodyBytesMax: requestBytesMax,
     acceptsGzip: true,
     accepts: [...unaryTypes, ...streamTypes],
-    answers: {},
+    responses: {},
     handle: (request) => {
       // Loading descriptors is slow, and many nodes never need them.
       methods ??= contractMethods(components.handlers);

@@ -1,5 +1,5 @@
 import type { CallContext } from '../../../../model/request.ts';
-import { clusterAnswer } from '../../../../wire/cluster-proto.ts';
+import { clusterFromWire } from '../../../../wire/cluster-proto.ts';
 import type { ActivityHistory } from '../../metrics/activity-history.ts';
 import type { EngineService } from '../../request/engine.ts';
 import { jsonResponse, type Route } from '../core/route.ts';
@@ -15,14 +15,14 @@ interface DashboardComponents {
 export function dashboardRoutes({ engine, activity }: DashboardComponents): readonly Route[] {
   const stateAfter = async (timeMs: number, context: CallContext) => {
     const response = await engine.handlers.describeCluster({}, context);
-    return dashboardState(clusterAnswer(response), activity.samplesAfter(timeMs));
+    return dashboardState(clusterFromWire(response), activity.samplesAfter(timeMs));
   };
   return [
     {
       method: 'GET',
       path: '/',
       summary: 'the dashboard, or a one-line health summary outside a browser',
-      answers: { 200: 'The page, or a line of text if the client does not accept HTML.' },
+      responses: { 200: 'The page, or a line of text if the client does not accept HTML.' },
       handle: async ({ headers, context }) => {
         if (headers.accept?.includes('text/html')) return pageFile(headers);
         const { state, effect } = (await stateAfter(0, context)).headline;
@@ -35,7 +35,7 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
       path: '/dashboard/state',
       summary: 'the dashboard state',
       parameters: ['after'],
-      answers: {
+      responses: {
         200: 'The cluster state, and the activity samples newer than `after` (Unix milliseconds).',
       },
       handle: async ({ query, context, user }) =>
@@ -49,7 +49,7 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
       path: '/dashboard/{file}',
       summary: 'the dashboard assets',
       isPublic: true,
-      answers: { 200: 'The file.' },
+      responses: { 200: 'The file.' },
       handle: ({ rest, headers }) => assetFile(rest, headers),
     },
   ];

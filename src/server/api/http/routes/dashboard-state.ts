@@ -1,5 +1,5 @@
 import { type ZoneTolerance, zoneTolerance } from '../../../../model/zone-tolerance.ts';
-import type { ClusterAnswer } from '../../../../wire/cluster-proto.ts';
+import type { DescribedCluster } from '../../../../wire/cluster-proto.ts';
 import { roundMs } from '../../../../wire/explanation-proto.ts';
 import { changeObstacle, changeSummary } from '../../../status/change-summary.ts';
 import { type QuorumReach, quorumReach, summarizeHealth } from '../../../status/health-summary.ts';
@@ -7,7 +7,7 @@ import type { HealthSummary } from '../../../status/observed-cluster.ts';
 import { failureLines } from '../../../status/request-failures.ts';
 
 /** The JSON that the dashboard polls every second. The dashboard compiles against these types. */
-export interface DashboardState extends ClusterAnswer {
+export interface DashboardState extends DescribedCluster {
   readonly headline: HealthSummary;
   /** The kinds of requests that are failing, with error codes and nodes. */
   readonly failures: readonly string[];
@@ -43,7 +43,7 @@ export interface ActivityPoint {
 
 /** Derives the dashboard state from one node's view of the cluster. */
 export function dashboardState(
-  cluster: ClusterAnswer,
+  cluster: DescribedCluster,
   activity: readonly ActivityPoint[],
 ): DashboardState {
   const { tokenRanges, nodes } = cluster;
@@ -61,7 +61,7 @@ export function dashboardState(
   };
 }
 
-function changeState(change: ClusterAnswer['ringChange']): ChangeState | undefined {
+function changeState(change: DescribedCluster['ringChange']): ChangeState | undefined {
   if (change === undefined) return undefined;
   const { tokensLeft, tokensTotal } = change;
   return {

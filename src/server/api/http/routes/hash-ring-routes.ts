@@ -21,7 +21,7 @@ export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
       method: 'POST',
       path: '/put',
       summary: `${summary}, with {"key": …, "value": …}`,
-      answers: { 200: 'The key and the value.' },
+      responses: { 200: 'The key and the value.' },
       bodyBytesMax: requestBytesMax,
       bodySchema: pairSchema,
       handle: async ({ body, context }) => {
@@ -36,7 +36,7 @@ export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
       path: '/get',
       summary,
       parameters: ['key'],
-      answers: { 200: 'The key and the value.' },
+      responses: { 200: 'The key and the value.' },
       handle: async ({ query, context }) => {
         const key = query.get('key') ?? '';
         const result = await handlers.get({ kind: 'get', ...baseOf(key) }, context);
@@ -48,7 +48,7 @@ export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
       path: '/delete',
       summary,
       parameters: ['key'],
-      answers: { 200: 'The key.' },
+      responses: { 200: 'The key.' },
       handle: async ({ query, context }) => {
         const key = query.get('key') ?? '';
         await handlers.delete({ kind: 'delete', ...baseOf(key), value: undefined }, context);

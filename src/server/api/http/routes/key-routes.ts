@@ -31,7 +31,7 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
       ...shared,
       method: 'GET',
       parameters: ['consistency', 'key'],
-      answers: {
+      responses: {
         200: 'The value. `ETag` is its version.',
         304: 'The version is the one in `If-None-Match`.',
       },
@@ -46,7 +46,7 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
       method: 'PUT',
       parameters: ['consistency', 'ttl', 'expire-time', 'key'],
       bodyBytesMax: valueBytesMax,
-      answers: {
+      responses: {
         201: 'The value is stored, and the key was absent, as `If-None-Match: *` demands.',
         204: 'The value is stored. `ETag` is its version.',
       },
@@ -61,14 +61,14 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
       parameters: ['consistency', 'ttl', 'key'],
       // A body is read only to be rejected.
       bodyBytesMax: valueBytesMax,
-      answers: { 204: 'The TTL is set, or removed by `ttl=never`. `ETag` is the new version.' },
+      responses: { 204: 'The TTL is set, or removed by `ttl=never`. `ETag` is the new version.' },
       handle: (request) => expire(handlers, request),
     },
     {
       ...shared,
       method: 'DELETE',
       parameters: ['consistency', 'key'],
-      answers: { 204: 'The key is deleted, or was absent.' },
+      responses: { 204: 'The key is deleted, or was absent.' },
       handle: (request) => write(handlers, 'delete', request, { value: undefined }),
     },
   ];

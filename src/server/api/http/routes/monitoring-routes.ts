@@ -16,7 +16,7 @@ export function monitoringRoutes(
     method: 'GET',
     isProbe: true,
     isPublic: true,
-    answers: { 200: 'The check passed.' },
+    responses: { 200: 'The check passed.' },
   } as const;
   const okResponse = { status: 200, headers: { 'content-type': 'text/plain' }, body: 'ok\n' };
   return [
@@ -45,7 +45,7 @@ export function monitoringRoutes(
       method: 'GET',
       path: '/metrics',
       summary: 'Prometheus metrics',
-      answers: { 200: 'All metrics in the Prometheus text format.' },
+      responses: { 200: 'All metrics in the Prometheus text format.' },
       handle: async () => {
         const headers = { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' };
         return { status: 200, headers, body: await metrics.text() };

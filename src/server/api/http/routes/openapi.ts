@@ -11,7 +11,7 @@ export function openapiRoute(routes: readonly Route[]): Route {
     path: '/openapi.json',
     summary: 'the OpenAPI 3.1 description of this API',
     isPublic: true,
-    answers: { 200: 'This document.' },
+    responses: { 200: 'This document.' },
     handle: () => {
       cached ??= jsonResponse(200, openapiDocument(routes));
       return cached;
@@ -68,7 +68,7 @@ const jsonOf = (schema: Schema) => ({ 'application/json': { schema } });
 const failed = { $ref: '#/components/responses/Error' };
 const errorResponses = { '4XX': failed, '5XX': failed };
 
-function methodOperation({ service, name, description, request, answer }: SchemaMethod): unknown {
+function methodOperation({ service, name, description, request, response }: SchemaMethod): unknown {
   return {
     operationId: name,
     tags: [service],
@@ -76,14 +76,14 @@ function methodOperation({ service, name, description, request, answer }: Schema
     description,
     requestBody: { required: true, content: jsonOf(request) },
     responses: {
-      200: { description: 'The response.', content: jsonOf(answer) },
+      200: { description: 'The response.', content: jsonOf(response) },
       ...errorResponses,
     },
   };
 }
 
 function operation(route: Route): unknown {
-  const { method, path, summary, parameters = [], bodySchema, answers } = route;
+  const { method, path, summary, parameters = [], bodySchema, responses } = route;
   const [, inPath] = /\{(.*)\}/.exec(path) ?? [];
   const {
     requestHeaders = [],
@@ -111,7 +111,7 @@ function operation(route: Route): unknown {
     ...(requestContent && { requestBody: { content: requestContent } }),
     responses: {
       ...Object.fromEntries(
-        Object.entries(answers).map(([status, description]) => [
+        Object.entries(responses).map(([status, description]) => [
           status,
           { description, headers, ...(status === '200' && { content }) },
         ]),

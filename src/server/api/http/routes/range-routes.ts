@@ -21,7 +21,7 @@ export function rangeRoutes(components: WatchEventComponents): readonly Route[] 
       path: '/v1/keys',
       summary: 'the keys under a prefix, in pages',
       parameters: ['prefix', 'limit', 'after', 'reverse', 'consistency'],
-      answers: { 200: 'The `keys`, in order, and the path of the `next` page if there is one.' },
+      responses: { 200: 'The `keys`, in order, and the path of the `next` page if there is one.' },
       handle: async (request) => jsonResponse(200, await pageOf(handlers, request), 2),
     },
     {
@@ -29,7 +29,7 @@ export function rangeRoutes(components: WatchEventComponents): readonly Route[] 
       path: '/v1/watch',
       summary: 'changes to a prefix or key, as server-sent events',
       parameters: ['prefix', 'key', 'current'],
-      answers: {
+      responses: {
         200: 'Events, each with a `WatchResponse` in JSON, until you close the connection.',
       },
       handle: (request) => ({

@@ -22,7 +22,7 @@ export function reflectionRoutes(logger: Logger): readonly Route[] {
     summary: 'gRPC server reflection',
     isPublic: true,
     accepts: ['application/connect+proto'],
-    answers: {},
+    responses: {},
     handle: (request) => ({
       status: 200,
       headers: { 'content-type': 'application/connect+proto' },

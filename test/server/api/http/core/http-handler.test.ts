@@ -15,7 +15,7 @@ before(() =>
       method: 'GET',
       path: '/broken',
       summary: 'always fails',
-      answers: {},
+      responses: {},
       handle: () => {
         throw new Error('a bug');
       },

@@ -1,9 +1,9 @@
-import type { ClusterAnswer, NodeAnswer } from '../../src/wire/cluster-proto.ts';
+import type { DescribedCluster, DescribedNode } from '../../src/wire/cluster-proto.ts';
 
 /** Builds the cluster description of a ready in-memory node, with overrides. */
-export function clusterAnswer(
-  known: Pick<ClusterAnswer, 'node' | 'nodes'> & Partial<ClusterAnswer>,
-): ClusterAnswer {
+export function describedCluster(
+  known: Pick<DescribedCluster, 'node' | 'nodes'> & Partial<DescribedCluster>,
+): DescribedCluster {
   return {
     serverId: 1,
     nodeCount: known.nodes.length,
@@ -33,7 +33,9 @@ export function clusterAnswer(
 }
 
 /** Builds the description of a healthy node, with overrides. */
-export function nodeAnswer(known: Pick<NodeAnswer, 'name'> & Partial<NodeAnswer>): NodeAnswer {
+export function describedNode(
+  known: Pick<DescribedNode, 'name'> & Partial<DescribedNode>,
+): DescribedNode {
   return {
     host: known.name,
     port: 1,
