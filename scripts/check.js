@@ -21,7 +21,7 @@ const checks = [
 ];
 
 /**
- * Runs all checks, also after one failed, and reports on stdout.
+ * Runs all checks, even if one fails, and reports on stdout.
  *
  * @param options.isCompiled skips the type check, which the build has already done.
  * @returns the names of the failed checks.

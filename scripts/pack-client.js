@@ -15,7 +15,7 @@ import { fail, readJson, root, runNpm } from './process.js';
 /** The public API and its imports, at the same paths as in the `quorate` package. */
 const protoFolders = ['proto/quorate/v1', 'third_party/google'];
 const dependencies = ['@bufbuild/protobuf', '@grpc/grpc-js'];
-/** Only `zookeeper://` targets load it. It takes 4 MB installed and a tenth of that bundled. */
+/** Only `zookeeper://` targets load it. Its size is 4 MB installed and 0.4 MB bundled. */
 const zookeeperClient = 'node-zookeeper-client';
 const zookeeperLicenses = [zookeeperClient, 'async', 'underscore'];
 

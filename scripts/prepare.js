@@ -60,13 +60,13 @@ function dependenciesAreCurrent() {
 }
 
 function installDependencies() {
-  process.stderr.write('Installing dependencies with npm ci, once...\n');
+  process.stderr.write('Installing dependencies with npm ci...\n');
   // The `prepare` hook would wait for the lock that this process holds, so scripts must not run.
   const args = ['ci', '--ignore-scripts', '--include=dev'];
   // Settings of an enclosing `npm install --global` or `npm pack --dry-run` are inherited.
   const local = ['--no-global', '--location=project', '--no-install-links', '--no-dry-run'];
   if (!runNpm([...args, ...local], { cwd: root, stdio: ['ignore', 2, 2] })) {
-    fail('npm ci failed: without its dependencies Quorate cannot be built.');
+    fail('npm ci failed, so Quorate cannot be built.');
   }
 }
 

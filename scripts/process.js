@@ -39,7 +39,7 @@ export function captureTool(name, args) {
 
 /** Runs npm to completion. @returns whether it succeeded. */
 export function runNpm(args, options) {
-  // npm tells its scripts where it is; pnpm and Yarn set the same variable to themselves.
+  // npm passes its own path to scripts; pnpm and Yarn put their paths in the same variable.
   const npm = process.env.npm_execpath;
   const { status } = npm?.endsWith('npm-cli.js')
     ? spawnSync(process.execPath, [npm, ...args], options)

@@ -68,7 +68,7 @@ function readArgs() {
       },
     });
   } catch (error) {
-    return fail(`${error.message} See the head of scripts/simulate.js.`, 2);
+    return fail(`${error.message} See the usage at the top of scripts/simulate.js.`, 2);
   }
 }
 
@@ -121,7 +121,7 @@ function add({ seed, operations, problems, paths, faults, keptFaults: kept }) {
 
 function showProgress() {
   const { seeds: done, failed } = totals;
-  const line = `${done} of ${seeds} seeds, ${perSecond(done)} a second, ${failed} failed`;
+  const line = `${done} of ${seeds} seeds, ${perSecond(done)} per second, ${failed} failed`;
   if (process.stderr.isTTY) process.stderr.write(`\r${line} `);
   else if (done < seeds && done % Math.ceil(seeds / 20) === 0) process.stderr.write(`${line}\n`);
 }

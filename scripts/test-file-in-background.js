@@ -7,7 +7,7 @@ import { runTestFile } from './test-file.js';
 
 const thisFile = fileURLToPath(import.meta.url);
 
-/** Like `runTestFile`. Only a separate process can pass its priority on to the test. */
+/** Like `runTestFile`. Uses a separate process, whose priority the test inherits. */
 export async function runTestFileInBackground(file, { signal, ...options }) {
   const child = fork(thisFile, [file, JSON.stringify(options)]);
   const stop = () => child.kill();

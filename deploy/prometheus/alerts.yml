@@ -1,5 +1,5 @@
 # Alerts for a Quorate cluster that is scraped as the job "quorate". `critical` means that clients
-# are affected now; `warning` means that they will be without intervention.
+# are affected now; `warning` means that they will be affected unless an operator intervenes.
 groups:
   - name: quorate
     rules:
@@ -221,7 +221,7 @@ groups:
   # The backup CronJob of the Helm chart. These rules need kube-state-metrics, and are silent without it.
   - name: quorate-backup-job
     rules:
-      # Before the first success, the creation of the CronJob stands in.
+      # Before the first success, the CronJob's creation time is used instead.
       - record: cronjob:backup_success_timestamp_seconds:max
         expr: |
           max by (namespace, cronjob) (kube_cronjob_status_last_successful_time{cronjob=~".*quorate.*-backup"})

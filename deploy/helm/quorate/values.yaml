@@ -16,7 +16,7 @@ replicationFactor: 3
 clusterName: quorate
 clusterDomain: cluster.local
 
-# Pod name to any new label, such as `quorate-1: disk-2026-03`. The pod discards its data at its
+# Maps a pod name to any new label, such as `quorate-1: disk-2026-03`. The pod discards its data at its
 # next start and rebuilds from the other replicas, once per label.
 rebuild: {}
 
@@ -30,7 +30,7 @@ resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 1Gi }
 
-# The level at which readiness is judged. With "", a pod is ready once it accepts requests.
+# Consistency level of the readiness probe. With "", a pod is ready once it accepts requests.
 readinessConsistency: QUORUM
 # true: a degraded pod stays ready unless it can read nothing or another pod would serve better.
 # false: a pod must serve every request for every key. Quorate 0.2.0 always behaves this way.

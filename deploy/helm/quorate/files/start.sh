@@ -18,7 +18,7 @@ if [ -f "$config/rebuild-$POD_NAME" ]; then
     sync $applied /var/lib/quorate
     set -- "$@" --rebuild
   fi
-  # A sole founder finds no peer in the replicas file, also when it resumes a rebuild.
+  # A sole founder has no peer in the replicas file, so it needs a seed even to resume a rebuild.
   if [ "$(grep -c . $config/replicas.txt)" = 1 ] && [ "$(cat $config/pods)" != 1 ] &&
     grep -q "^$POD_NAME " $config/replicas.txt; then
     set -- "$@" --join "$SEED" --host "$POD_HOST"
