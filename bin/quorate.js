@@ -10,7 +10,7 @@ if (existsSync(main)) {
   } catch (error) {
     if (!isShortOfFiles(error)) throw error;
     const advice = 'raise the limit with "ulimit -n 4096", or LimitNOFILE= for systemd';
-    process.stderr.write(`quorate: this process may have too few files open: ${advice}\n`);
+    process.stderr.write(`quorate: the open file limit is too low: ${advice}\n`);
     process.exitCode = 2;
   }
 } else {

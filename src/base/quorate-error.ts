@@ -6,7 +6,7 @@ interface CodeTraits {
 
 const traits = {
   NOT_ENOUGH_REPLICAS: { retryable: true, message: 'Not enough replicas are reachable' },
-  NODE_NOT_READY: { retryable: true, message: 'The node is not ready to take requests' },
+  NODE_NOT_READY: { retryable: true, message: 'The node is not ready to accept requests' },
   READ_TIMEOUT: { retryable: true, message: 'Too few replicas answered the read in time' },
   WRITE_TIMEOUT: { retryable: true, message: 'Too few replicas acknowledged the write in time' },
   REPLICA_FAILURE: { retryable: true, message: 'Too many replicas failed' },
@@ -23,7 +23,7 @@ const traits = {
   INVALID_TTL: { retryable: false, message: 'The time to live is not valid' },
   INVALID_CONSISTENCY: { retryable: false, message: 'The consistency level is not valid' },
   INVALID_ARGUMENT: { retryable: false, message: 'The request is not valid' },
-  NOT_A_NUMBER: { retryable: false, message: 'The key holds no whole number' },
+  NOT_A_NUMBER: { retryable: false, message: 'The value is not an integer' },
   UNAUTHENTICATED: { retryable: false, message: 'The request is not authenticated' },
   PERMISSION_DENIED: { retryable: false, message: 'The user is not authorized for this request' },
   CONNECTION_FAILED: { retryable: true, message: 'The node cannot be reached' },
@@ -32,7 +32,7 @@ const traits = {
   CANCELLED: { retryable: false, message: 'The call was cancelled' },
   UNIMPLEMENTED: { retryable: false, message: 'The node does not support this call' },
   CONFIGURATION: { retryable: false, message: 'The configuration is not valid' },
-  INTERNAL: { retryable: false, message: 'Something went wrong inside Quorate' },
+  INTERNAL: { retryable: false, message: 'An internal error occurred' },
   /** @deprecated Never raised; programs written against the first release may name it. */
   UNORDERED_RING: { retryable: false, message: 'Keys have no order on a hash ring' },
 } as const satisfies Record<string, CodeTraits>;

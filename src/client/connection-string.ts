@@ -94,7 +94,7 @@ function parseParameters(query: string): ConnectOptions {
     const read = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
     if (read === undefined) {
       const known = Object.keys(parameters).join(', ');
-      throw configurationError(name, `there is no parameter "${name}": use ${known}`);
+      throw configurationError(name, `unknown parameter "${name}": use ${known}`);
     }
     options = { ...options, ...read(text) };
   }

@@ -180,7 +180,7 @@ export class TestCluster implements AsyncDisposable {
       for (const [index, group] of groups.entries()) {
         for (const node of group) {
           this.#get(node, `groups[${index}]`);
-          if (groupOf.has(node)) throw invalid(`groups[${index}]`, `has "${node}" a second time`);
+          if (groupOf.has(node)) throw invalid(`groups[${index}]`, `lists "${node}" twice`);
           groupOf.set(node, index);
         }
       }

@@ -29,7 +29,7 @@ export function parsePem(text: string, path: string): PemContents {
       if (isKey) keys.push(createPrivateKey(block));
       else certificates.push(new X509Certificate(block));
     } catch (error: unknown) {
-      throw unusableFile(path, `a ${label} block is damaged (${(error as Error).message})`);
+      throw unusableFile(path, `a ${label} block is malformed (${(error as Error).message})`);
     }
   }
   return { certificates, keys };

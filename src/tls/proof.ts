@@ -20,7 +20,7 @@ export function proofOf(
   identity: TlsIdentity,
   certificate: X509Certificate | undefined = socket.getPeerX509Certificate(),
 ): Proof {
-  if (certificate === undefined) return unidentified('it shows no certificate');
+  if (certificate === undefined) return unidentified('it presented no certificate');
   const isOld = !socket.authorized && String(socket.authorizationError) === 'CERT_HAS_EXPIRED';
   // OpenSSL reports only one error, so an expired certificate may also be untrusted.
   if (!socket.authorized && !(isOld && chainsToTrustedCa(identity, certificate))) {
@@ -79,7 +79,7 @@ export function connectWithTls(
       reject(new Error(problem));
       secure.destroy();
     });
-    secure.on('error', ({ message }) => reject(new NoTls(`it does not speak TLS (${message})`)));
+    secure.on('error', ({ message }) => reject(new NoTls(`it does not use TLS (${message})`)));
     secure.on('close', () => reject(new NoTls('it ended the connection during the TLS handshake')));
   });
 }

@@ -99,7 +99,7 @@ export function decodeImport(message: Buffer): ImportEntriesRequest {
         const [field, wireType] = reader.tag();
         reader.skip(wireType, field);
         if (field === 1 && ++entries > requestsInFlightMax) {
-          throw new RangeError(`an import request may have ${requestsInFlightMax} entries at most`);
+          throw new RangeError(`an import request is limited to ${requestsInFlightMax} entries`);
         }
       }
       reader.pos = 0;

@@ -112,7 +112,7 @@ const textLengthMax = 2_000;
 const trailerBytesMax = 3_600;
 
 /** For client-side timeouts, where the outcome on the replicas is unknown. */
-const timeoutDetails = { reason: 'no answer in time' };
+const timeoutDetails = { reason: 'timed out waiting for a response' };
 const timeoutMessage = 'The node did not respond in time';
 
 /**

@@ -86,7 +86,7 @@ function skipScalar(
   }
   reader.pos = start;
   if (!prototypeName.equals(reader.bytes())) return;
-  const message = 'json has a member named __proto__, which cannot be carried';
+  const message = 'json has a member named __proto__, which is not supported';
   throw QuorateError.invalid('json', message, 'INVALID_VALUE');
 }
 

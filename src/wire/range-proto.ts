@@ -106,7 +106,7 @@ function boundFromWire({ $case, value }: BoundForm): Uint8Array {
   const bound = typeof value === 'string' ? encodeText(value) : value;
   if (bound.length <= keyBytesMax) return bound;
   const field = fieldNames[$case];
-  const message = `${field} has ${bound.length} bytes: no key has more than ${keyBytesMax}`;
+  const message = `${field} has ${bound.length} bytes, but keys are limited to ${keyBytesMax}`;
   throw QuorateError.invalid(field, message, 'INVALID_KEY');
 }
 

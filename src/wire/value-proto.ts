@@ -229,7 +229,7 @@ function checkJson(value: unknown, depth: number): void {
     return;
   }
   if (Object.hasOwn(value, '__proto__')) {
-    throw invalidValue('json', 'json has a member named __proto__, which cannot be carried');
+    throw invalidValue('json', 'json has a member named __proto__, which is not supported');
   }
   for (const [name, part] of Object.entries(value)) {
     checkText(name);
@@ -241,7 +241,7 @@ function checkText(text: string): void {
   if (text.isWellFormed()) return;
   throw invalidValue(
     'json',
-    'json holds text with half a surrogate pair, which UTF-8 cannot carry',
+    'json holds text with an unpaired surrogate, which UTF-8 cannot encode',
   );
 }
 

@@ -11,7 +11,7 @@ const encodedJsonBytesMax = requestBytesMax - 2 * 1024;
 /** @throws QuorateError INVALID_VALUE naming the field if a value is too long. */
 export function checkValueBytes(field: string, bytes: number): void {
   if (bytes <= valueBytesMax) return;
-  const message = `${field} has ${bytes} bytes, it may have ${valueBytesMax} at most`;
+  const message = `${field} has ${bytes} bytes, but the limit is ${valueBytesMax}`;
   throw QuorateError.invalid(field, message, 'INVALID_VALUE');
 }
 

@@ -169,7 +169,7 @@ export class SessionKeeper {
     const shareMs = (sessionTimeoutMs * attemptShare) / this.#rotation.count;
     const limitMs = Math.max(shareMs, attemptMsMin);
     this.#attemptTimer = this.#components.clock.schedule(limitMs, () =>
-      this.#onEnd('ended', { ...describeServer(server), detail: 'the server does not answer' }),
+      this.#onEnd('ended', { ...describeServer(server), detail: 'the server is not responding' }),
     );
   }
 
@@ -196,7 +196,7 @@ export class SessionKeeper {
       return;
     }
     this.#retryLater();
-    if (reason === 'expired') this.#lose('the server has ended it', data);
+    if (reason === 'expired') this.#lose('the server ended the session', data);
     else if (this.#state === 'connected') this.#suspend('the connection ended', data);
     else this.#connectFailures.failed(data);
   }

@@ -223,7 +223,7 @@ describe('bad input', () => {
     assert.equal(code, 2);
     assert.match(
       second.stderr,
-      /called by a process that says it is replica2, but another one answers/,
+      /was contacted by a process that claims to be replica2, but a different process is listening/,
     );
     await stillServes();
   });

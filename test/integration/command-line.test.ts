@@ -293,11 +293,11 @@ describe('client commands', () => {
       [['get', '7', '--servr', 'x'], /--servr is not a flag\. Did you mean --server\?/],
       [['gte', '7'], /no command "gte".*Did you mean get\?/],
       [['get'], /an argument is missing: use get <key..>/],
-      [['locate', '7', 'more'], /"more" is one word too many for locate <key>/],
+      [['locate', '7', 'more'], /unexpected argument "more" for locate <key>/],
       [['get', '7', '-c'], /--consistency needs a value/],
       [['get', '7', '--config'], /--config needs a value/],
       [['get', '7', '--no-server'], /--no-server is not a flag/],
-      [['get', '7', '--zookeeper', '127.0.0.1:9'], /both name the nodes to ask/],
+      [['get', '7', '--zookeeper', '127.0.0.1:9'], /both specify the nodes to connect to/],
       [['get', '-x'], /text that begins with a dash goes after --/],
       [['put', '7', '--hex'], /give one value/],
       [['get', 'hex:0'], /not hexadecimal/],
@@ -308,7 +308,7 @@ describe('client commands', () => {
       [['put', '7', '{', '--json'], /not JSON/],
       [
         ['put', '7', '{"id": 1029384756019283745}', '--json'],
-        /would arrive as 102938475601928\d+:/,
+        /would be rounded to 102938475601928\d+:/,
       ],
       [['put', '7', '--file', 'missing.bin'], /cannot read missing\.bin/],
       [['rpc', 'KeyValueService/Put', '{"key": "7"'], /not JSON/],
@@ -316,7 +316,7 @@ describe('client commands', () => {
       [['rpc', 'KeyValueService/Put', '{"keey": 7}'], /"keey" is unknown; it takes key, text_key/],
       [['rpc', 'KeyValueService/Put', '{"key": "abc"}'], /key .*expected number/],
       [['rpc', 'KeyValueService/Get', '{"key": 1, "consistency": "MOST"}'], /QUORUM/],
-      [['rpc', 'Nothing/Here'], /there is no call/],
+      [['rpc', 'Nothing/Here'], /unknown method/],
     ];
     for (const [words, sentence] of wrong) {
       const { code, stdout, stderr } = await run('replica0', words);
@@ -343,7 +343,7 @@ describe('client commands', () => {
     assert.equal(code, 2);
     assert.match(
       stderr,
-      /^quorate: \/dev\/zero is too long: a value may have 1048576 bytes at most$/m,
+      /^quorate: \/dev\/zero is too long: values are limited to 1048576 bytes$/m,
     );
   });
 
@@ -386,7 +386,7 @@ describe('client commands', () => {
     const [port] = await freePorts(1);
     const { code, stderr } = await runCli(['put', '7', 'x', '-s', `127.0.0.1:${port}`]);
     assert.equal(code, 3);
-    assert.match(stderr, /nothing answers at/);
+    assert.match(stderr, /cannot connect to/);
   });
 
   it('fail over to another node wherever several can be configured', async () => {
@@ -507,7 +507,7 @@ describe('a node', () => {
       const limited = `ulimit -n ${max} && exec ${replica}`;
       const { stderr, status } = spawnSync('sh', ['-c', limited], { encoding: 'utf8' });
       assert.equal(status, 2, stderr);
-      assert.match(stderr, /^quorate: this process may have .* files .*ulimit -n 4096.*\n$/);
+      assert.match(stderr, /^quorate: the open file limit is .*ulimit -n 4096.*\n$/);
     }
   });
 

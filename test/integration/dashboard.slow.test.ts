@@ -204,7 +204,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     it('shows remaining availability and pending hints within 3 s of a node failure', async () => {
       launcher.type('kill replica2');
       await launcher.until('the death', () => launcher.stderr.includes('replica2 has exited'));
-      await says('replica2 is down · reads and writes at QUORUM go on', 3_000);
+      await says('replica2 is down · QUORUM reads and writes are still available', 3_000);
       assert.equal(await hollow(), 3);
       for (let key = 0; key < 300; key++) {
         const put = await fetch(`${address}/v1/keys/k${key}`, { method: 'PUT', body: 'x' });

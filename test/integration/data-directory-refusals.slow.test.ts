@@ -69,7 +69,7 @@ describe('quorate replica with a data directory', () => {
 
     await refuses(flags, /holds the data of node replica0 .* not of node replica1/, 'replica1');
     await refuses([...flags, '--cluster-name', 'b'], /not of node replica0 of cluster b/);
-    await refuses([...flags, '--in-memory'], /contradict each other/);
+    await refuses([...flags, '--in-memory'], /are mutually exclusive/);
     await refuses(['--rebuild', '--in-memory'], /nothing in memory to rebuild/);
     truncateSync(join(directory, 'data.mdb'), 20_000);
     await refuses(flags, /data\.mdb is truncated.*--rebuild/);

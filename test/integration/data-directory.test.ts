@@ -192,7 +192,7 @@ describe('a data directory', () => {
     const value = Buffer.from(JSON.stringify(identity));
     await former.tables.write([{ table: 'meta', key: metaKeys.identity, value }]);
     await former.close();
-    const sentence = /an earlier Quorate.*Run: quorate migrate \S+/;
+    const sentence = /an earlier release.*Run: quorate migrate \S+/;
     for (const rebuild of [false, true]) await refuses(directory, sentence, { rebuild });
     await refuses(directory, sentence, { restore: true });
   });

@@ -80,7 +80,7 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
     assert.equal(both.code, 2);
     assert.match(
       both.stderr,
-      /^quorate: --server and --zookeeper both name the nodes to ask: give only one/,
+      /^quorate: --server and --zookeeper both specify the nodes to connect to: use only one/,
     );
     const env = { QUORATE_SERVER: '127.0.0.1:1' };
     assert.equal((await runCli(['get', '7', '--zookeeper', target], { env })).code, 0);
@@ -97,7 +97,7 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
     assert.equal(away.code, 3);
     assert.match(
       away.stderr,
-      /^quorate: NO_COORDINATOR: no ZooKeeper answers at \S+: is it running/,
+      /^quorate: NO_COORDINATOR: cannot connect to ZooKeeper at \S+: is it running/,
     );
     const elsewhere = ['--zookeeper', `${zookeeper.address}/elsewhere`];
     for (const words of [
@@ -155,7 +155,7 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
       await started.until('it has gone on', () => started.stderr.includes('Key does not exist'));
       assert.match(
         started.stderr,
-        new RegExp(`${coordinator} at \\S+ left a write uncertain; going`),
+        new RegExp(`${coordinator} at \\S+ could not confirm a write; going`),
       );
     } finally {
       cluster.resume(coordinator);

@@ -57,7 +57,10 @@ describe('expiry through each protocol', () => {
     ]) {
       await assert.rejects(call, { code: 'INVALID_TTL', mayHaveApplied: false });
     }
-    await assert.rejects(client.put('a', 1, { keepTtl: true } as never), /no option "keepTtl"/);
+    await assert.rejects(
+      client.put('a', 1, { keepTtl: true } as never),
+      /unknown option "keepTtl"/,
+    );
     const weak = client.expire('a', 1, { consistency: 'ONE' });
     await assert.rejects(weak, { code: 'INVALID_CONSISTENCY', mayHaveApplied: false });
   });

@@ -115,7 +115,7 @@ describe('export and import', () => {
       damaged: 1,
     });
     assert.match(stderr, /line 2 is ahead of the clock/);
-    assert.match(stderr, /line 3 is damaged: it is not a JSON object/);
+    assert.match(stderr, /line 3 is invalid: it is not a JSON object/);
     const { value } = await client.get('Afill1');
     assert.ok(value?.kind === 'text' && value.text === 'newer');
     assert.equal((await client.get('ahead')).version, '');
@@ -177,7 +177,7 @@ describe('export and import', () => {
     assert.equal(await exportTo(path, '--resume'), whole);
     const again = await run('export', path);
     assert.equal(again.code, 2);
-    assert.match(again.stderr, /parts\.ndjson exists: name another file/);
+    assert.match(again.stderr, /parts\.ndjson already exists: choose another file/);
   });
 
   it('completes an interrupted import when run again', async () => {
@@ -204,12 +204,12 @@ describe('export and import', () => {
     const { code, stderr } = await run('export', path);
     assert.equal(code, 3, stderr);
     assert.match(stderr, /NOT_ENOUGH_REPLICAS: .*required=2.*alive=1/);
-    assert.match(stderr, /add --resume to the same command to continue there/);
+    assert.match(stderr, /run the same command with --resume to continue/);
     const torn = join(cluster.folder.path, 'torn.ndjson');
     writeFileSync(torn, `\n\n\ntorn\n${whole}`);
     const words = ['import', torn, '--from-line', '4', '-s', cluster.address('replica0')];
     const importing = new CliProcess(words);
-    await importing.until('it has begun', () => importing.stderr.includes('line 4 is damaged'));
+    await importing.until('it has begun', () => importing.stderr.includes('line 4 is invalid'));
     importing.signal('SIGINT');
     assert.equal((await importing.exited).code, 130);
     assert.match(importing.stderr, /interrupted; lines up to 4 are done: .* --from-line 5 /);

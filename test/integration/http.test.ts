@@ -54,7 +54,10 @@ describe('curl', { skip }, () => {
         assert.deepEqual(readFileSync(copy), readFileSync(photo), version);
       }
       writeFileSync(photo, 'x', { flag: 'a' });
-      assert.match(await curl('replica0', '-T', photo, 'URL/v1/keys/a'), /1048576 bytes at most/);
+      assert.match(
+        await curl('replica0', '-T', photo, 'URL/v1/keys/a'),
+        /exceeds the limit of 1048576 bytes/,
+      );
     } finally {
       folder.remove();
     }

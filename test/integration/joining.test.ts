@@ -88,7 +88,7 @@ describe('a node that is not in the replicas file', () => {
     [
       'where nobody answers',
       () => ({ join: `${host}:${portOf(2)}` }),
-      /no node answers at .* \(connection refused\): pass --join the client address of a running node/,
+      /cannot connect to a node at .* \(connection refused\): pass --join the client address of a running node/,
     ],
     [
       'another cluster',
@@ -98,7 +98,7 @@ describe('a node that is not in the replicas file', () => {
     [
       'in memory',
       () => ({ join: through(), dataDirectory: undefined }),
-      /has to keep its data on disk/,
+      /cannot join a cluster with --in-memory/,
     ],
     [
       'at a port that is taken',
@@ -129,7 +129,7 @@ describe('a node that is not in the replicas file', () => {
   it('is refused if its name is already in use', async () => {
     const dataDirectory = join(folder.path, 'another');
     const options = { join: through(), port: portOf(2), dataDirectory };
-    const message = /there is a node replica1 already, at .*: choose another name, or/;
+    const message = /a node named replica1 already exists at .*\. Choose another name, or/;
     await assert.rejects(open('replica1', options), { message });
   });
 
@@ -170,7 +170,7 @@ describe('a node that is not in the replicas file', () => {
     const outcomes = await Promise.allSettled(opened);
     for (const outcome of outcomes) if (outcome.status === 'fulfilled') await outcome.value.kill();
     const refusals = outcomes.flatMap((each) => (each.status === 'rejected' ? each.reason : []));
-    assert.match(String(refusals), /^[^,]*there is a node replica3 already/);
+    assert.match(String(refusals), /^[^,]*a node named replica3 already exists/);
     assert.equal(refusals.length, 1);
   });
 

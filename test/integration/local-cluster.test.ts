@@ -91,7 +91,7 @@ describe('the local cluster', () => {
     const [, secretFile = ''] = /with the secret in (\S+)/.exec(launcher.stdout) ?? [];
     const node = ['-s', `127.0.0.1:${ports[0]}`];
     const nobody = await runCli(['get', '7', ...node]);
-    assert.match(nobody.stderr, /UNAUTHENTICATED: this node speaks only TLS/);
+    assert.match(nobody.stderr, /UNAUTHENTICATED: this node requires TLS/);
     const env = { QUORATE_CERTIFICATE: certificate };
     assert.equal((await runCli(['put', '7', 'x', ...node], { env })).code, 0);
     const authority = join(folder.path, 'data', 'security', 'authority.crt');

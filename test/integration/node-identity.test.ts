@@ -58,7 +58,7 @@ describe('the peers of a node', () => {
     const sentences = refusals.map((frame) => frame.kind === 'refusal' && frame.refusal.message);
     assert.match(
       String(sentences[0]),
-      /^replica0 was called by a process that says it is replica1, but/,
+      /^replica0 was contacted by a process that claims to be replica1, but/,
     );
     assert.match(String(sentences[1]), /^replica0 cannot reach replica1 at the address/);
     assert.doesNotMatch(String(sentences), /[0-9a-f]{16}/, 'no id that a forger could use');
@@ -122,7 +122,7 @@ describe('two clusters with the same name', () => {
     const [first = assert.fail(), second = assert.fail()] = clusters;
     const portInSecond = (to: string) => Number(second.peerAddress(to).split(':')[1]);
     const sentence =
-      /two clusters named \\?"quorate\\?" have met: .*replica.*cluster [0-9a-f]{8}, .* do not rebuild it/;
+      /two different clusters are named \\?"quorate\\?": .*replica.*cluster [0-9a-f]{8}, .* do not rebuild it/;
 
     port = (from, to) => (from === 'replica1' && to === 'replica2' ? portInSecond(to) : undefined);
     await first.restart('replica1');
@@ -141,7 +141,7 @@ describe('two clusters with the same name', () => {
     rmSync(first.directory('replica1'), { recursive: true });
     await assert.rejects(
       first.restart('replica1', '--rebuild'),
-      /was called by a process that says it is replica1, but another one answers/,
+      /was contacted by a process that claims to be replica1, but a different process is listening/,
     );
     port = undefined;
     await first.restart('replica1', '--rebuild');

@@ -13,7 +13,7 @@ describe('quorate ring balance', () => {
     try {
       const target = ['-s', cluster.address('replica1')];
       const isEven = await runCli(['ring', 'balance', ...target]);
-      assert.match(isEven.stderr, /all nodes own equally many tokens already/);
+      assert.match(isEven.stderr, /the tokens are already evenly distributed/);
       // The keys start with a to z, so replica0 stores none of them.
       for (let count = 0; count < 1.3 * keysMin; count += 500) {
         const keys = Array.from({ length: 500 }, (_, index) => {

@@ -39,7 +39,7 @@ async function underLoad(client: QuorateClient, change: () => Promise<void>): Pr
 /** Creates and applies a ring plan through the CLI. */
 async function carryOut(target: readonly string[], command: readonly string[]): Promise<void> {
   const plan = await runCli([...command, ...target]);
-  const advice = `nothing was changed; to do it: quorate ${command.join(' ')} --commit `;
+  const advice = `nothing was changed; to apply this plan, run: quorate ${command.join(' ')} --commit `;
   assert.ok(plan.stderr.includes(advice), plan.stderr);
   const [, id = ''] = /--commit (\w+)/.exec(plan.stderr) ?? [];
   const begun = await runCli([...command, '--commit', id, ...target]);
@@ -80,7 +80,7 @@ describe('a ring that changes', () => {
       await underLoad(user, async () => {
         await cluster.join('replica4', 'replica2');
         const both = await runCli(['ring', 'join', 'replica4', 'replica5', ...target]);
-        assert.match(both.stderr, /replica5.* is one word too many/);
+        assert.match(both.stderr, /unexpected argument .*replica5/);
         await carryOut(target, ['ring', 'join', 'replica4']);
         const again = await runCli(['ring', 'move', '7', 'replica0', ...target]);
         assert.match(again.stderr, /another change is under way: join replica4/);
@@ -92,7 +92,7 @@ describe('a ring that changes', () => {
       await underLoad(user, async () => {
         await carryOut(target, ['ring', 'leave', 'replica3']);
         const { stdout } = await runCli(['ring', 'status', '--watch', ...target]);
-        assert.match(stdout, /replica3 holds nothing and owes nothing: stop it\n$/);
+        assert.match(stdout, /replica3 has handed off all data and can be stopped\n$/);
         await cluster.stopNode('replica3');
       });
       await checkKeys(cluster, ['replica0', 'replica1', 'replica2', 'replica4']);

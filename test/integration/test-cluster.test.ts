@@ -170,7 +170,7 @@ describe('a test cluster', () => {
     await assert.rejects(cluster.skew(spare, Number.NaN), refused('milliseconds', /finite/));
     await assert.rejects(cluster.partition([['x']]), refused('groups[0]', /"x"/));
     const twice = [[spare], [spare]];
-    await assert.rejects(cluster.partition(twice), refused('groups[1]', /a second time/));
+    await assert.rejects(cluster.partition(twice), refused('groups[1]', /twice/));
     await cluster.kill(spare);
     await assert.rejects(cluster.pause(spare), refused('node', /restart it first/));
     await cluster.restart(spare);

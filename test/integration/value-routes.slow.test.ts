@@ -53,7 +53,7 @@ describe('values', () => {
     await assert.rejects(send(`${service}/Put`, binary, 'application/proto'), /at most/);
     const emptyEntries = Buffer.alloc(4e6, Buffer.of(0x0a, 0));
     const path = '/quorate.v1.ClusterService/ImportEntries';
-    await assert.rejects(send(path, emptyEntries, 'application/proto'), /entries at most/);
+    await assert.rejects(send(path, emptyEntries, 'application/proto'), /limited to \d+ entries/);
     assert.equal((await grpc().get('large')).value, undefined);
   });
 

@@ -74,7 +74,7 @@ export const situations = {
       replica2: {
         ...down,
         problem:
-          'replica2 cannot reach replica0 at the address in its replicas file (connection refused): nodes must be able to call each other',
+          'replica2 cannot reach replica0 at the address in its replicas file (connection refused): nodes must be able to connect to each other',
       },
     },
   },

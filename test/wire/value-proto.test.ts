@@ -114,7 +114,7 @@ describe('times on the wire', () => {
 
   it('reject JSON with a lone surrogate, which encoding would replace', () => {
     for (const json of ['\ud800', [{ a: '\udc00' }], { '\ud83d': 1 }]) {
-      const refusal = { code: 'INVALID_VALUE', message: /half a surrogate pair/ };
+      const refusal = { code: 'INVALID_VALUE', message: /an unpaired surrogate/ };
       assert.throws(() => plainToWire({ kind: 'json', json }), refusal);
     }
   });

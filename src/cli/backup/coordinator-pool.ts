@@ -34,7 +34,7 @@ const additionalNodesMax = 7;
 /** How long an idempotent batch waits for an additional node before it goes to the first node. */
 const responseMsMax = 2_000;
 const repeatWarning =
-  'a batch was sent again after an error, so keys that it had already written count as already there';
+  'a batch was retried after an error, so keys written by the first attempt are counted as "already there"';
 
 export class CoordinatorPool {
   readonly #components: PoolComponents;

@@ -53,12 +53,14 @@ export class ExportFile {
     const partial = partialOf(path);
     try {
       if (!isResumed) {
-        if (existsSync(path)) throw refused(path, 'exists: name another file, or remove it');
+        if (existsSync(path))
+          throw refused(path, 'already exists: choose another file name, or remove the file');
         return new ExportFile(path, openSync(partial, 'w'), nothingWritten());
       }
       // An export that was truncated elsewhere still has its final name.
       const existing = [partial, path].find((each) => existsSync(each));
-      if (existing === undefined) throw refused(path, 'has nothing to resume: leave --resume out');
+      if (existing === undefined)
+        throw refused(path, 'has no partial export to resume: omit --resume');
       const { written } = await scan(existing);
       renameSync(existing, partial);
       const descriptor = openSync(partial, 'r+');
@@ -143,12 +145,12 @@ async function scan(path: string): Promise<{ written: Written; isComplete: boole
     if (!isComplete) return { written, isComplete };
     if (isBlank(bytes)) continue;
     const fields = parseRecord(bytes);
-    if (typeof fields === 'string') throw corrupt(`line ${number} is damaged: ${fields}`);
+    if (typeof fields === 'string') throw corrupt(`line ${number} is invalid: ${fields}`);
     all.add(fields);
     hasTotal ||= 'total' in fields;
     if (hasTotal) continue;
     const entry = verifiedEntry(fields);
-    if (typeof entry === 'string') throw corrupt(`line ${number} is damaged: ${entry}`);
+    if (typeof entry === 'string') throw corrupt(`line ${number} is invalid: ${entry}`);
     written.totals.add(fields);
     written.lines++;
     written.bytes = nextOffset;

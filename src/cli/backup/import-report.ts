@@ -45,7 +45,7 @@ export class ImportReport {
     if (version === noVersion) this.#hasUnversioned = true;
     else this.#hasVersioned = true;
     if (outcome === 'older-than-deletes') {
-      this.#nameLine(`line ${line} is older than forgotten deletes: version ${version}`);
+      this.#nameLine(`line ${line} is below the tombstone GC threshold: version ${version}`);
     } else if (outcome === 'ahead-of-clock') {
       this.#nameLine(`line ${line} is ahead of the clock: version ${version}`);
     } else if (isAlias) return;
@@ -54,7 +54,7 @@ export class ImportReport {
 
   reject(line: number, problem: string): void {
     this.damaged++;
-    this.#nameLine(`line ${line} is damaged: ${problem.slice(0, messageLengthMax)}`);
+    this.#nameLine(`line ${line} is invalid: ${problem.slice(0, messageLengthMax)}`);
   }
 
   failInput(message: string): void {
@@ -106,8 +106,9 @@ export class ImportReport {
 
   #nameLine(message: string): void {
     this.#namedLines++;
-    if (this.#namedLines <= namedLinesMax) this.#print(`${message}, and is not stored`);
-    if (this.#namedLines === namedLinesMax) this.#print('any others are only counted');
+    if (this.#namedLines <= namedLinesMax) this.#print(`${message}; skipped`);
+    if (this.#namedLines === namedLinesMax)
+      this.#print('further skipped lines are counted but not listed');
   }
 
   #print(message: string): void {

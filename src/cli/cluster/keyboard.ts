@@ -59,7 +59,7 @@ export class Keyboard {
           this.#say(text);
         });
       default:
-        this.#say(`there is no command "${verb}" here; type help`);
+        this.#say(`unknown command "${verb}"; type help`);
     }
   }
 }

@@ -151,7 +151,7 @@ export class LocalCluster {
   #node(name: string): LaunchedNode | undefined {
     const node = this.#nodes.get(name);
     const names = [...this.#nodes.keys()].join(', ');
-    if (node === undefined) this.#options.say(`there is no node "${name}": the nodes are ${names}`);
+    if (node === undefined) this.#options.say(`unknown node "${name}": the nodes are ${names}`);
     return node;
   }
 

@@ -50,8 +50,7 @@ export const deleteCommand = defineCommand({
 function checkFlags({ prefix, ifPresent, ifVersion }: DeleteArgs, keyCount: number): void {
   if (prefix && keyCount > 1) throw usageError('--prefix takes one prefix: quote text with spaces');
   if (ifVersion === undefined) return;
-  if (ifPresent)
-    throw usageError('--if-present and --if-version contradict each other: give one of them');
+  if (ifPresent) throw usageError('--if-present and --if-version are mutually exclusive');
   if (prefix || keyCount > 1) throw usageError('--if-version applies to exactly one key');
 }
 

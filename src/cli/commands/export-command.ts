@@ -73,7 +73,7 @@ async function exportToFile(client: NodeClient, args: FileArgs, session: Session
   } catch (error: unknown) {
     const kept = `${partialOf(file)} has ${countOf(output.lines, 'key')}`;
     if (discardPartial) rmSync(partialOf(file), { force: true });
-    else session.say(`quorate: ${kept}; add --resume to the same command to continue there`);
+    else session.say(`quorate: ${kept}; run the same command with --resume to continue`);
     throw error;
   } finally {
     output.close();

@@ -44,7 +44,7 @@ export const putCommand = defineCommand({
   run: (args, session) => {
     const { consistency, explain, ifAbsent, ifVersion, ttl: ttlMs } = args;
     if (ifAbsent && ifVersion !== undefined) {
-      throw usageError('--if-absent and --if-version contradict each other: give one of them');
+      throw usageError('--if-absent and --if-version are mutually exclusive');
     }
     const key = parseKey(args.key);
     // Read only once, however many nodes are tried: standard input cannot be read again.
@@ -74,7 +74,7 @@ const standardInput = 'standard input';
 /** The value given by the arguments. @throws QuorateError CONFIGURATION */
 function readValue(args: ValueArgs, session: Session): PlainValue {
   const { value, json, hex, file } = args;
-  if (json && hex) throw usageError('--json and --hex contradict each other: give one of them');
+  if (json && hex) throw usageError('--json and --hex are mutually exclusive');
   if ((value === undefined) === (file === undefined)) {
     throw usageError(
       'give one value: as an argument, as - for standard input, or with --file PATH',
@@ -116,6 +116,6 @@ function readBytes(file: string | undefined): Buffer {
   const bytes = readFileUpTo(file ?? 0, inputBytesMax);
   if (bytes !== undefined) return bytes;
   throw usageError(
-    `${file ?? standardInput} is too long: a value may have ${valueBytesMax} bytes at most`,
+    `${file ?? standardInput} is too long: values are limited to ${valueBytesMax} bytes`,
   );
 }

@@ -54,7 +54,7 @@ function requireOpenFiles(): void {
   const max = openFilesMax();
   if (max >= openFilesMin) return;
   throw usageError(
-    `this process may have only ${max} files and connections open, and a node needs at least ${openFilesMin}: raise the limit with "ulimit -n 4096", or LimitNOFILE= for systemd`,
+    `the open file limit is ${max}, but a node needs at least ${openFilesMin}: raise the limit with "ulimit -n 4096", or LimitNOFILE= for systemd`,
   );
 }
 

@@ -88,7 +88,7 @@ export const ringCommand = defineCommand({
       const { action, commit: planId = '', output, watch, without = '' } = args;
       const extra = [args.what, args.node, ...args.labels][(action && argumentsMax[action]) ?? 0];
       if (extra !== undefined) {
-        throw usageError(`${quote(extra)} is one word too many for ring ${action}`);
+        throw usageError(`unexpected argument ${quote(extra)} for ring ${action}`);
       }
       if (action === undefined) return showRing(client, session, output);
       if (action === 'status') return showStatus(client, session, output, watch);
@@ -218,7 +218,7 @@ function showPlan(
   session.say(
     plan.isBegun
       ? `the change has begun (${plan.planId}); follow it with: quorate ring status --watch`
-      : `nothing was changed; to do it: ${command} --commit ${plan.planId}`,
+      : `nothing was changed; to apply this plan, run: ${command} --commit ${plan.planId}`,
   );
   return exitCodes.ok;
 }
@@ -259,7 +259,7 @@ async function showStatus(
     if (summary !== lastSummary) session.print(summary);
     lastSummary = summary;
     if (change === undefined && leaver !== '') {
-      session.print(`${leaver} holds nothing and owes nothing: stop it`);
+      session.print(`${leaver} has handed off all data and can be stopped`);
     }
     if (!isWatching || change === undefined || session.interruption.aborted) return exitCodes.ok;
     ({ leaver } = change);

@@ -42,7 +42,7 @@ export const statusCommand = defineCommand({
   },
   examples: [
     ['$0 status', 'as the first node sees it'],
-    ['$0 status -s 127.0.0.1:9091 -o json', 'another view, for scripts'],
+    ['$0 status -s 127.0.0.1:9091 -o json', 'as another node sees it, for scripts'],
     ['$0 status --wait 5m', 'before restarting the next node'],
   ],
   run: async (args, session) => {
@@ -147,7 +147,7 @@ function membershipOf(cluster: ClusterAnswer): string {
   const { membership, membershipState, leader, standby, nodes } = cluster;
   if (membership === 'static') return 'static';
   const registered = nodes.filter((node) => node.registered).length;
-  const leadership = leader === '' ? '' : `; ${leader} leads, ${standby || 'nobody'} follows`;
+  const leadership = leader === '' ? '' : `; leader ${leader}, standby ${standby || 'none'}`;
   return `by ${membership} (${membershipState}, ${registered} of ${nodes.length} registered${leadership})`;
 }
 

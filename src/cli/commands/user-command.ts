@@ -53,17 +53,17 @@ export const userCommand = defineCommand({
       return exitCodes.ok;
     }
     if (name === undefined)
-      throw usageError(`a name is missing: write quorate user ${action} NAME`);
+      throw usageError(`the user name is missing: use quorate user ${action} NAME`);
     if (action === 'remove') {
       replaceFile(path, withoutUser(text, path, name), fileMode);
-      session.say(`quorate: ${name} is no longer in ${path}`);
+      session.say(`quorate: removed ${name} from ${path}`);
       return exitCodes.ok;
     }
     const secret = certificateOnly ? undefined : makeSecret(new SystemRandom());
     const user = { name, roles, secretHash: secret && hashOf(secret) };
     replaceFile(path, withUser(text, path, user), fileMode);
     session.say(
-      `quorate: ${name} is in ${path} now${secret === undefined ? '' : '; the secret is'}`,
+      `quorate: saved ${name} in ${path}${secret === undefined ? '' : '; the API token is'}`,
     );
     if (secret !== undefined) session.print(secret);
     return exitCodes.ok;

@@ -87,7 +87,7 @@ function printMarker(session: Session, output: OutputFormat, { type }: SyncEvent
 }
 
 const markerMessages: Readonly<Record<SyncEvent['type'], string>> = {
-  current: 'watching; Ctrl-C ends it',
+  current: 'watching; press Ctrl-C to stop',
   restart: 'changes were missed: all current values follow, and keys not listed no longer exist',
 };
 

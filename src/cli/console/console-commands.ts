@@ -100,5 +100,5 @@ async function display(console: ConsoleSession, only: string | undefined) {
 
 function unknownNode(console: ConsoleSession, name: string): QuorateError {
   const known = [...console.nodes.keys()].join(', ') || 'not known yet';
-  return usageError(`there is no node "${name}": the nodes are ${known}`);
+  return usageError(`unknown node "${name}": the nodes are ${known}`);
 }

@@ -75,7 +75,7 @@ export class ConsolePrompt {
   #onInterrupt(): void {
     if (this.#isBusy) return this.#session.interrupt();
     const wasEmpty = this.#lines.line === '';
-    this.#output.write(wasEmpty ? '\n(leave with Ctrl-D or exit)\n' : '\n');
+    this.#output.write(wasEmpty ? '\n(to quit, press Ctrl-D or type exit)\n' : '\n');
     this.#replaceLine('');
     this.#showPrompt();
   }

@@ -39,7 +39,7 @@ export function readArguments(
     level === undefined
       ? ': quote text with spaces'
       : `. Did you mean ${isConsole ? '' : '-c '}${level}? Otherwise, quote text with spaces.`;
-  throw usageError(`${quote(extra.text)} is one word too many for ${usageOf(command)}${advice}`);
+  throw usageError(`unexpected argument ${quote(extra.text)} for ${usageOf(command)}${advice}`);
 }
 
 /** Adds the positional arguments to `typed`. @returns the words that are left over. */

@@ -34,16 +34,16 @@ export function directoryOf(
   const { dataDir = join(rootDefault, node), inMemory } = storage;
   checkStorage(storage);
   if (rebuild && restore) {
-    throw usageError('--rebuild and --restore contradict each other: give one of them');
+    throw usageError('--rebuild and --restore are mutually exclusive');
   }
   if (restore && inMemory) {
     throw usageError(
-      '--restore and --in-memory contradict each other: snapshots are restored to disk',
+      '--restore and --in-memory are mutually exclusive: snapshots are restored to disk',
     );
   }
   if (rebuild && inMemory) {
     throw usageError(
-      '--rebuild and --in-memory contradict each other: there is nothing in memory to rebuild',
+      '--rebuild and --in-memory are mutually exclusive: there is nothing in memory to rebuild',
     );
   }
   return inMemory ? undefined : dataDir;
@@ -66,7 +66,7 @@ export function describeStorageArgs(storage: StorageArgs): string {
 
 function checkStorage({ dataDir, inMemory }: StorageArgs): void {
   if (dataDir === undefined || !inMemory) return;
-  throw usageError('--data-dir and --in-memory contradict each other: give one of them');
+  throw usageError('--data-dir and --in-memory are mutually exclusive');
 }
 
 function readDataDir(text: string): string {

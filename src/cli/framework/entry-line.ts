@@ -39,7 +39,7 @@ export function entryFields(entry: EntryResult): Fields {
 /** Parses an entry, or returns the reason why it is invalid. */
 export function entryFromFields(fields: Fields): ImportedEntry | string {
   const key = readKey(fields['key']);
-  if (key === undefined) return 'it names no key';
+  if (key === undefined) return 'it has no key';
   const { version } = fields;
   if (typeof version !== 'string' || parseVersion(version) === undefined)
     return 'it has no version';

@@ -144,7 +144,9 @@ function merge(layers: readonly Layer[]): Layer {
     const named = targets.filter((name) => layer.get(name)?.given);
     if (!hasTarget && named.length > 1) {
       const shown = named.map((name) => (name === 'target' ? 'a coordinator' : `--${name}`));
-      throw usageError(`${shown.join(' and ')} both name the nodes to ask: give only one of them`);
+      throw usageError(
+        `${shown.join(' and ')} both specify the nodes to connect to: use only one of them`,
+      );
     }
     for (const [name, value] of layer) {
       if (merged.get(name)?.given !== undefined || (hasTarget && targets.includes(name))) continue;

@@ -45,7 +45,7 @@ function requireExact(json: string): void {
   const long = words.filter((word) => /^-?\d{16,300}$/.test(word));
   const changed = long.find((word) => BigInt(word) !== BigInt(Number(word)));
   if (changed === undefined) return;
-  throw usageError(`${changed} would arrive as ${BigInt(Number(changed))}: put it in quotes`);
+  throw usageError(`${changed} would be rounded to ${BigInt(Number(changed))}: put it in quotes`);
 }
 
 /** The nodes of a replicas file; an error names the file, and the line if one is wrong. */

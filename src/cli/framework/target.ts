@@ -65,7 +65,7 @@ export function readTarget(text: string): string {
   const queryStart = text.indexOf('?');
   if (queryStart !== -1) {
     throw usageError(
-      `leave out ${quote(text.slice(queryStart))}: commands have flags for that, such as --timeout`,
+      `${quote(text.slice(queryStart))} is not supported in an address: use flags instead, such as --timeout`,
     );
   }
   const target = parseTarget(
@@ -104,7 +104,7 @@ function describeFailure(error: QuorateError): string {
   switch (error.code) {
     case 'CONNECTION_FAILED':
       return error.mayHaveApplied
-        ? 'was lost during a write'
+        ? 'disconnected during a write'
         : `cannot be reached (${error.details['reason']})`;
     case 'NODE_NOT_READY':
       return 'is not ready';
@@ -113,6 +113,6 @@ function describeFailure(error: QuorateError): string {
     case 'READ_TIMEOUT':
       return 'timed out';
     default:
-      return error.mayHaveApplied ? 'left a write uncertain' : `failed (${error.code})`;
+      return error.mayHaveApplied ? 'could not confirm a write' : `failed (${error.code})`;
   }
 }

@@ -31,7 +31,7 @@ export function unknownCommand(
   helpHint: string,
 ): QuorateError {
   const suggestion = suggest(synonyms.get(typed.toLowerCase()) ?? nearest(typed, names)) ?? '.';
-  return usageError(`there is no command ${quote(typed)}${suggestion} ${helpHint}`);
+  return usageError(`unknown command ${quote(typed)}${suggestion} ${helpHint}`);
 }
 
 /** The error for a word that begins with a dash and is not a flag of the command. */

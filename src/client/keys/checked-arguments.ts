@@ -77,7 +77,7 @@ export const ttlMs: Rule = { ...milliseconds(ttlMsMax), code: 'INVALID_TTL' };
 const onlyTrue: Rule = { holds: (value) => value === true, form: 'true, or left out' };
 const version: Rule = {
   holds: (value) => typeof value === 'string' && value !== '',
-  form: 'a version that was read; for a key that was never written use ifAbsent',
+  form: 'a version returned by a read; use ifAbsent for a key that was never written',
 };
 
 /** Also accepts the deprecated shared options. Error messages list the rules in their given order. */
@@ -129,7 +129,7 @@ export const listRange: Rules<ListRange> = {
   startAfter: textOrBytes,
   limit: {
     holds: (value) => Number.isInteger(value) && Number(value) > 0 && Number(value) < 2 ** 32,
-    form: 'a whole number over 0; leave it out for all keys',
+    form: 'a positive integer; omit it for all keys',
   },
   reverse: flag,
   keysOnly: flag,
@@ -202,7 +202,7 @@ function ruleFor(name: string, rules: OptionRules): Rule | 'ignored' {
   const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
   if (rule !== undefined) return rule;
   const known = Object.keys(rules).filter((other) => rules[other] !== 'ignored');
-  throw QuorateError.invalid(name, `there is no option "${name}": use ${known.join(', ')}`);
+  throw QuorateError.invalid(name, `unknown option "${name}": use ${known.join(', ')}`);
 }
 
 /** @throws QuorateError INVALID_TTL if both a TTL and an expiry time are given. */

@@ -86,7 +86,7 @@ function toJson(value: unknown, path: string, ancestors: object[], isLenient: bo
   if (isJsonScalar(value)) return value;
   if (typeof value !== 'object' || value === null) throw unstorable(path, value);
   if (ancestors.includes(value)) {
-    throw invalidValue(`the value has a circular reference at ${path.slice(1)}: store a tree`);
+    throw invalidValue(`the value has a circular reference at ${path.slice(1)}: remove the cycle`);
   }
   // The request encoder rejects values that are nested too deeply.
   if (ancestors.length > jsonDepthMax) return value;
@@ -143,7 +143,7 @@ function kindOf(value: unknown): string {
   }
   if (typeof value === 'number' || value === undefined || value === null) return String(value);
   if (typeof value !== 'object') return `a ${typeof value}`;
-  return `an instance of ${value.constructor?.name || 'no class'}`;
+  return `an instance of ${value.constructor?.name || 'an anonymous class'}`;
 }
 
 function suggestionFor(value: unknown): string {

@@ -149,7 +149,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
   onFrozen(): void {
     const { budget, clock, links } = this.#context;
     const link = this.#link;
-    const details = { mayHaveApplied: true, reason: 'the node says nothing' };
+    const details = { mayHaveApplied: true, reason: 'the node stopped responding' };
     const failure = {
       fate: 'lost',
       error: new QuorateError('CONNECTION_FAILED', details),
@@ -272,7 +272,9 @@ export class Call<Result> implements CallAttempt, OpenCall {
       const reason = this.#context.links.problem;
       return new QuorateError('NO_COORDINATOR', { mayHaveApplied: false, reason });
     }
-    const reason = isSent ? 'no answer in time' : 'it was queued behind other calls for too long';
+    const reason = isSent
+      ? 'timed out waiting for a response'
+      : 'timed out while queued behind other calls';
     if (!this.#isWrite) return new QuorateError('READ_TIMEOUT', { reason });
     return new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: isSent, reason });
   }

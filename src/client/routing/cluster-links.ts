@@ -73,7 +73,7 @@ export class ClusterLinks {
   get problem(): string {
     const problems = this.#links.map(({ name, address, problem }) => {
       const label = name === undefined ? address : `${name} at ${address}`;
-      return `${label}: ${problem?.details['reason'] ?? problem?.message ?? 'no answer yet'}`;
+      return `${label}: ${problem?.details['reason'] ?? problem?.message ?? 'no response yet'}`;
     });
     return problems.join('; ') || 'no node is known';
   }

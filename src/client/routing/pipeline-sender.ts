@@ -198,7 +198,7 @@ export class PipelineSender implements Sender {
     if (this.#isOver) return;
     if (error !== undefined) this.#end(error, 'lost');
     else {
-      const details = { reason: 'the node is about to stop' };
+      const details = { reason: 'the node is shutting down' };
       this.#end(new QuorateError('NODE_NOT_READY', details), 'unsent');
     }
   }

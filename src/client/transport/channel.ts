@@ -104,7 +104,7 @@ export class Channel {
         const details = { target, mayHaveApplied: false, reason };
         const message =
           this.#problem === undefined
-            ? `nothing answers at ${target}: ${reason}`
+            ? `cannot connect to ${target}: ${reason}`
             : `${target} failed the TLS handshake: ${reason}`;
         reject(new QuorateError('CONNECTION_FAILED', details, message));
       };
@@ -118,7 +118,7 @@ export class Channel {
         else {
           channel.watchConnectivityState(state, deadline, (error) => {
             if (error === undefined) checkState();
-            else fail('no connection in time');
+            else fail('connection timed out');
           });
         }
       };

@@ -56,6 +56,6 @@ function methodNamed(name: string): JsonMethod {
   throw new QuorateError(
     'CONFIGURATION',
     { name },
-    `there is no call "${name}": use one of ${names}`,
+    `unknown method "${name}": use one of ${names}`,
   );
 }

@@ -58,7 +58,7 @@ export class ZookeeperNodes {
       const refusal = `ZooKeeper at ${this.#servers} does not let this client read ${this.#root}`;
       throw missing('zookeeper', `${refusal} (${error.message}): check its access lists`);
     }
-    const silence = `no ZooKeeper answers at ${this.#servers}`;
+    const silence = `cannot connect to ZooKeeper at ${this.#servers}`;
     throw missing(
       'zookeeper',
       `${silence}: is it running there? Alternatively, connect to a node directly`,

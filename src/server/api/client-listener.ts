@@ -100,7 +100,7 @@ export class ClientListener {
   /**
    * Listens on every local address of `host`.
    *
-   * @param advice completes "Stop what runs there, or" in the error for a port in use.
+   * @param advice completes "Stop the process that uses it, or" in the error for a port in use.
    * @returns the bound port, which the system chooses if `port` is 0.
    * @throws QuorateError CONFIGURATION
    */

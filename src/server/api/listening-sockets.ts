@@ -61,7 +61,7 @@ export class ListeningSockets {
       return bound;
     } catch (error: unknown) {
       for (const listener of this.#listeners) listener.close();
-      const message = `cannot listen on ${address}: it is in use or not an address of this machine. Stop what runs there, or ${advice}`;
+      const message = `cannot listen on ${address}: it is in use or not an address of this machine. Stop the process that uses it, or ${advice}`;
       throw new QuorateError('CONFIGURATION', { address }, message, { cause: error });
     }
   }

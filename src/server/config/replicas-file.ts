@@ -51,7 +51,7 @@ export function parseReplicas(text: string, path: string): readonly NodeAddress[
       if (first !== undefined) {
         throw invalidLine(
           place,
-          `the ${taken} is on line ${first} already; give each node its own`,
+          `the ${taken} is already used on line ${first}; it must be unique`,
         );
       }
       lineOf.set(taken, place.line);
@@ -65,7 +65,10 @@ export function parseReplicas(text: string, path: string): readonly NodeAddress[
     }
   }
   if (replicas.length > 0) return replicas;
-  throw invalidLine({ path, line: 1 }, 'there are no nodes; write one "name host port" a line');
+  throw invalidLine(
+    { path, line: 1 },
+    'no nodes are listed; add one "name host port" line per node',
+  );
 }
 
 function parseRow({ text: line, cells, source: place, zone }: ReplicaRow): NodeAddress {
@@ -84,7 +87,7 @@ function parseRow({ text: line, cells, source: place, zone }: ReplicaRow): NodeA
   if (!isNodeName(name)) {
     throw invalidLine(
       place,
-      `${quote(name)} cannot be the name of a node; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`,
+      `${quote(name)} is not a valid node name; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`,
     );
   }
   const port = readPort(portText, place);
@@ -93,7 +96,7 @@ function parseRow({ text: line, cells, source: place, zone }: ReplicaRow): NodeA
   if (bare === undefined) {
     throw invalidLine(
       place,
-      `${quote(host)} is not a host; use a name or an address, the port after it`,
+      `${quote(host)} is not a valid host; use a host name or IP address, followed by the port`,
     );
   }
   return {

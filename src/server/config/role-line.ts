@@ -45,12 +45,12 @@ export function parseRole(
     throw errorAt(source, `write "role NAME read,write PREFIX": ${rule}`);
   }
   if (!isNodeName(role) || builtInRoles.includes(role)) {
-    throw errorAt(source, `${quote(role)} cannot be the name of a role`);
+    throw errorAt(source, `${quote(role)} is not a valid role name`);
   }
   const verbs = verbList.split(',').map((word) => {
     const verb = keyVerbs.find((each) => each === word.toLowerCase());
     if (verb !== undefined) return verb;
-    throw errorAt(source, `${quote(word)} cannot be allowed: use ${keyVerbs.join(', ')}`);
+    throw errorAt(source, `${quote(word)} is not a permission: use ${keyVerbs.join(', ')}`);
   });
   if (/^#(?!\s)/.test(comment)) {
     const fix = 'put a prefix in double quotes, or a space after the # of a comment';

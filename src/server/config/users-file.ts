@@ -36,7 +36,7 @@ export function isUserName(text: string): boolean {
 
 /** The message for a name that {@link isUserName} rejects. */
 export function invalidUserName(name: string): string {
-  return `${quote(name)} cannot be a name; use 1 to 128 of the characters A-Z a-z 0-9 . _ - + @`;
+  return `${quote(name)} is not a valid name; use 1 to 128 of the characters A-Z a-z 0-9 . _ - + @`;
 }
 
 interface UserLine extends Pick<User, 'name' | 'roles' | 'secretHash'> {
@@ -91,7 +91,7 @@ function rejectDuplicates(users: readonly UserLine[]): void {
   const names = new Set<string>();
   const owners = new Map<string, string>();
   for (const { name, secretHash, source } of users) {
-    if (names.has(name)) throw errorAt(source, `${name} has a line already`);
+    if (names.has(name)) throw errorAt(source, `${name} is already defined`);
     names.add(name);
     if (secretHash === undefined) continue;
     const owner = owners.get(secretHash);
@@ -109,7 +109,7 @@ function prefixesOf(names: readonly string[], roles: Roles, source: SourceLine):
     const found = roles.get(name);
     if (found !== undefined) return found;
     const known = [...roles.keys()].slice(0, listedRolesMax).join(', ');
-    throw errorAt(source, `there is no role ${quote(name)}: use one of ${known}`);
+    throw errorAt(source, `unknown role ${quote(name)}: use one of ${known}`);
   });
   const granted = (verb: KeyVerb): readonly Uint8Array[] =>
     grants.filter(({ verbs }) => verbs.includes(verb)).map(({ prefix }) => prefix);
@@ -122,7 +122,7 @@ function parseUser(words: readonly string[], source: SourceLine): UserLine {
   if (roleList === '' || rest.length > 0) {
     throw errorAt(
       source,
-      'write "user NAME ROLE,ROLE sha256:…"; quorate user add makes such lines',
+      'write "user NAME ROLE,ROLE sha256:…"; quorate user add generates these lines',
     );
   }
   if (!isUserName(name)) throw errorAt(source, invalidUserName(name));

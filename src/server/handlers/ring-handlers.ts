@@ -136,7 +136,7 @@ function requireAllReachable(components: RingComponents, ring: Ring): void {
   if (waitsFor.length === 0) return;
   const [gone] = dispensable;
   const all = [...(ring.change?.without ?? []), gone].join();
-  const way = gone === undefined ? '' : `, or if it is gone for good, add --without ${all}`;
+  const way = gone === undefined ? '' : `, or if it is permanently lost, add --without ${all}`;
   const message = `${waitsFor.join(', ')} cannot be reached, and a change needs every node: start it first${way}`;
   const details = { alive: ring.nodes.length - waitsFor.length, mayHaveApplied: false };
   throw new QuorateError('NOT_ENOUGH_REPLICAS', details, message);
@@ -149,7 +149,7 @@ function requireNoChange({ change }: Ring): void {
 }
 
 function stalePlan({ epoch }: Ring): QuorateError {
-  const message = `the ring has changed since this plan, its epoch is ${epoch}: review the new plan`;
+  const message = `the ring has changed since this plan was made (now epoch ${epoch}): review the new plan`;
   return QuorateError.invalid('plan_id', message);
 }
 

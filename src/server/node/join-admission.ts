@@ -123,7 +123,7 @@ export class JoinAdmission {
     const { addresses, links } = this.#components;
     const { name } = address;
     if (!isNodeName(name)) {
-      return `"${name}" cannot be the name of a node; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`;
+      return `"${name}" is not a valid node name; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`;
     }
     const occupant = addresses.all.find((each) => isSameAddress(each, address));
     if (occupant !== undefined && occupant.name !== name) {
@@ -137,7 +137,7 @@ export class JoinAdmission {
     if (occupant !== undefined) return undefined;
     const isRejoining = request.clusterId !== '' || request.isRebuilding;
     if (known !== undefined && (!isRejoining || links.isLive(name))) {
-      return `there is a node ${name} already, at ${formatHostPort(known)}: choose another name, or stop that one and start ${name} with its data directory, or with --rebuild if that is lost`;
+      return `a node named ${name} already exists at ${formatHostPort(known)}. Choose another name, or stop the existing node and start ${name} with its data directory (or with --rebuild if the directory is lost)`;
     }
     // The replicas file overrides the ring's address, even for a node that left and rejoins.
     const listed = addresses.inFile(name);

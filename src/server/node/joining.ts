@@ -109,7 +109,9 @@ export function probeNonce(
       if (received.length >= sign.length) socket.destroy();
     });
     socket.on('error', ({ message }) => resolve(connectionProblem(message)));
-    socket.on('close', () => resolve(received === sign ? undefined : 'another process answers'));
+    socket.on('close', () =>
+      resolve(received === sign ? undefined : 'another process is listening there'),
+    );
   });
 }
 
@@ -125,7 +127,7 @@ function localHostTowards(
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const fail = (reason: string) => {
-      const message = `no node answers at ${formatHostPort(target)} (${reason}): pass --join the client address of a running node`;
+      const message = `cannot connect to a node at ${formatHostPort(target)} (${reason}): pass --join the client address of a running node`;
       reject(new QuorateError('CONNECTION_FAILED', { reason }, message));
     };
     const socket = dial(clock, target, connectMsMax);

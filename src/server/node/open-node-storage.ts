@@ -218,7 +218,7 @@ function requireCluster(
 ): void {
   if (through !== undefined) {
     if (dataDirectory !== undefined) return;
-    const message = `${node} has to keep its data on disk to join a cluster: it would forget the ring`;
+    const message = `${node} cannot join a cluster with --in-memory, because it must persist the ring: use a data directory`;
     throw new QuorateError('CONFIGURATION', { node }, message);
   }
   // An existing member reads the ring from its data directory.
@@ -241,7 +241,7 @@ function mustRebuild(
   if (!rebuild && (!restore || hasOwnFiles(files, dataDirectory))) return false;
   const hasRingFile = storedRingIn(dataDirectory, files) !== undefined;
   if (replicas.length !== 1 || through !== undefined || hasRingFile) return true;
-  const message = `${node} knows no other node from which to copy its data: if nodes have joined its cluster, add --join host:port with one of them; to start a new, empty cluster, use an empty data directory without --rebuild or --restore`;
+  const message = `${node} has no known peer to copy its data from: if nodes have joined its cluster, add --join host:port with one of them; to start a new, empty cluster, use an empty data directory without --rebuild or --restore`;
   throw new QuorateError('CONFIGURATION', { node }, message);
 }
 

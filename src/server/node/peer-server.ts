@@ -47,7 +47,10 @@ function nodeCheck({
   return (proof, peer) => {
     if (identity?.nodeIn(proof) !== undefined) return true;
     const user = proof.name && formatCertificateName(proof.name);
-    const reason = proof.name === undefined ? proof.problem : 'this port is for the nodes';
+    const reason =
+      proof.name === undefined
+        ? proof.problem
+        : 'this is the peer port; connect to the client port';
     audit.refused({ user, peer, method: 'Connect' }, reason);
     return false;
   };
@@ -95,6 +98,6 @@ export class PeerServer {
 const rejectHttpRequest: RequestListener = (_request, response) => {
   response.writeHead(404, { 'content-type': 'text/plain' });
   response.end(
-    'This port is for the other nodes of the cluster. Clients have a port of their own.\n',
+    'This is the peer port, for traffic between nodes. Connect to the client port instead.\n',
   );
 };

@@ -47,7 +47,7 @@ export function validateHello(
   if (own.clusterId !== '' && other.clusterId !== '' && other.clusterId !== own.clusterId) {
     return {
       reason: 'cluster-id',
-      message: `two clusters named "${own.clusterName}" have met: ${own.node} belongs to cluster ${shortId(own.clusterId)}, the other ${other.node} to cluster ${shortId(other.clusterId)}; an address in a replicas file belongs to the wrong cluster: correct it; the data of both nodes is fine, do not rebuild it`,
+      message: `two different clusters are named "${own.clusterName}": ${own.node} belongs to cluster ${shortId(own.clusterId)}, the other ${other.node} to cluster ${shortId(other.clusterId)}; an address in a replicas file belongs to the wrong cluster: correct it; the data of both nodes is fine, do not rebuild it`,
     };
   }
   if (!nodes.includes(other.node)) return refuseNonMember(other, own);
@@ -73,7 +73,7 @@ export function validateHello(
   if (other.node === own.node) {
     const message =
       other.incarnation === own.incarnation
-        ? `${own.node} has called itself: its replicas file lists its own address for another node`
+        ? `${own.node} connected to itself: its replicas file lists its own address for another node`
         : `another process also runs as ${own.node}: stop one of the two, or use another name`;
     return { reason: 'duplicate-node', message };
   }
@@ -116,7 +116,7 @@ function refuseNonMember(other: Hello, { clusterId, epoch, node }: Hello): Refus
   if (other.epoch > epoch) {
     return {
       reason: 'unconfirmed',
-      message: `${node} has not heard yet that ${other.node} has joined: this resolves when it receives the new ring`,
+      message: `${node} does not know yet that ${other.node} has joined: this resolves when it receives the new ring`,
     };
   }
   // A node is removed from the ring only after it has handed off all its data.
@@ -133,7 +133,7 @@ function refuseNonMember(other: Hello, { clusterId, epoch, node }: Hello): Refus
 export function refuseImpostor(caller: string, by: string): Refusal {
   return {
     reason: 'duplicate-node',
-    message: `${by} was called by a process that says it is ${caller}, but another one answers at the address of ${caller} in the replicas file of ${by}: stop one of the two, or correct the replicas file`,
+    message: `${by} was contacted by a process that claims to be ${caller}, but a different process is listening at the address of ${caller} in the replicas file of ${by}: stop one of the two, or correct the replicas file`,
   };
 }
 
@@ -141,7 +141,7 @@ export function refuseImpostor(caller: string, by: string): Refusal {
 export function refuseUnconfirmed(caller: string, by: string, problem: string): Refusal {
   return {
     reason: 'unconfirmed',
-    message: `${by} cannot reach ${caller} at the address in its replicas file (${problem}): nodes must be able to call each other`,
+    message: `${by} cannot reach ${caller} at the address in its replicas file (${problem}): nodes must be able to connect to each other`,
   };
 }
 

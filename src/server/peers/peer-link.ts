@@ -329,7 +329,7 @@ export class PeerLink {
   #onReply({ id, reply, problem }: LinkReply): void {
     if (problem !== undefined) {
       this.#warnings.warn(
-        'malformed reply from a peer: run the same version of Quorate on all nodes, and report it if they do',
+        'malformed reply from a peer: run the same version of Quorate on all nodes, and report a bug if the versions already match',
         { peer: this.#options.peer, reason: problem },
       );
     }
@@ -358,13 +358,13 @@ export class PeerLink {
   }
 
   #onWelcome(welcome: Hello, replaced: readonly string[]): void {
-    if (this.#state === 'up') return this.#disconnect('welcomed twice');
+    if (this.#state === 'up') return this.#disconnect('duplicate welcome frame');
     const refusal =
       welcome.node === this.#options.peer
         ? this.#options.judge(welcome, replaced)
         : ({
             reason: 'unknown-node',
-            message: `the node at the address of ${this.#options.peer} says that it is ${welcome.node}: check the replicas file`,
+            message: `the node at the address of ${this.#options.peer} identifies itself as ${welcome.node}: check the replicas file`,
           } as const);
     this.#isPeerAtFault = refusal?.reason === 'data';
     if (refusal !== undefined) return this.#refuse(refusal);

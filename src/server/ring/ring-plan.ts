@@ -62,7 +62,7 @@ export function planMove(ring: Ring, { first, last, node }: MoveRequest): RingPl
   );
   const range = first === last ? `${first}` : `${first}-${last}`;
   if (owners.every((owner, token) => owner === ring.owners[token])) {
-    throw QuorateError.invalid('node', `${node} owns the tokens ${range} already`);
+    throw QuorateError.invalid('node', `${node} already owns tokens ${range}`);
   }
   const left = ring.nodes.find((other) => ring.owners.includes(other) && !owners.includes(other));
   if (left !== undefined) {
@@ -141,8 +141,8 @@ export function planBalance(ring: Ring, loads: readonly TokenLoad[], planId = ''
   const moves = formatMoves(ring, owners);
   if (moves === '') {
     const message = isByLoad
-      ? 'no move would make the load much more even'
-      : 'all nodes own equally many tokens already';
+      ? 'no move would significantly improve the load balance'
+      : 'the tokens are already evenly distributed';
     throw QuorateError.invalid('action', message);
   }
   const plan = planOf(ring, 'balance', owners);
@@ -189,7 +189,7 @@ function requireTokenlessNode(ring: Ring, node: string): void {
   if (owned === 0) return;
   throw QuorateError.invalid(
     'node',
-    `${node} owns ${owned} tokens already: name a node without any`,
+    `${node} already owns ${owned} tokens: choose a node that owns none`,
   );
 }
 
@@ -210,7 +210,7 @@ function assignEvenly(ring: Ring, recipients: readonly string[], count: number):
 /** @throws QuorateError INVALID_ARGUMENT, which names the field, if the ring does not know a node. */
 export function requireNode({ nodes }: Ring, node: string, field = 'node'): void {
   if (nodes.includes(node)) return;
-  const message = `the ring has no node "${node}": say one of ${nodes.join(', ')}`;
+  const message = `the ring has no node "${node}": use one of ${nodes.join(', ')}`;
   throw QuorateError.invalid(field, message);
 }
 

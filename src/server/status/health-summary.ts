@@ -25,12 +25,16 @@ export function summarizeHealth(cluster: ObservedCluster): HealthSummary {
 function notReady({ node, status, nodes }: ObservedCluster): HealthSummary | undefined {
   if (status === 'ready') return undefined;
   if (status === 'draining') {
-    return { tone: 'warning', state: `${node} is stopping`, effect: 'it takes no new requests' };
+    return {
+      tone: 'warning',
+      state: `${node} is stopping`,
+      effect: 'it no longer accepts requests',
+    };
   }
   const missing = nodes.filter(({ name, liveness }) => name !== node && liveness !== 'up');
   const state = `${node} is starting`;
   if (missing.length === 0)
-    return { tone: 'healing', state, effect: 'it takes requests in a moment' };
+    return { tone: 'healing', state, effect: 'it will accept requests shortly' };
   // Peers that are running but also waiting have unknown liveness, and are not the cause.
   const down = missing.filter(({ liveness }) => liveness === 'down');
   const awaited = down.length > 0 ? down : missing;
@@ -58,8 +62,8 @@ function outage(cluster: ObservedCluster): HealthSummary | undefined {
     cluster.partitioner === 'hash' || lost.writes === tokenCount
       ? portionOfKeys(lost.writes / tokenCount)
       : `the keys of tokens ${areas.map(({ first, last }) => `${first}–${last}`).join(' and ')}`;
-  const what = lost.reads === lost.writes ? 'reads or writes' : 'writes';
-  const effect = `${keys} take no ${what} at QUORUM`;
+  const what = lost.reads === lost.writes ? 'reads and writes' : 'writes';
+  const effect = `QUORUM ${what} are unavailable for ${keys}`;
   return { tone: 'bad', state: causes(cluster), effect, advice: remedy(cluster) };
 }
 
@@ -127,7 +131,7 @@ function isIsolated({ node, nodes }: ObservedCluster): boolean {
 function causes(cluster: ObservedCluster): string {
   const { node, nodes } = cluster;
   const down = absentNodes(cluster);
-  if (isIsolated(cluster)) return `${node} reaches no other node`;
+  if (isIsolated(cluster)) return `${node} cannot reach any other node`;
   const up = nodes.filter(({ liveness }) => liveness === 'up');
   const rebuilding = up.filter((each) => !each.servesReads);
   const full = up.filter(isFull);
@@ -174,7 +178,7 @@ function clockHeadline(node: string, aheadMs: number): HealthSummary {
   const distance = `${formatSpan(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
   const state =
     aheadMs === 0 ? `The clock of ${node} is wrong` : `The clock of ${node} is ${distance}`;
-  return { tone: 'warning', state, effect: 'it coordinates no writes until that is corrected' };
+  return { tone: 'warning', state, effect: 'it rejects writes until its clock is corrected' };
 }
 
 function formatSpan(ms: number): string {
@@ -191,7 +195,7 @@ function degraded(cluster: ObservedCluster): HealthSummary | undefined {
   if (state === '') return undefined;
   const advice = remedy(cluster);
   const tone = advice === undefined ? 'healing' : 'warning';
-  return { tone, state, effect: 'reads and writes at QUORUM go on', advice };
+  return { tone, state, effect: 'QUORUM reads and writes are still available', advice };
 }
 
 /** What to do about nodes that are down or have a disk problem; `undefined` if none is. */
@@ -210,11 +214,12 @@ function remedy(cluster: ObservedCluster): string | undefined {
   if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
   for (const { name, health } of nodes) {
     if (health?.storageProblem === 'replaced')
-      steps.push(`Put the files of ${name} back, or restart it with --rebuild.`);
+      steps.push(`Restore the data files of ${name}, or restart it with --rebuild.`);
     else if (health?.storageProblem) steps.push(`Check the disk of ${name}.`);
   }
   if (steps.length === 0) return undefined;
-  if (spareNodes(cluster) === 0) steps.push('Until then, no other node may fail.');
+  if (spareNodes(cluster) === 0)
+    steps.push('Until then, another node failure may cause an outage.');
   return steps.join(' ');
 }
 
@@ -239,13 +244,13 @@ function healing({ node, nodes, damagedKeys }: ObservedCluster): HealthSummary |
     const missed = sum(behind.map(({ missedWrites }) => missedWrites));
     const effect =
       missed > 0
-        ? `${count(missed, 'missed write')} on ${missed === 1 ? 'its' : 'their'} way`
+        ? `${count(missed, 'missed write')} to replay`
         : `${count(sum(behind.map(({ dirtyTokens }) => dirtyTokens)), 'token')} being compared with the other nodes`;
     return { tone, state: `${list(behind)} ${are(behind)} catching up`, effect };
   }
   if (damagedKeys === 0) return undefined;
-  const state = `${node} found ${count(damagedKeys, 'damaged key')}`;
-  return { tone, state, effect: 'the other copies are good, and heal it' };
+  const state = `${node} found ${count(damagedKeys, 'corrupt key')}`;
+  return { tone, state, effect: 'repairing from the other replicas' };
 }
 
 function allWell(cluster: ObservedCluster): HealthSummary {

@@ -43,7 +43,7 @@ export class Decommission {
       this.#hasBegun && coordinator.isIdle && bootstrap.isEmpty && !this.#hasRepairBacklog();
     if (isOver && !this.#isLogged) {
       this.#isLogged = true;
-      logger.info(`${node} holds nothing and owes nothing: stop it`);
+      logger.info(`${node} has handed off all data and can be stopped`);
     }
     return isOver;
   }

@@ -34,7 +34,7 @@ export function encodePosition(range: KeyRange, position: WatchPosition): Uint8A
 export function decodePosition(range: KeyRange, bytes: Uint8Array): WatchPosition {
   const [first, name, time = '', ...places] = (decodeText(bytes) ?? '').split(' ');
   if (first !== formatVersion) throw invalidPosition('was not returned by a watch');
-  if (name !== rangeHash(range)) throw invalidPosition('comes from a watch of other keys');
+  if (name !== rangeHash(range)) throw invalidPosition('belongs to a watch of different keys');
   if (!/^\d{1,15}$/.test(time)) throw invalidPosition('was not returned by a watch');
   return { places: new Map(places.map(parsePlace)), timeMs: Number(time) };
 }

@@ -53,7 +53,7 @@ describe('an export file', () => {
     next.close();
     assert.equal(existsSync(partialOf(path)), false);
     assert.equal(readFileSync(path, 'utf8').split('\n').length, 4);
-    await assert.rejects(ExportFile.open(path, false), /exists: name another file/);
+    await assert.rejects(ExportFile.open(path, false), /already exists: choose another file/);
   });
 
   it('resumes after its last complete line', async () => {
@@ -114,9 +114,9 @@ describe('an export file', () => {
   });
 
   it('resumes a truncated file, but not a missing or corrupt one', async () => {
-    await assert.rejects(ExportFile.open(path, true), /has nothing to resume/);
+    await assert.rejects(ExportFile.open(path, true), /has no partial export to resume/);
     writeFileSync(path, '{"key":"a"}\n');
-    await assert.rejects(ExportFile.open(path, true), /line 1 is damaged: it has no version/);
+    await assert.rejects(ExportFile.open(path, true), /line 1 is invalid: it has no version/);
     writeFileSync(partialOf(path), '{"key":');
     const empty = await ExportFile.open(path, true);
     assert.deepEqual([empty.lastKey, empty.lines], [undefined, 0]);
@@ -228,9 +228,9 @@ describe('an import', () => {
     const { counts, damaged } = await run();
     assert.deepEqual([counts.stored, damaged], [2, 3]);
     assert.deepEqual(said, [
-      'quorate: line 3 is damaged: it is not a JSON object, and is not stored',
-      'quorate: line 4 is damaged: it is not UTF-8 (name its encoding, as in --encoding windows-1252), and is not stored',
-      'quorate: line 5 is damaged: it is not a JSON object, and is not stored',
+      'quorate: line 3 is invalid: it is not a JSON object; skipped',
+      'quorate: line 4 is invalid: it is not UTF-8 (name its encoding, as in --encoding windows-1252); skipped',
+      'quorate: line 5 is invalid: it is not a JSON object; skipped',
     ]);
   });
 
@@ -243,7 +243,7 @@ describe('an import', () => {
     const { counts } = await run();
     const one = { stored: 1, 'ahead-of-clock': 1, 'older-than-deletes': 1 };
     assert.deepEqual(counts, { ...one, kept: 0, gone: 0 });
-    assert.match(said.join(), /line 3 is older than forgotten deletes/);
+    assert.match(said.join(), /line 3 is below the tombstone GC threshold/);
     assert.match(said.join(), /line 2 is ahead of the clock: version 0000019b00000000-replica0/);
   });
 
@@ -290,10 +290,7 @@ describe('an import', () => {
     };
     const { counts, damaged, problem } = await run();
     assert.deepEqual([counts.stored, damaged, problem], [999, 1, undefined]);
-    assert.equal(
-      said.join(),
-      'quorate: line 701 is damaged: text_key is too long, and is not stored',
-    );
+    assert.equal(said.join(), 'quorate: line 701 is invalid: text_key is too long; skipped');
   });
 
   it('stops retrying eventually and reports the line to resume from', async () => {

@@ -77,11 +77,11 @@ describe('quorate user', () => {
     await run('add ada status');
     const before = readFileSync(path, 'utf8');
     for (const [line, reason] of [
-      ['add ada admin', /users\.txt:2: ada has a line already/],
-      ['add eve boss', /users\.txt:2: there is no role "boss": use one of admin, status/],
-      ['add e/ve', /users\.txt:2: "e\/ve" cannot be a name/],
+      ['add ada admin', /users\.txt:2: ada is already defined/],
+      ['add eve boss', /users\.txt:2: unknown role "boss": use one of admin, status/],
+      ['add e/ve', /users\.txt:2: "e\/ve" is not a valid name/],
       ['remove eve', /has no user "eve"/],
-      ['add', /a name is missing/],
+      ['add', /the user name is missing/],
     ] as const) {
       await assert.rejects(run(line), { code: 'CONFIGURATION', message: reason });
     }

@@ -97,29 +97,29 @@ const understood: readonly (readonly [string, readonly unknown[]])[] = [
 ];
 
 const refused: readonly (readonly [string, RegExp])[] = [
-  ['got 7', /^there is no command "got"\. Did you mean get\? Type "help" for a list\./],
-  ['help nonsense', /^there is no command "nonsense"/],
+  ['got 7', /^unknown command "got"\. Did you mean get\? Type "help" for a list\./],
+  ['help nonsense', /^unknown command "nonsense"/],
   ['get', /an argument is missing: use get <key..>/],
-  ['locate 7 8', /"8" is one word too many for locate <key>/],
+  ['locate 7 8', /unexpected argument "8" for locate <key>/],
   ['put 7', /give one value/],
   [
     'put 7 hello world',
-    /"world" is one word too many for put <key> \[value\]: quote text with spaces/,
+    /unexpected argument "world" for put <key> \[value\]: quote text with spaces/,
   ],
-  ['put 9 x QUORAM', /one word too many .* Did you mean QUORUM\?/],
-  ['ttl 9 onee', /one word too many .* Did you mean ONE\?/],
+  ['put 9 x QUORAM', /unexpected argument .* Did you mean QUORUM\?/],
+  ['ttl 9 onee', /unexpected argument .* Did you mean ONE\?/],
   ['delete 9 QUORAM', /"QUORAM" is not a level\. Did you mean QUORUM\?/],
   ['del 8 9 qourum', /Did you mean QUORUM\?/],
   ['get 7 LOCAL_QUORUM', /Did you mean QUORUM\?/],
   ['explain get 7 LOCAL_ONE', /Did you mean ONE\?/],
-  ['clear user:', /one word too many for clear/],
+  ['clear user:', /unexpected argument .* for clear/],
   ['put 7 "open', /a quote is not closed/],
   ['put 7 --hex 0', /not hexadecimal/],
   ['put 7 --json {', /not JSON/],
   ['put 7 hello --ttl soon', /"soon" is not a duration/],
   ['level MOST', /"MOST" is not a level/],
   ['explain', /use explain <on-or-off>/],
-  ['use nobody', /there is no node "nobody": the nodes are/],
+  ['use nobody', /unknown node "nobody": the nodes are/],
   ['use host:port', /"host:port" is not host:port/],
   ['get 7 -x_', /-x_ is not a flag/],
   ['cluster', /no command "cluster"/],
@@ -297,7 +297,8 @@ describe('a console', () => {
       'the next command will go through another node.',
     ]);
     await runLine(session, 'get 7');
-    const moved = 'replica0 at 127.0.0.1:9090 was lost during a write; going through replica1 at';
+    const moved =
+      'replica0 at 127.0.0.1:9090 disconnected during a write; going through replica1 at';
     assert.ok(said[0]?.startsWith(moved), said[0]);
   });
 

@@ -11,7 +11,8 @@ const refused = () => new QuorateError('CONNECTION_FAILED', { ...certain, reason
 /** The error for a write whose connection broke after it was sent. */
 const lost = () => new QuorateError('CONNECTION_FAILED', { mayHaveApplied: true, reason: 'lost' });
 const notReady = () => new QuorateError('NODE_NOT_READY', certain);
-const silent = () => new QuorateError('READ_TIMEOUT', { reason: 'no answer in time' });
+const silent = () =>
+  new QuorateError('READ_TIMEOUT', { reason: 'timed out waiting for a response' });
 
 const nodes: readonly Seed[] = ['a', 'b', 'c'].map((name) => ({ name, address: `${name}:1` }));
 

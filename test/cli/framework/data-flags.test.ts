@@ -31,7 +31,7 @@ describe('the storage flags', () => {
 
   it('may not contradict each other', () => {
     const both = { dataDir: 'data', inMemory: true };
-    const refusal = { code: 'CONFIGURATION', message: /give one of them/ };
+    const refusal = { code: 'CONFIGURATION', message: /are mutually exclusive/ };
     assert.throws(() => directoryOf(both, 'replica1'), refusal);
     assert.throws(() => describeStorageArgs(both), refusal);
     const rebuild = true;

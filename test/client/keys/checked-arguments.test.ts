@@ -39,7 +39,7 @@ describe('invalid arguments', () => {
     [
       'put',
       ['a', new Uint8Array(2 ** 20 + 1)],
-      'value has 1048577 bytes, it may have 1048576 at most',
+      'value has 1048577 bytes, but the limit is 1048576',
     ],
     ['put', ['a'], 'the value is undefined: store null, or delete the key'],
     ['get', ['a', null], "options is null: it must be an object such as { consistency: 'ONE' }"],
@@ -47,7 +47,7 @@ describe('invalid arguments', () => {
     [
       'put',
       ['a', 'x', { ttl: 60 }],
-      'there is no option "ttl": use consistency, timeoutMs, signal, explain, ttlMs, expireTimeMs, ifAbsent, ifVersion',
+      'unknown option "ttl": use consistency, timeoutMs, signal, explain, ttlMs, expireTimeMs, ifAbsent, ifVersion',
     ],
     [
       'put',
@@ -66,14 +66,14 @@ describe('invalid arguments', () => {
     [
       'put',
       ['a', 'x', { ifVersion: '' }],
-      "ifVersion is '': it must be a version that was read; for a key that was never written use ifAbsent",
+      "ifVersion is '': it must be a version returned by a read; use ifAbsent for a key that was never written",
     ],
     ['put', ['a', 'x', { ifVersion: undefined }], noVersion],
     ['delete', ['a', { ifVersion: undefined }], noVersion],
     [
       'delete',
       ['a', { ifAbsent: true }],
-      'there is no option "ifAbsent": use consistency, timeoutMs, signal, explain, ifPresent, ifVersion',
+      'unknown option "ifAbsent": use consistency, timeoutMs, signal, explain, ifPresent, ifVersion',
     ],
     [
       'lock',
@@ -86,13 +86,9 @@ describe('invalid arguments', () => {
       'ttlMs is 2592000000: it must be a number of milliseconds, from 2,000 to 2,147,483,647',
     ],
     ['list', ['user:'], "options is 'user:': it must be an object such as { prefix: 'user:' }"],
-    [
-      'list',
-      [{ limit: 0 }],
-      'limit is 0: it must be a whole number over 0; leave it out for all keys',
-    ],
+    ['list', [{ limit: 0 }], 'limit is 0: it must be a positive integer; omit it for all keys'],
     ['watch', [{ prefix: 7 }], 'prefix is 7: it must be text or a Uint8Array'],
-    ['watch', [{}, { timeoutMs: 5 }], 'there is no option "timeoutMs": use signal'],
+    ['watch', [{}, { timeoutMs: 5 }], 'unknown option "timeoutMs": use signal'],
     ['watch', [{ key: 'a', prefix: 'b' }], 'watch either a key or a prefix, not both'],
     ['lock', ['a', {}], 'work is {}: it must be a function'],
     ['lock', [() => 1], 'name is [Function (anonymous)]: it must be text'],
@@ -115,7 +111,7 @@ describe('invalid arguments', () => {
       message: /^"undefined" is not a connection string: write quorate:/,
     });
     await assert.rejects(connect('quorate://a:1', { timeout: 5 }), {
-      message: /^there is no option "timeout": use consistency, timeoutMs,/,
+      message: /^unknown option "timeout": use consistency, timeoutMs,/,
     });
     const url = new URL(cluster.connectionString);
     await (await connect(url)).close();

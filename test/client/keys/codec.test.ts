@@ -77,7 +77,7 @@ describe('a value without a codec', () => {
     ],
     [{ rates: [1, Infinity] }, 'value.rates[1] is Infinity: store it as text'],
     [[undefined], 'value[0] is undefined: store null, or delete the key'],
-    [cyclic, 'the value has a circular reference at self.in[0]: store a tree'],
+    [cyclic, 'the value has a circular reference at self.in[0]: remove the cycle'],
   ];
   for (const [value, message] of refused) {
     it(`is rejected if a round trip would change it: ${message}`, () => {

@@ -77,7 +77,7 @@ describe('a program written for the first release', () => {
     await view.delete('a', options);
     assert.equal(await view.get('a', options), undefined);
     const misspelt = { ...options, ttlms: 1 };
-    await assert.rejects(view.put('a', 'x', misspelt), /no option "ttlms"/);
+    await assert.rejects(view.put('a', 'x', misspelt), /unknown option "ttlms"/);
   });
 
   it('keeps one-byte number keys with numberKeys', async () => {

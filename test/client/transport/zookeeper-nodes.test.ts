@@ -141,7 +141,11 @@ describe('ZooKeeper discovery', () => {
       await fixture.settle(Promise.all(fixture.sessions.map((session) => session.stop())));
       fixture.zookeeper.state = state;
       const startMs = fixture.clock.monotonicMs();
-      assertMissing(await list(fixture), 'zookeeper', /no ZooKeeper answers at fake:1: is it/);
+      assertMissing(
+        await list(fixture),
+        'zookeeper',
+        /cannot connect to ZooKeeper at fake:1: is it/,
+      );
       assert.ok(fixture.clock.monotonicMs() - startMs <= 2_000, state);
       assert.equal(fixture.clock.timerCount, 0, state);
     }
@@ -156,7 +160,7 @@ describe('ZooKeeper discovery', () => {
     await fixture.time.until(() => fixture.zookeeper.requests.get('connect') === 2);
     await fixture.time.advance(15);
     fixture.zookeeper.state = 'mute';
-    assertMissing(await fixture.settle(outcome), 'zookeeper', /no ZooKeeper answers/);
+    assertMissing(await fixture.settle(outcome), 'zookeeper', /cannot connect to ZooKeeper/);
     assert.ok(fixture.clock.monotonicMs() - startMs <= 3_000);
     assert.equal(fixture.clock.timerCount, 0);
   });

@@ -62,19 +62,19 @@ describe('the replicas file', () => {
   }
 
   const wrong: readonly (readonly [string, string, RegExp])[] = [
-    ['an empty file', '# nothing\n', /^nodes\.txt:1: there are no nodes/],
+    ['an empty file', '# nothing\n', /^nodes\.txt:1: no nodes are listed/],
     ['a line of two words', 'a host 1\nb host\n', /^nodes\.txt:2: "b host" is not/],
     ['a line of five words', 'a host 1 2 3', /^nodes\.txt:1: "a host 1 2 3" is not/],
     ['a port for peers of 0', 'a host 1 0', /^nodes\.txt:1: "0" is not a port/],
     [
       'a high port whose derived peer port is taken',
       'a host 35536\nb host 55536',
-      /^nodes\.txt:2: the address host:45536 is on line 1 already/,
+      /^nodes\.txt:2: the address host:45536 is already used on line 1/,
     ],
     [
       'a port for peers that is taken',
       'a host 1\nb host 10001',
-      /^nodes\.txt:2: the address host:10001 is on line 1 already/,
+      /^nodes\.txt:2: the address host:10001 is already used on line 1/,
     ],
     ['an empty cell', 'a,host,,2', /^nodes\.txt:1: /],
     ['a long line, quoting only its start', 'x'.repeat(100_000), /^nodes\.txt:1: "x{80}…"/],
@@ -82,11 +82,15 @@ describe('the replicas file', () => {
     ['a port of 0', 'a host 0', /^nodes\.txt:1: "0" is not a port/],
     ['a port above 65535', 'a host 65536', /is not a port/],
     ['a port that is no number', 'a host 1x', /is not a port/],
-    ['a name with a slash', 'a/b host 1', /cannot be the name of a node/],
-    ['a name of 64 characters', `${'a'.repeat(64)} host 1`, /cannot be the name of a node/],
-    ['a host with a port in it', 'a host:9090 9090', /is not a host/],
-    ['a name twice', 'a host 1\n\na host 2', /^nodes\.txt:3: the name a is on line 1 already/],
-    ['an address twice', 'a HOST 1\nb host 1', /^nodes\.txt:2: the address host:1 is on line 1/],
+    ['a name with a slash', 'a/b host 1', /is not a valid node name/],
+    ['a name of 64 characters', `${'a'.repeat(64)} host 1`, /is not a valid node name/],
+    ['a host with a port in it', 'a host:9090 9090', /is not a valid host/],
+    ['a name twice', 'a host 1\n\na host 2', /^nodes\.txt:3: the name a is already used on line 1/],
+    [
+      'an address twice',
+      'a HOST 1\nb host 1',
+      /^nodes\.txt:2: the address host:1 is already used on line 1/,
+    ],
   ];
   for (const [what, text, expectedMessage] of wrong) {
     it(`refuses ${what}`, () => assert.match(refusal(text), expectedMessage));

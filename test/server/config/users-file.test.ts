@@ -74,8 +74,8 @@ describe('a users file', () => {
     for (const [line, reason] of [
       ['group a b', /"group" is neither role nor user/],
       ['role shop', /write "role NAME/],
-      ['role admin read', /"admin" cannot be the name of a role/],
-      ['role shop read,burn cart:', /"burn" cannot be allowed/],
+      ['role admin read', /"admin" is not a valid role name/],
+      ['role shop read,burn cart:', /"burn" is not a permission/],
       ['role shop read cart: more', /write "role NAME/],
       ['role shop read hex:0', /users.txt:2: "hex:0" is not hexadecimal/],
       ['role chat read,write #general:', /users.txt:2: "#general:" could be a prefix/],
@@ -85,7 +85,7 @@ describe('a users file', () => {
       ['role shop read ""', /prefix is empty/],
       [`user a status sha256:${hash}\nuser b admin sha256:${hash}`, /txt:3: .* share an API token/],
       ['user ada', /write "user NAME/],
-      ['user ada shop', /there is no role "shop"/],
+      ['user ada shop', /unknown role "shop"/],
       ['user ada status hunter2', /never a secret/],
     ] as const) {
       assert.throws(

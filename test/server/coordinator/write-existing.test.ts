@@ -67,7 +67,7 @@ describe('a write of an existing version', () => {
       reply({ outcome: 'refused', reason: 'below-gc-threshold' });
     }
     await settlePromises();
-    assert.equal(outcome, 'REPLICA_FAILURE older than deletes that were forgotten');
+    assert.equal(outcome, 'REPLICA_FAILURE below the tombstone GC threshold');
     assert.deepEqual(replicas.hints, []);
   });
 

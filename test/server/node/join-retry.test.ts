@@ -55,7 +55,7 @@ describe('a join', () => {
     ['a member with a stored ring', unreachable, { isMember: true }],
     ['a closed port at an IP address', callbackFailure, { host: '127.0.0.1' }],
     ['a port in use', refusal('cannot listen on n3:19090 (EADDRINUSE)'), {}],
-    ['a name in use', refusal('there is a node n3 already'), {}],
+    ['a name in use', refusal('a node named n3 already exists'), {}],
   ] as const) {
     it(`is not retried for ${name}`, async () => {
       assert.equal((await joinAfter([error], options)).result, error);

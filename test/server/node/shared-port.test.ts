@@ -49,7 +49,7 @@ describe('nodes whose peer port is their client port', () => {
   it('deny the peer service to callers without a node certificate', async () => {
     for (const certificate of [cluster.certificate('users/ada'), cluster.authority, undefined]) {
       const credentials = channelCredentials({ certificate }, assert.fail);
-      const denial = certificate === undefined ? /only TLS/ : /requires a node certificate/;
+      const denial = certificate === undefined ? /requires TLS/ : /requires a node certificate/;
       const reason = await new Promise<string>((onClosed) => {
         new GrpcDialer(() => target, credentials).dial({
           onFrame: () => assert.fail(),

@@ -113,8 +113,8 @@ describe('SocketDialer during a migration to TLS', () => {
   }
 
   const incompatible = [
-    ['off', 'require', /this node speaks only TLS/],
-    ['require', 'off', /it does not speak TLS|during the TLS handshake/],
+    ['off', 'require', /this node requires TLS/],
+    ['require', 'off', /it does not use TLS|during the TLS handshake/],
   ] as const;
   for (const [own, other, reason] of incompatible) {
     it(`explains why "${own}" cannot connect to "${other}"`, async (context) => {

@@ -60,7 +60,7 @@ describe('validateHello', () => {
   it('temporarily refuses a node that joined in a newer ring', () => {
     const refusal = judge({ node: 'z', epoch: 2 });
     assert.equal(refusal?.reason, 'unconfirmed');
-    assert.match(refusal.message, /a has not heard yet that z has joined/);
+    assert.match(refusal.message, /a does not know yet that z has joined/);
   });
 
   it('refuses a peer with its own name and recognizes a connection to itself', () => {
@@ -70,7 +70,7 @@ describe('validateHello', () => {
       Array(2).fill('duplicate-node'),
     );
     assert.match(other?.message ?? '', /another process also runs as a/);
-    assert.match(judge({ node: 'a' })?.message ?? '', /a has called itself/);
+    assert.match(judge({ node: 'a' })?.message ?? '', /a connected to itself/);
   });
 
   it('reports the root cause when several fields differ', () => {

@@ -50,10 +50,10 @@ describe('a plan to move tokens', () => {
   it('is rejected for unknown nodes, invalid tokens and no-ops', () => {
     const refused = (wish: Parameters<typeof planMove>[1], message: RegExp) =>
       assert.throws(() => planMove(ring, wish), { code: 'INVALID_ARGUMENT', message });
-    refused({ first: 0, last: 9, node: 'x' }, /no node "x": say one of a, b, c, d/);
+    refused({ first: 0, last: 9, node: 'x' }, /no node "x": use one of a, b, c, d/);
     refused({ first: 9, last: 8, node: 'd' }, /tokens are 0 to 255/);
     refused({ first: 0, last: 256, node: 'd' }, /tokens are 0 to 255/);
-    refused({ first: 0, last: 9, node: 'a' }, /owns the tokens 0-9 already/);
+    refused({ first: 0, last: 9, node: 'a' }, /already owns tokens 0-9/);
     refused({ first: 0, last: 63, node: 'd' }, /a would own no tokens/);
   });
 });
@@ -96,7 +96,7 @@ describe('a join plan', () => {
     assert.throws(() => planJoin(ring, 'e'), {
       message: /start it first, with quorate replica e --join/,
     });
-    assert.throws(() => planJoin(wide, 'a'), { message: /a owns 64 tokens already/ });
+    assert.throws(() => planJoin(wide, 'a'), { message: /a already owns 64 tokens/ });
     assert.throws(() => planReplace(wide, 'x', 'e'), { message: /no node "x"/ });
   });
 });
@@ -150,7 +150,7 @@ describe('a plan that balances the ring', () => {
     const { owners } = planMove(ring, { first: 32, last: 99, node: 'd' });
     const moved = ringWith(owners);
     assert.deepEqual(planBalance(moved, []).owners, ring.owners);
-    assert.throws(() => planBalance(ring, []), { message: /equally many tokens already/ });
+    assert.throws(() => planBalance(ring, []), { message: /already evenly distributed/ });
   });
 
   it('balances by load given enough data, and is reproducible from its id', () => {
@@ -170,7 +170,9 @@ describe('a plan that balances the ring', () => {
     const { id } = planBalance(nextEpoch(ring, {}), [], plan.id);
     assert.notEqual(id, plan.id, 'a plan for an older ring');
     const flat = loads.map((load) => ({ ...load, calls: 100 }));
-    assert.throws(() => planBalance(ring, flat), { message: /no move would make the load/ });
+    assert.throws(() => planBalance(ring, flat), {
+      message: /no move would significantly improve/,
+    });
   });
 
   it('moves only surplus tokens', () => {

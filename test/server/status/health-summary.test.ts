@@ -72,48 +72,52 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
       },
     ),
     'bad',
-    'replica2 and replica3 are down · all keys take no reads or writes at QUORUM',
+    'replica2 and replica3 are down · QUORUM reads and writes are unavailable for all keys',
   ],
-  [seen({ replica2: down }), 'warning', 'replica2 is down · reads and writes at QUORUM go on'],
+  [
+    seen({ replica2: down }),
+    'warning',
+    'replica2 is down · QUORUM reads and writes are still available',
+  ],
   [
     seen({ replica2: { ...down, missedWrites: 9 }, replica1: { missedWrites: 3 } }),
     'warning',
-    'replica2 is down · reads and writes at QUORUM go on',
+    'replica2 is down · QUORUM reads and writes are still available',
   ],
   [
     seen({ replica1: down, replica2: down }),
     'bad',
-    'replica1 and replica2 are down · half of the keys take no reads or writes at QUORUM',
+    'replica1 and replica2 are down · QUORUM reads and writes are unavailable for half of the keys',
   ],
   [
     seen({ replica1: down, replica2: down }, { partitioner: 'byte-ordered' }),
     'bad',
-    'replica1 and replica2 are down · the keys of tokens 0–127 take no reads or writes at QUORUM',
+    'replica1 and replica2 are down · QUORUM reads and writes are unavailable for the keys of tokens 0–127',
   ],
   [
     seen({ replica1: down, replica2: down }, { copies: 5, count: 7 }),
     'warning',
-    'replica1 and replica2 are down · reads and writes at QUORUM go on',
+    'replica1 and replica2 are down · QUORUM reads and writes are still available',
   ],
   [
     seen({ replica2: down }, { copies: 1 }),
     'bad',
-    'replica2 is down · a quarter of the keys take no reads or writes at QUORUM',
+    'replica2 is down · QUORUM reads and writes are unavailable for a quarter of the keys',
   ],
   [
     seen({ replica1: down }, { count: 20, copies: 2 }),
     'bad',
-    'replica1 is down · 10 % of the keys take no reads or writes at QUORUM',
+    'replica1 is down · QUORUM reads and writes are unavailable for 10 % of the keys',
   ],
   [
     seen({ replica1: down, replica2: down, replica3: down }),
     'bad',
-    'replica0 reaches no other node · all keys take no reads or writes at QUORUM',
+    'replica0 cannot reach any other node · QUORUM reads and writes are unavailable for all keys',
   ],
   [
     seen({ replica1: down, replica2: down, replica3: down, replica4: down }, { count: 20 }),
     'bad',
-    '4 nodes are down · a fifth of the keys take no reads or writes at QUORUM',
+    '4 nodes are down · QUORUM reads and writes are unavailable for a fifth of the keys',
   ],
 
   // It has been added a moment ago, and holds nothing yet.
@@ -126,12 +130,12 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
   [
     seen({ replica2: { missedWrites: 1_284 } }),
     'healing',
-    'replica2 is catching up · 1,284 missed writes on their way',
+    'replica2 is catching up · 1,284 missed writes to replay',
   ],
   [
     seen({ replica2: { missedWrites: 1 } }),
     'healing',
-    'replica2 is catching up · 1 missed write on its way',
+    'replica2 is catching up · 1 missed write to replay',
   ],
   [
     seen({ replica0: { dirtyTokens: 3 }, replica2: { dirtyTokens: 9 } }),
@@ -141,28 +145,28 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
   [
     seen({}, { damagedKeys: 2 }),
     'healing',
-    'replica0 found 2 corrupt keys · the other copies are good, and heal it',
+    'replica0 found 2 corrupt keys · repairing from the other replicas',
   ],
 
   [
     seen({ replica1: full }),
     'warning',
-    'replica1 has a full disk · reads and writes at QUORUM go on',
+    'replica1 has a full disk · QUORUM reads and writes are still available',
   ],
   [
     seen({ replica0: full, replica1: full }),
     'bad',
-    'replica0 and replica1 have full disks · half of the keys take no writes at QUORUM',
+    'replica0 and replica1 have full disks · QUORUM writes are unavailable for half of the keys',
   ],
   [
     seen({ replica1: down, replica2: full }),
     'bad',
-    'replica1 is down, replica2 has a full disk · half of the keys take no writes at QUORUM',
+    'replica1 is down, replica2 has a full disk · QUORUM writes are unavailable for half of the keys',
   ],
   [
     seen({ replica2: rebuilding }),
     'healing',
-    'replica2 is rebuilding · reads and writes at QUORUM go on',
+    'replica2 is rebuilding · QUORUM reads and writes are still available',
   ],
   [
     seen({ replica0: rebuilding }, { rebuild: { sources: 3, sourcesDone: 1, keysCopied: 12_345 } }),
@@ -175,7 +179,7 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
       { rebuild: { sources: 3, sourcesDone: 1, keysCopied: 12_345 } },
     ),
     'bad',
-    'replica1 is down, replica0 is rebuilding · half of the keys take no reads or writes at QUORUM',
+    'replica1 is down, replica0 is rebuilding · QUORUM reads and writes are unavailable for half of the keys',
   ],
 
   [
@@ -194,12 +198,12 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
   [
     seen({}, { status: 'initializing' }),
     'healing',
-    'replica0 is starting · it takes requests in a moment',
+    'replica0 is starting · it will accept requests shortly',
   ],
   [
     seen({ replica1: down, replica2: down }, { status: 'draining' }),
     'warning',
-    'replica0 is stopping · it takes no new requests',
+    'replica0 is stopping · it no longer accepts requests',
   ],
 
   [
@@ -212,12 +216,12 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
       { clock: 'apart' },
     ),
     'warning',
-    'The clock of replica0 is 3.2 s ahead · it coordinates no writes until that is corrected',
+    'The clock of replica0 is 3.2 s ahead · it rejects writes until its clock is corrected',
   ],
   [
     seen({ replica1: { clockAheadMs: -7_200_000 }, replica2: down }),
     'warning',
-    'The clock of replica1 is 2 h behind · it coordinates no writes until that is corrected',
+    'The clock of replica1 is 2 h behind · it rejects writes until its clock is corrected',
   ],
 ];
 
@@ -235,7 +239,7 @@ describe('the health summary', () => {
     [seen({ replica2: { missedWrites: 9 } }), undefined],
     [
       seen({ replica2: down }),
-      'Start it again or fix its network; if its disk is lost, start it with --rebuild. Until then, no other node may fail.',
+      'Start it again or fix its network; if its disk is lost, start it with --rebuild. Until then, another node failure may cause an outage.',
     ],
     [
       seen({ replica2: down }, { copies: 5, count: 7 }),
@@ -247,7 +251,10 @@ describe('the health summary', () => {
       seen({ replica1: down, replica2: down, replica3: down }),
       'Check whether the other nodes are running; if so, fix the network of replica0.',
     ],
-    [seen({ replica1: full }), 'Free some space for replica1. Until then, no other node may fail.'],
+    [
+      seen({ replica1: full }),
+      'Free some space for replica1. Until then, another node failure may cause an outage.',
+    ],
   ];
   for (const [cluster, advice] of advices) {
     it(`advises: ${advice ?? 'nothing'}`, () =>

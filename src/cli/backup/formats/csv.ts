@@ -84,7 +84,7 @@ function readRow(
   const problem = cells.includes(undefined) ? notUtf8 : columnProblem(row, layout);
   if (problem !== undefined) return problem;
   const [key, text = ''] = [cells[keyIndex], cells[valueIndex]];
-  if (!key) return 'it names no key';
+  if (!key) return 'it has no key';
   if (key === header?.[keyIndex] && text === header[valueIndex]) return 'it repeats the header row';
   if (key !== key.trim() || text !== text.trim()) {
     context.warn(`spaces around keys and values are kept, the first on line ${line}`, 'spaces');

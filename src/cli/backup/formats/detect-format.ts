@@ -17,7 +17,7 @@ export function detectFormat(head: string, name: string, columns: ColumnOptions)
     throw new UnreadableInput('it is a ZIP archive or a workbook; extract it, or save it as CSV');
   }
   if (/^key {2,}token {2,}version /.test(head)) {
-    throw new UnreadableInput('it is the table of quorate entries; use entries -o json');
+    throw new UnreadableInput('it is table output from quorate entries; use entries -o json');
   }
   const lines = head
     .split(/[\r\n]+/)
@@ -110,6 +110,6 @@ function detectText(
   const [format, rival] = readings.filter((reading) => typeof reading === 'string');
   if (rival === undefined) return format ?? (layout && csv);
   throw new UnreadableInput(
-    `it can be read in two ways; choose --format ${format} or --format ${rival}`,
+    `its format is ambiguous; choose --format ${format} or --format ${rival}`,
   );
 }

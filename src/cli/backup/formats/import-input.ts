@@ -38,7 +38,7 @@ export class ImportInput {
     if (this.#path === '-') return;
     const status = statSync(path, { throwIfNoEntry: false });
     if (status === undefined || status.isDirectory()) {
-      throw usageError(`there is no file ${path}: name a file to import, or - for stdin`);
+      throw usageError(`${path} does not exist: specify a file to import, or - for stdin`);
     }
     this.#fileBytes = status.isFile() ? status.size : undefined;
   }

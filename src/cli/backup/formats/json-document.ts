@@ -47,7 +47,7 @@ export function* readConsul(bytes: Buffer, { warn }: ReadContext): Iterable<Impo
   yield* readRecords(elementsOf({ bytes, line: 1 }), (fields) => {
     const { key = fields['Key'], value = fields['Value'], flags = fields['Flags'] } = fields;
     if (flags) warn('Consul flags are ignored');
-    return typeof key === 'string' ? base64Entry(key, value) : 'it names no key';
+    return typeof key === 'string' ? base64Entry(key, value) : 'it has no key';
   });
 }
 

@@ -197,7 +197,7 @@ export function pairEntry(
   json: Buffer | undefined,
   expireTimeMs?: number,
 ): ImportedEntry | string {
-  if (!key) return 'it names no key';
+  if (!key) return 'it has no key';
   const value = json === undefined ? 'it has no value' : parseValue(json);
   return typeof value === 'string' ? value : newEntry(key, value, expireTimeMs);
 }

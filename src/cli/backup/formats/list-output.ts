@@ -45,7 +45,7 @@ function readRow(bytes: Buffer): ImportedEntry | string {
   const key = raw === null ? padded.trimEnd() : padded;
   // Only padding tells the separator from spaces in a long key or its value.
   if (raw === null && key === padded && /^ | {2}/.test(text)) {
-    return 'its key may end at more than one place (use list -o json)';
+    return 'the boundary between its key and value is ambiguous (use list -o json)';
   }
   if (raw === null && text === '(absent)') return 'it may be an absent key (use -o json)';
   if (!alteredValue.test(`${key}\t${text}`)) return newEntry(key, { kind: 'text', text });

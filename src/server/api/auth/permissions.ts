@@ -36,7 +36,7 @@ export function permissionDenied({ name }: User, verb: string, prefix?: Uint8Arr
     return new QuorateError(
       'PERMISSION_DENIED',
       details,
-      `${name} needs the role ${verb} for that`,
+      `${name} needs the role ${verb} for this request`,
     );
   }
   const shown = prefix.length === 0 ? '' : formatKey(prefix);

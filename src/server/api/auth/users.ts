@@ -80,7 +80,7 @@ export class Users {
     }
     const user = this.#byName.get(name);
     if (user === undefined)
-      throw unauthenticated(`the users file has no ${name}: quorate user add ${name}`);
+      throw unauthenticated(`${name} is not in the users file: run quorate user add ${name}`);
     return user;
   }
 }

@@ -89,7 +89,7 @@ function decompress(payload: Buffer, bytesMax: number): Buffer {
 }
 
 function tooLong(bytesMax: number): QuorateError {
-  return invalidStream(`its messages may have ${bytesMax} bytes at most`);
+  return invalidStream(`a message exceeds the limit of ${bytesMax} bytes`);
 }
 
 function invalidStream(reason: string): QuorateError {

@@ -72,7 +72,7 @@ export class TlsSockets {
 }
 
 const tlsRequiredMessage =
-  'this node speaks only TLS: connect with --certificate, or in a program with the option certificate';
+  'this node requires TLS: connect with --certificate, or set the certificate option of the client';
 
 /** Redirects a plaintext request to HTTPS. */
 export function redirectToHttps(request: IncomingMessage, response: ServerResponse): void {

@@ -27,8 +27,8 @@ export function requireTrustedClock(context: OperationContext, plan: ReplicaPlan
   if (verdict === 'agrees' || (verdict === 'uncompared' && plan.isLinearizable)) return;
   const message =
     verdict === 'apart'
-      ? `the clock of ${context.node} is more than 250 ms off those of the other nodes: correct it`
-      : `writes at ${plan.level} trust clocks, and ${context.node} has not compared its clock with a majority of the other nodes yet: try again, or write at QUORUM`;
+      ? `the clock of ${context.node} differs from the other nodes by more than 250 ms: check NTP`
+      : `writes at ${plan.level} require synchronized clocks, and ${context.node} has not compared its clock with a majority of the other nodes yet: try again, or write at QUORUM`;
   throw new QuorateError('CLOCK_SKEW', { verdict, mayHaveApplied: false }, message);
 }
 

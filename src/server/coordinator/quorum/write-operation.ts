@@ -445,7 +445,7 @@ export class WriteOperation implements Operation {
 }
 
 /** Why replicas refused a version: the `reason` in the details of the error. */
-export const olderThanForgotten = 'older than deletes that were forgotten';
+export const olderThanForgotten = 'below the tombstone GC threshold';
 export const aheadOfClocks = 'ahead of the clocks of the replicas';
 
 /** Receives the outcome of a write. */

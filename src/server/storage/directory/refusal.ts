@@ -37,7 +37,7 @@ function refusal(
 
 const elsewhere = 'name another directory with --data-dir';
 const rebuild =
-  'put the missing files back, or start this node once with --rebuild, which moves the existing files aside and copies the data from the other replicas';
+  'restore the missing files, or start this node once with --rebuild, which moves the existing files aside and copies the data from the other replicas';
 
 export function unusable(directory: string, cause: unknown): QuorateError {
   const reason = cause instanceof Error ? cause.message : String(cause);
@@ -48,7 +48,7 @@ export function unusable(directory: string, cause: unknown): QuorateError {
 
 /** @param name the inaccessible file. */
 export function denied(directory: string, name: string): QuorateError {
-  const problem = `has data that this user may not use: make ${name} readable and writable for the user that runs this node (check its owner and mode). Do not rebuild: there is no sign of data loss.`;
+  const problem = `has data that this user cannot access: make ${name} readable and writable for the user that runs this node (check its owner and mode). Do not rebuild: there is no sign of data loss.`;
   return refusal('unusable', directory, problem);
 }
 
@@ -81,7 +81,7 @@ export function otherOwner(
 
 /** @param command migrates the cluster that the directory belongs to. */
 export function needsMigration(directory: string, command: string): QuorateError {
-  const problem = `holds data of an earlier Quorate (data format 1). Stop all nodes and migrate their directories together; the originals are kept. Run: ${command}`;
+  const problem = `holds data from an earlier release (data format 1). Stop all nodes and migrate their directories together; the originals are kept. Run: ${command}`;
   return refusal('former', directory, problem);
 }
 
@@ -95,7 +95,7 @@ export function unfinishedMigration(directory: string): QuorateError {
 
 export function later(directory: string): QuorateError {
   const problem =
-    'holds data of a later Quorate: start this node with the version that wrote it, or a later one.';
+    'holds data from a newer release: start this node with the version that wrote it, or a later one.';
   return refusal('former', directory, problem);
 }
 
@@ -116,7 +116,7 @@ export function inUse(directory: string, holder: string): QuorateError {
 
 /** @param what such as `data.mdb is empty`. */
 export function lostIdentity(directory: string, what: string): QuorateError {
-  return refusal('lost-identity', directory, `has lost data of this node, ${what}: ${rebuild}.`);
+  return refusal('lost-identity', directory, `is missing data of this node (${what}): ${rebuild}.`);
 }
 
 /** @param time when the snapshot was made. */
@@ -127,5 +127,5 @@ export function snapshot(directory: string, time: string): QuorateError {
 
 /** @param what such as `data.mdb is truncated`. */
 export function corrupt(directory: string, what: string): QuorateError {
-  return refusal('damaged', directory, `cannot be trusted, ${what}: ${rebuild}.`);
+  return refusal('damaged', directory, `failed its integrity check (${what}): ${rebuild}.`);
 }

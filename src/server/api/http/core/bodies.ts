@@ -81,7 +81,7 @@ export function decompressBody(body: Buffer, bytesMax: number): Buffer | HttpRes
 }
 
 function tooLong(bytesMax: number): HttpResponse {
-  return refusal(413, 'INVALID_VALUE', `the body may have ${bytesMax} bytes at most`);
+  return refusal(413, 'INVALID_VALUE', `the body exceeds the limit of ${bytesMax} bytes`);
 }
 
 function tooSlow(): HttpResponse {

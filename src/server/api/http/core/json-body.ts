@@ -6,7 +6,7 @@ import { hasTooManyElements } from '../../../../model/json-weight.ts';
 /** Parses a JSON request body. @throws QuorateError INVALID_ARGUMENT or INVALID_VALUE */
 export function parseJsonBody(body: Uint8Array): unknown {
   if (hasTooManyElements(body)) {
-    const message = `the body has too many JSON elements: a value may have ${valueBytesMax} bytes at most`;
+    const message = `the body has too many JSON elements: values are limited to ${valueBytesMax} bytes`;
     throw QuorateError.invalid('json', message, 'INVALID_VALUE');
   }
   try {

@@ -40,7 +40,7 @@ function decode(piece: string): string {
   try {
     return decodeURIComponent(piece.replaceAll('+', ' '));
   } catch {
-    throw QuorateError.invalid('query', `"${piece}" is not UTF-8 in percent-encoding`);
+    throw QuorateError.invalid('query', `"${piece}" is not valid percent-encoded UTF-8`);
   }
 }
 

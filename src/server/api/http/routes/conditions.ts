@@ -51,6 +51,6 @@ export function conditionsIn({ headers }: HttpRequest): readonly Condition[] | u
 }
 
 function unsupported(header: string): QuorateError {
-  const message = `a write cannot depend on ${header}: nothing was written. Use If-None-Match: * or If-Match`;
+  const message = `writes do not support ${header}: nothing was written. Use If-None-Match: * or If-Match`;
   return new QuorateError('UNIMPLEMENTED', { mayHaveApplied: false }, message);
 }

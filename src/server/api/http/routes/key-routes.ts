@@ -184,11 +184,13 @@ const lookalikeCharset = /;\s*charset="?(utf-?(7|16|32)|ucs-?[24]|unicode(?!-1-1
 function valueIn({ mediaType, headers, body: bytes }: HttpRequest): Value {
   // curl -C 500 -T FILE sends the rest of a file, which would become the whole value.
   if (headers['content-range'] !== undefined) {
-    throw invalidValue('a value is written as a whole: send all of it, without Content-Range');
+    throw invalidValue(
+      'partial writes are not supported: send the whole value, without Content-Range',
+    );
   }
   if (mediaType === 'multipart/form-data') {
     throw invalidValue(
-      'a form would be stored with its boundaries: send the value alone, as curl -T does',
+      'multipart bodies are not supported: send the raw value as the body, as with curl -T',
     );
   }
   if (/^application\/(.+\+)?json$/.test(mediaType)) return valueFromJsonText(bytes);
@@ -202,7 +204,7 @@ function valueIn({ mediaType, headers, body: bytes }: HttpRequest): Value {
   }
   if (!isText) return { kind: 'bytes', bytes };
   throw invalidValue(
-    `${mediaType} has to be UTF-8 here: send other text as application/octet-stream`,
+    `${mediaType} must be UTF-8: send other encodings as application/octet-stream`,
   );
 }
 

@@ -31,7 +31,7 @@ describe('a unary method', () => {
 
     const executed = api.engine.asked.length;
     const wrong: readonly (readonly [Buffer, Record<string, string>, number, RegExp])[] = [
-      [paddedGzip(json, requestBytesMax + 1), gzip, 413, /4128768 bytes at most/],
+      [paddedGzip(json, requestBytesMax + 1), gzip, 413, /exceeds the limit of 4128768 bytes/],
       [gzipSync(json).subarray(0, -1), gzip, 400, /not valid gzip data: unexpected end/],
       [Buffer.from(json), gzip, 400, /not valid gzip data/],
       [Buffer.of(), { ...gzip, 'content-type': 'application/proto' }, 400, /no value/],
@@ -127,7 +127,11 @@ describe('a server-streaming method', () => {
     const cases: readonly (readonly [Buffer, string, RegExp])[] = [
       [largest, 'gzip', /nextPageToken/],
       [envelope(0, '{}'), 'gzip', /nextPageToken/],
-      [envelope(1, paddedGzip('{}', requestBytesMax + 1)), 'gzip', /4128768 bytes at most/],
+      [
+        envelope(1, paddedGzip('{}', requestBytesMax + 1)),
+        'gzip',
+        /exceeds the limit of 4128768 bytes/,
+      ],
       [Buffer.concat(Array(900).fill(largest)), 'gzip', /it has several messages/],
       [envelope(1, '{}'), 'gzip', /not valid gzip data/],
       [largest, 'zstd', /"unimplemented".*or with gzip/],
@@ -149,7 +153,7 @@ describe('a server-streaming method', () => {
       [envelope(0, '{}').subarray(0, 3), /it ends within a message/],
       [envelope(0, '{}').subarray(0, 6), /it ends within a message/],
       [envelope(2, '{}'), /the flags 2/],
-      [Buffer.of(0, 255, 0, 0, 0), /may have 4128768 bytes at most/],
+      [Buffer.of(0, 255, 0, 0, 0), /exceeds the limit of 4128768 bytes/],
     ];
     for (const [body, message] of wrong) {
       const response = await call('ClusterService/ListEntries', body, type);

@@ -74,7 +74,7 @@ describe('the dashboard of a node', () => {
     assert.equal(await line(), 'All is well: any one node may fail\n');
     cluster.kill('replica2');
     await cluster.time.advance(3_000);
-    assert.equal(await line(), 'replica2 is down: reads and writes at QUORUM go on\n');
+    assert.equal(await line(), 'replica2 is down: QUORUM reads and writes are still available\n');
     await cluster.time.settle(cluster.boot('replica2'));
     await cluster.time.advance(3_000);
   });

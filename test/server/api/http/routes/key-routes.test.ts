@@ -167,7 +167,7 @@ describe('/v1/keys/KEY', () => {
     const headers = { 'content-range': 'bytes 500-999/1000' };
     const answer = await api.fetch('/v1/keys/a', { method: 'PUT', body: 'the rest', headers });
     assert.equal(answer.status, 400);
-    assert.match(await answer.text(), /written as a whole/);
+    assert.match(await answer.text(), /partial writes are not supported/);
     assert.equal(api.engine.records.size, 0);
   });
 
@@ -182,8 +182,14 @@ describe('/v1/keys/KEY', () => {
       ['/v1/keys/a?tlt=1h', 'x', '', 400, /unknown parameter \\"tlt\\".*takes consistency, ttl/],
       ['/v1/keys/a?ttl=1h&ttl=2h', 'x', '', 400, /ttl is given twice/],
       ['/v1/keys/a', '{', 'application/json', 400, /the value is not JSON: /],
-      ['/v1/keys/a', 'x', 'multipart/form-data; boundary=x', 400, /as curl -T does/],
-      ['/v1/keys/a', 'x'.repeat(1024 * 1024 + 1), '', 413, /1048576 bytes at most/],
+      [
+        '/v1/keys/a',
+        'x',
+        'multipart/form-data; boundary=x',
+        400,
+        /multipart bodies are not supported/,
+      ],
+      ['/v1/keys/a', 'x'.repeat(1024 * 1024 + 1), '', 413, /exceeds the limit of 1048576 bytes/],
     ];
     for (const [path, body, type, status, message] of wrong) {
       const answer = await put(path, body, type);
@@ -192,7 +198,7 @@ describe('/v1/keys/KEY', () => {
       assert.equal(answer.status, status, text);
     }
     const latin1 = await put('/v1/keys/a', Uint8Array.of(0xe9), 'text/plain');
-    assert.match(await latin1.text(), /send other text as application\/octet-stream/);
+    assert.match(await latin1.text(), /send other encodings as application\/octet-stream/);
     assert.equal(api.engine.records.size, 0);
   });
 });
