@@ -291,7 +291,7 @@ describe('client commands', () => {
   it('exit with 2 on a usage error and suggest a fix', async () => {
     const wrong: readonly (readonly [readonly string[], RegExp])[] = [
       [['get', '7', '--servr', 'x'], /--servr is not a flag\. Did you mean --server\?/],
-      [['gte', '7'], /no command "gte".*Did you mean get\?/],
+      [['gte', '7'], /unknown command "gte".*Did you mean get\?/],
       [['get'], /an argument is missing: use get <key..>/],
       [['locate', '7', 'more'], /unexpected argument "more" for locate <key>/],
       [['get', '7', '-c'], /--consistency needs a value/],

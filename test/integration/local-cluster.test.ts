@@ -182,9 +182,9 @@ describe('the local cluster', () => {
     launcher.type('restart replica1');
     await launcher.until('it is back', () => launcher.stderr.includes('replica1 is ready again'));
     launcher.type('kill nobody');
-    await launcher.until('a refusal', () => launcher.stderr.includes('no node "nobody"'));
+    await launcher.until('a refusal', () => launcher.stderr.includes('unknown node "nobody"'));
     launcher.type('dance');
-    await launcher.until('a hint', () => launcher.stderr.includes('no command "dance"'));
+    await launcher.until('a hint', () => launcher.stderr.includes('unknown command "dance"'));
     launcher.type('help');
     await launcher.until('help', () => launcher.stderr.includes('restart <node>'));
   });

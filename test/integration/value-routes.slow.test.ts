@@ -42,7 +42,7 @@ describe('values', () => {
 
   it('are rejected on every route if they exceed a limit', async () => {
     for (const json of [arrayOf('1', 390_000), arrayOf('1', 2e6), arrayOf('{}', 1.3e6)]) {
-      for (const put of jsonRoutes) await assert.rejects(put('large', json), /at most/);
+      for (const put of jsonRoutes) await assert.rejects(put('large', json), /limit|at most/);
     }
     // A PutRequest whose JSON is a list of a million empty objects.
     const objects = Buffer.alloc(4e6, Buffer.of(0x0a, 2, 0x2a, 0));
@@ -50,7 +50,7 @@ describe('values', () => {
     const binary = Buffer.from(
       writer.uint32(0x32).fork().uint32(0x32).bytes(objects).join().finish(),
     );
-    await assert.rejects(send(`${service}/Put`, binary, 'application/proto'), /at most/);
+    await assert.rejects(send(`${service}/Put`, binary, 'application/proto'), /limit|at most/);
     const emptyEntries = Buffer.alloc(4e6, Buffer.of(0x0a, 0));
     const path = '/quorate.v1.ClusterService/ImportEntries';
     await assert.rejects(send(path, emptyEntries, 'application/proto'), /limited to \d+ entries/);

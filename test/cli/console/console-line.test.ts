@@ -122,7 +122,7 @@ const refused: readonly (readonly [string, RegExp])[] = [
   ['use nobody', /unknown node "nobody": the nodes are/],
   ['use host:port', /"host:port" is not host:port/],
   ['get 7 -x_', /-x_ is not a flag/],
-  ['cluster', /no command "cluster"/],
+  ['cluster', /unknown command "cluster"/],
 ];
 
 describe('a console line', () => {
