@@ -108,7 +108,7 @@ describe('a folder of certificates', () => {
       ['', /no certificate in PEM/],
       [key + other.slice(other.indexOf('-----BEGIN CERT')), /matches the private key/],
       [pem + other, /several keys/],
-      [pem.replace('MII', 'AAA'), /damaged/],
+      [pem.replace('MII', 'AAA'), /malformed/],
     ] as const;
     for (const [text, reason] of wrong) {
       assert.throws(() => parseIdentity(text, file), { code: 'CONFIGURATION', message: reason });
