@@ -159,15 +159,12 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: write,
-        find: 'this.#context.hints.keep(node, this.#plan.key, this.#record);',
-        replace:
-          'this.#context.hints.keep(node, this.#plan.key, this.#record);\n            this.#core.addStored(node, this.#record.version);',
-      },
-      {
-        file: write,
         find: "this.#phase = 'store';",
-        replace:
-          "this.#phase = 'store'; this.#hintMissing((node) => !this.#plan.writable.includes(node));",
+        replace: `this.#phase = 'store';
+          for (const node of this.#core.takeHints('down')) {
+            this.#context.hints.keep(node, this.#plan.key, record);
+            this.#core.addStoreReply(node, { outcome: 'ok', version: record.version });
+          }`,
       },
       {
         file: 'src/server/coordinator/quorum/write-core.js',
@@ -194,8 +191,9 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: write,
-        find: 'this.#core.addRefused(node);',
-        replace: 'this.#core.addStored(node, this.#record.version);',
+        find: 'this.#core.addStoreReply(node, reply);',
+        replace:
+          "this.#core.addStoreReply(node, reply.outcome === 'refused' ? { outcome: 'ok', version: this.#record.version } : reply);",
       },
     ],
     profile: { ...busy, faults: 8, faultKinds: ['full', 'kill'], faultMsMax: 2_000 },
@@ -358,8 +356,8 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: write,
-        find: 'this.#hintMissing(() => true);\n        if (!this.#isAnswered) {',
-        replace: 'if (!this.#isAnswered) {',
+        find: "this.#hint('all');\n        if (this.#core.decide())",
+        replace: 'if (this.#core.decide())',
       },
     ],
     profile: {

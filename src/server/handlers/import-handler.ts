@@ -31,7 +31,7 @@ import { entryFromWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { formatKey } from '../config/key-spelling.ts';
 import type { BatchResult, BatchWriter, NewValue } from '../coordinator/batch/batch-writer.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
-import { aheadOfClocks, olderThanForgotten } from '../coordinator/quorum/write-operation.ts';
+import { refusalDetails } from '../coordinator/quorum/write-core.ts';
 import type { GcThresholds } from '../protocol/gc-thresholds.ts';
 import { type HybridClock, isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import { asPlainRecord, decideImport, type ImportDecision } from '../protocol/import-decision.ts';
@@ -270,8 +270,8 @@ async function restore(batch: Batch, { key, record }: KeyedRecord): Promise<Outc
     return explanation?.isSuperseded === true ? Outcome.KEPT : Outcome.STORED;
   } catch (error: unknown) {
     const { reason } = QuorateError.from(error).details;
-    if (reason === olderThanForgotten) return Outcome.BELOW_FLOOR;
-    if (reason === aheadOfClocks) return Outcome.AHEAD_OF_CLOCK;
+    if (reason === refusalDetails['below-gc-threshold']) return Outcome.BELOW_FLOOR;
+    if (reason === refusalDetails['clock-ahead']) return Outcome.AHEAD_OF_CLOCK;
     throw error;
   }
 }

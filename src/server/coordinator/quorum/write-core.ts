@@ -1,64 +1,125 @@
+import { keepsHints, type RepairMode } from '../../../model/repair-mode.ts';
+import type { ReplicaState } from '../../../model/request.ts';
 import { compareVersions, newerVersion, type Version } from '../../../model/version.ts';
+import { clockSkewMsMax } from '../../protocol/clock-monitor.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
-import { type QuorumOutcome, QuorumTally } from '../../protocol/quorum-tally.ts';
+import { isMet, QuorumTally } from '../../protocol/quorum-tally.ts';
+import type { RefusalReason, ReplicaReply } from '../../protocol/replica-messages.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 
+/** The next action in the query phase. */
+export type QueryStep = 'wait' | 'choose-version' | 'fail';
+
+/** The next action in the store phase. A write reaches `respond` or `fail` once, before `end`. */
+export type StoreStep = 'wait' | 'resend' | 'respond' | 'fail' | 'end';
+
+/** Why replicas refused a version: the `reason` in the details of the error. */
+export const refusalDetails = {
+  'below-gc-threshold': 'below the tombstone GC threshold',
+  'clock-ahead': 'ahead of the clocks of the replicas',
+} as const;
+
+/** The coordinator of a write. */
+interface Writer {
+  readonly node: string;
+  readonly mode: RepairMode;
+}
+
+/** What a write carries over from its previous plan. */
+interface EarlierPlan {
+  /** Whether a replica may have stored the write. */
+  readonly mayExist: boolean;
+  readonly isDecided: boolean;
+  readonly refusal: string | undefined;
+}
+
 /**
- * Decides the outcome of a put or delete from the replicas' replies. Pure: WriteOperation does the
- * I/O.
+ * Decides the steps and the outcome of a put or delete from the replicas' replies. Pure:
+ * WriteOperation does the I/O.
  *
  * QUORUM and ALL follow the multi-writer register of Attiya, Bar-Noy and Dolev (1995) and Lynch and
  * Shvartsman (1997): first query a quorum for an upper bound on the versions of completed writes,
  * then store under a greater version. Weaker levels skip the query.
  */
 export class WriteCore {
-  readonly #plan: ReplicaPlan;
+  readonly plan: ReplicaPlan;
+  readonly #writer: Writer;
   readonly #query: QuorumTally;
   readonly #stores: QuorumTally;
   readonly #queryClocksMs: NodeMap<number>;
   readonly #held: NodeMap<Version>;
   readonly #refused: NodeSet;
+  readonly #hinted: NodeSet;
+  /** Bootstrapping replicas that refused the record as too old and await a resend. */
+  readonly #awaitingResend: string[] = [];
+  readonly #resent: string[] = [];
   readonly #mayExist: boolean;
+  #isDecided: boolean;
+  #refusal: string | undefined;
   #newestSeen: Version | undefined;
 
-  /** @param mayExist whether a replica may have stored the write under an earlier plan. */
-  constructor(plan: ReplicaPlan, mayExist = false) {
-    this.#plan = plan;
-    this.#mayExist = mayExist;
+  constructor(plan: ReplicaPlan, writer: Writer, earlier?: EarlierPlan) {
+    this.plan = plan;
+    this.#writer = writer;
+    this.#mayExist = earlier?.mayExist ?? false;
+    this.#isDecided = earlier?.isDecided ?? false;
+    this.#refusal = earlier?.refusal;
     this.#query = new QuorumTally(plan.quorums, plan.readable);
     this.#stores = new QuorumTally(plan.quorums, plan.writable);
     this.#refused = new NodeSet(plan.writable);
+    this.#hinted = new NodeSet(plan.replicas);
     this.#queryClocksMs = new NodeMap(plan.replicas);
     this.#held = new NodeMap(plan.replicas);
   }
 
-  /** A replica reported the newest version it has seen, and its real time. */
-  addVersion(node: string, version: Version | undefined, clockMs: number): void {
+  /**
+   * The core that continues this write under a newer plan. No earlier reply counts toward its quorums.
+   *
+   * @param isSent whether the record has been sent to any replica.
+   */
+  replanned(plan: ReplicaPlan, isSent: boolean): WriteCore {
+    return new WriteCore(plan, this.#writer, {
+      mayExist: isSent && !this.isCertainlyNotApplied(),
+      isDecided: this.#isDecided,
+      refusal: this.#refusal,
+    });
+  }
+
+  addQueryReply(node: string, reply: ReplicaReply): void {
+    if (reply.outcome !== 'ok') return this.#query.fail(node);
     this.#query.succeed(node);
-    this.#queryClocksMs.set(node, clockMs);
-    this.#newestSeen = newerVersion(this.#newestSeen, version);
+    this.#queryClocksMs.set(node, reply.clockMs);
+    this.#newestSeen = newerVersion(this.#newestSeen, reply.version);
   }
 
-  /** A replica will not report its version. */
-  addVersionFailure(node: string): void {
-    this.#query.fail(node);
+  /** @param sentAtMs the local wall time at which the query was sent. */
+  queryStep(sentAtMs: number): QueryStep {
+    const outcome = this.#query.outcome();
+    if (outcome !== 'reached') return outcome === 'pending' ? 'wait' : 'fail';
+    const haveAllReplied = this.#query.received + this.#query.failed === this.plan.readable.length;
+    // A single peer with a slow clock must not block writes by replying first.
+    return haveAllReplied || !this.isClockAhead(sentAtMs) ? 'choose-version' : 'wait';
   }
 
-  queryOutcome(): QuorumOutcome {
-    return this.#query.outcome();
+  /** Whether only the local clock keeps the write from leaving the query phase. */
+  isBlockedByClock(sentAtMs: number): boolean {
+    return this.#query.outcome() === 'reached' && this.isClockAhead(sentAtMs) === true;
   }
 
-  /** Whether every replica that was asked has answered or failed. */
-  haveAllReplied(): boolean {
-    return this.#query.received + this.#query.failed === this.#plan.readable.length;
+  /** Whether the local clock is too far ahead of every peer that replied; `undefined` if none did. */
+  isClockAhead(sentAtMs: number): boolean | undefined {
+    let isAhead: true | undefined;
+    for (const node of this.plan.readable) {
+      const clockMs = this.#queryClocksMs.get(node);
+      if (node === this.#writer.node || clockMs === undefined) continue;
+      if (sentAtMs - clockMs <= clockSkewMsMax) return false;
+      isAhead = true;
+    }
+    return isAhead;
   }
 
   get versionsReceived(): number {
     return this.#query.received;
-  }
-
-  hasReportedVersion(node: string): boolean {
-    return this.#queryClocksMs.has(node);
   }
 
   /** The newest version that any replica reported. */
@@ -66,36 +127,77 @@ export class WriteCore {
     return this.#newestSeen;
   }
 
-  /** How far `sentAtMs` was ahead of the clocks of all other nodes that answered the query. */
-  aheadOfOthersMs(self: string, sentAtMs: number): number | undefined {
-    let aheadMs: number | undefined;
-    for (const node of this.#plan.readable) {
-      const clockMs = this.#queryClocksMs.get(node);
-      if (node === self || clockMs === undefined) continue;
-      aheadMs = Math.min(aheadMs ?? Number.POSITIVE_INFINITY, sentAtMs - clockMs);
+  /** An acknowledgement carries the version that the replica now holds: this write's or a newer one. */
+  addStoreReply(node: string, reply: ReplicaReply): void {
+    if (reply.outcome === 'ok' && reply.version !== undefined) {
+      this.#stores.succeed(node);
+      this.#held.set(node, reply.version);
+    } else if (reply.outcome !== 'refused') this.#stores.fail(node);
+    else if (this.#deservesResend(node, reply.reason)) this.#awaitingResend.push(node);
+    else {
+      this.#stores.fail(node);
+      this.#refused.add(node);
+      if (reply.reason === 'below-gc-threshold' || reply.reason === 'clock-ahead')
+        this.#refusal = refusalDetails[reply.reason];
     }
-    return aheadMs;
   }
 
-  /** A replica acknowledged: it now holds `version`, which is this write's or a newer one. */
-  addStored(node: string, version: Version): void {
-    this.#stores.succeed(node);
-    this.#held.set(node, version);
+  /**
+   * A bootstrapping replica refuses a record below its closed timestamp unless a quorum of the old
+   * replicas holds it. It gets one resend, once that quorum is reached.
+   */
+  #deservesResend(node: string, reason: RefusalReason): boolean {
+    const [old, next] = this.plan.quorums;
+    const isBootstrapping = next !== undefined && !old?.nodes.includes(node);
+    const isTooOld = reason === 'below-gc-threshold' || reason === 'not-now';
+    return isBootstrapping && isTooOld && !this.#resent.includes(node);
   }
 
-  /** A replica certainly did not store the write. */
-  addRefused(node: string): void {
-    this.#stores.fail(node);
-    this.#refused.add(node);
+  /** Call after each store reply, and again after each action, until it returns `wait` or `end`. */
+  storeStep(): StoreStep {
+    if (this.#awaitingResend.length > 0 && this.#isHeldByOldQuorum()) return 'resend';
+    const outcome = this.#stores.outcome();
+    if (outcome !== 'pending' && this.decide()) return outcome === 'reached' ? 'respond' : 'fail';
+    return this.acknowledged + this.failed < this.plan.writable.length ? 'wait' : 'end';
   }
 
-  /** A replica may or may not have stored the write. */
-  addUnknown(node: string): void {
-    this.#stores.fail(node);
+  #isHeldByOldQuorum(): boolean {
+    return isMet(this.plan.quorums.slice(0, 1), (node) => this.#held.has(node));
   }
 
-  storeOutcome(): QuorumOutcome {
-    return this.#stores.outcome();
+  /** Claims the write's only response. @returns `false` if the client already has one. */
+  decide(): boolean {
+    const isFirst = !this.#isDecided;
+    this.#isDecided = true;
+    return isFirst;
+  }
+
+  /** The replicas of a `resend` step. */
+  takeResends(): readonly string[] {
+    this.#resent.push(...this.#awaitingResend);
+    return this.#awaitingResend.splice(0);
+  }
+
+  /**
+   * The replicas that need a hint and have none yet, in preference order.
+   *
+   * @param among `down` leaves out the replicas that were sent the record and may still reply.
+   */
+  takeHints(among: 'down' | 'all'): readonly string[] {
+    const { replicas, writable } = this.plan;
+    const coveredCount = among === 'down' ? writable.length : this.acknowledged;
+    if (coveredCount === replicas.length || !keepsHints(this.#writer.mode)) return noNodes;
+    if (this.isCertainlyNotApplied()) return noNodes;
+    const targets = replicas.filter((node) => {
+      const isCovered = among === 'down' ? writable.includes(node) : this.#held.has(node);
+      return !isCovered && !this.#hinted.has(node);
+    });
+    for (const node of targets) this.#hinted.add(node);
+    return targets;
+  }
+
+  isHinted(node: string): boolean {
+    return this.#hinted.has(node);
   }
 
   get acknowledged(): number {
@@ -106,36 +208,45 @@ export class WriteCore {
     return this.#stores.failed;
   }
 
+  /** The last of {@link refusalDetails} that a replica gave, if any. */
+  get refusal(): string | undefined {
+    return this.#refusal;
+  }
+
   /** The version in a replica's acknowledgement; `undefined` without one. */
   heldBy(node: string): Version | undefined {
     return this.#held.get(node);
   }
 
-  /** Whether a replica refused the write, or may or may not have stored it. */
-  hasFailed(node: string): boolean {
-    return this.#stores.hasFailed(node);
+  /** @param waiting the state of a replica that has not replied. */
+  queryState(node: string, waiting: ReplicaState): ReplicaState {
+    if (!this.plan.readable.includes(node)) return 'down';
+    return this.#queryClocksMs.has(node) ? 'answered' : waiting;
+  }
+
+  /** @param waiting the state of a replica that has not replied. */
+  storeState(node: string, waiting: ReplicaState): ReplicaState {
+    if (!this.plan.writable.includes(node)) return 'down';
+    if (this.#held.has(node)) return 'answered';
+    return this.#stores.hasFailed(node) ? 'failed' : waiting;
   }
 
   /** Whether every replica refused the write, so that it exists nowhere. */
   isCertainlyNotApplied(): boolean {
-    return !this.#mayExist && this.#refused.size === this.#plan.writable.length;
+    return !this.#mayExist && this.#refused.size === this.plan.writable.length;
   }
 
   /** Whether every replica that acknowledged already held something newer than `version`. */
   isSuperseded(version: Version): boolean {
-    const holders = this.#plan.replicas.filter((node) => this.#held.has(node));
+    const holders = this.plan.replicas.filter((node) => this.#held.has(node));
     const isNewer = (node: string) => compareVersions(this.#held.get(node), version) > 0;
     return holders.length > 0 && holders.every(isNewer);
   }
 
   /** Whether no replica that acknowledged held something newer than `version`. */
   isNewest(version: Version): boolean {
-    return this.#plan.replicas.every((node) => compareVersions(this.#held.get(node), version) <= 0);
-  }
-
-  /** The replicas without the write, in preference order; none if it exists nowhere. */
-  missing(): readonly string[] {
-    if (this.isCertainlyNotApplied()) return [];
-    return this.#plan.replicas.filter((node) => !this.#held.has(node));
+    return this.plan.replicas.every((node) => compareVersions(this.#held.get(node), version) <= 0);
   }
 }
+
+const noNodes: readonly string[] = [];

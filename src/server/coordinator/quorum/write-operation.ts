@@ -1,22 +1,13 @@
 import { assert } from '../../../base/assert.ts';
 import { QuorateError, type QuorateErrorCode } from '../../../base/quorate-error.ts';
-import { keepsHints } from '../../../model/repair-mode.ts';
-import type {
-  Explanation,
-  ReplicaState,
-  WriteRequest,
-  WriteResult,
-} from '../../../model/request.ts';
+import type { Explanation, WriteRequest, WriteResult } from '../../../model/request.ts';
 import { formatVersion, type Version } from '../../../model/version.ts';
 import { expiringValue, recordBytes, type VersionedValue } from '../../../model/versioned-value.ts';
 import type { Deadline } from '../../../runtime/deadlines.ts';
-import { clockSkewMsMax } from '../../protocol/clock-monitor.ts';
-import { type NodeMap, NodeSet } from '../../protocol/node-set.ts';
-import { isMet } from '../../protocol/quorum-tally.ts';
+import type { NodeMap } from '../../protocol/node-set.ts';
 import {
   isOverdue,
   isStale,
-  type RefusalReason,
   type ReplicaReply,
   type ReplicaRequest,
 } from '../../protocol/replica-messages.ts';
@@ -29,7 +20,7 @@ import { nextWeakClock } from './write-order.ts';
 
 /**
  * Runs one put or delete in three phases: `query` the replicas' versions, `cover` the new version
- * in the write guard, and `store` the record.
+ * in the write guard, and `store` the record. {@link WriteCore} decides each step.
  *
  * The operation outlives its response until every replica has acknowledged or failed, or the
  * deadline passes. Replicas that missed the write then get hints. A request creates only one
@@ -38,21 +29,13 @@ import { nextWeakClock } from './write-order.ts';
 export class WriteOperation implements Operation {
   readonly #context: OperationContext;
   readonly #request: WriteRequest;
-  #plan: ReplicaPlan;
   #core: WriteCore;
   readonly #deadlineMs: number;
   readonly #listener: WriteListener;
   readonly #times: ResponseTimes | undefined;
-  #hinted: NodeSet;
   #phase: 'query' | 'cover' | 'store' | 'ended' = 'query';
-  #isAnswered = false;
-  /** Bootstrapping replicas that refused the record as too old and await a resend. */
-  readonly #awaitingResend: string[] = [];
-  readonly #resent: string[] = [];
-  #refusal: string | undefined;
   #deadline: Deadline<Operation> | undefined;
-  #querySentAtMs = 0;
-  #clockBaseMs = 0;
+  #querySentAtMonotonicMs = 0;
   #record: VersionedValue | undefined;
   #stored: NodeMap<ReplicaReply> | undefined;
 
@@ -64,12 +47,19 @@ export class WriteOperation implements Operation {
   ) {
     this.#context = context;
     this.#request = request;
-    this.#plan = plan;
-    this.#core = new WriteCore(plan);
-    this.#hinted = new NodeSet(plan.replicas);
+    this.#core = new WriteCore(plan, context);
     this.#deadlineMs = context.clock.monotonicMs() + request.timeoutMs;
     this.#listener = listener;
     this.#times = request.isExplained ? new ResponseTimes() : undefined;
+  }
+
+  get #plan(): ReplicaPlan {
+    return this.#core.plan;
+  }
+
+  get #sentRecord(): VersionedValue {
+    assert(this.#record !== undefined, 'a write in the store phase has a record');
+    return this.#record;
   }
 
   /** @param stored the replies of the replicas that have already stored this existing version. */
@@ -85,8 +75,7 @@ export class WriteOperation implements Operation {
   }
 
   #askVersions(): void {
-    this.#querySentAtMs = this.#context.clock.realtimeMs();
-    this.#clockBaseMs = this.#querySentAtMs - this.#context.clock.monotonicMs();
+    this.#querySentAtMonotonicMs = this.#context.clock.monotonicMs();
     const request = { operation: 'query-clock', epoch: this.#plan.ringEpoch } as const;
     for (const node of this.#plan.readable) {
       this.#ask(node, request, (reply) => {
@@ -106,12 +95,7 @@ export class WriteOperation implements Operation {
   #replan(): boolean {
     const plan = replan(this.#context, this.#plan);
     if (plan === undefined) return false;
-    const mayExist = this.#phase === 'store' && !this.#core.isCertainlyNotApplied();
-    this.#plan = plan;
-    this.#core = new WriteCore(plan, mayExist);
-    this.#hinted = new NodeSet(plan.replicas);
-    this.#awaitingResend.length = 0;
-    this.#resent.length = 0;
+    this.#core = this.#core.replanned(plan, this.#phase === 'store');
     this.#stored = undefined;
     if (this.#phase === 'query') this.#askVersions();
     else if (this.#record !== undefined) this.#send(this.#record);
@@ -149,13 +133,10 @@ export class WriteOperation implements Operation {
     if (isOverdue(reply)) return this.#onOverdue();
     if (isStale(reply) && this.#replan()) return;
     this.#times?.answered(node, this.#context.clock.monotonicMs());
-    if (reply.outcome === 'ok') this.#core.addVersion(node, reply.version, reply.clockMs);
-    else this.#core.addVersionFailure(node);
-    const outcome = this.#core.queryOutcome();
-    if (outcome === 'reached') {
-      // A single peer with a slow clock must not block writes by replying first.
-      if (this.#core.haveAllReplied() || !this.#isAheadOfAll()) this.#cover(this.#core.newestSeen);
-    } else if (outcome === 'unreachable') {
+    this.#core.addQueryReply(node, reply);
+    const step = this.#core.queryStep(this.#querySentAtMs());
+    if (step === 'choose-version') this.#cover(this.#core.newestSeen);
+    else if (step === 'fail') {
       // Requests that expired before they were sent are not replica failures.
       if (this.#isPastDeadline()) return this.#onOverdue();
       this.#fail('REPLICA_FAILURE', {
@@ -220,12 +201,12 @@ export class WriteOperation implements Operation {
     const { clock, hybridClock, clockMonitor } = this.#context;
     const realtimeMs = clock.realtimeMs();
     if (this.#plan.isLinearizable) {
-      const aheadMs = this.#aheadMs();
-      if (aheadMs === undefined) {
+      const isAhead = this.#core.isClockAhead(this.#querySentAtMs());
+      if (isAhead === undefined) {
         // No peer replied, so rely on the heartbeat samples.
         const verdict = clockMonitor.verdict({ realtimeMs, monotonicMs: clock.monotonicMs() });
         if (verdict !== 'agrees') return undefined;
-      } else if (aheadMs > clockSkewMsMax) return undefined;
+      } else if (isAhead) return undefined;
     }
     if (newestSeen !== undefined && !hybridClock.observe(newestSeen.clock, realtimeMs)) {
       return undefined;
@@ -236,16 +217,10 @@ export class WriteOperation implements Operation {
     return next === undefined ? undefined : { clock: next, node: this.#context.node };
   }
 
-  #isAheadOfAll(): boolean {
-    return (this.#aheadMs() ?? 0) > clockSkewMsMax;
-  }
-
-  /** The local clock's smallest lead over the peers that replied; `undefined` if none did. */
-  #aheadMs(): number | undefined {
+  /** The wall time at which the query was sent, allowing for any step of the clock since then. */
+  #querySentAtMs(): number {
     const { clock } = this.#context;
-    // Account for a step of the local clock since the query was sent.
-    const steppedMs = clock.realtimeMs() - clock.monotonicMs() - this.#clockBaseMs;
-    return this.#core.aheadOfOthersMs(this.#context.node, this.#querySentAtMs + steppedMs);
+    return clock.realtimeMs() - (clock.monotonicMs() - this.#querySentAtMonotonicMs);
   }
 
   #onStoreReply(node: string, reply: ReplicaReply): void {
@@ -253,73 +228,33 @@ export class WriteOperation implements Operation {
     if (isOverdue(reply)) return this.#onOverdue();
     if (isStale(reply) && this.#replan()) return;
     this.#times?.answered(node, this.#context.clock.monotonicMs());
-    if (reply.outcome === 'ok' && reply.version !== undefined) {
-      this.#core.addStored(node, reply.version);
-    } else if (reply.outcome === 'refused') {
-      if (this.#queueResend(node, reply.reason)) return;
-      this.#core.addRefused(node);
-      if (reply.reason === 'below-gc-threshold') this.#refusal = olderThanForgotten;
-      if (reply.reason === 'clock-ahead') this.#refusal = aheadOfClocks;
-    } else this.#core.addUnknown(node);
-    this.#resendIfHeld();
-    // The local replica can reject a resend synchronously, which may have ended the write.
-    if (this.#phase === 'store') this.#settle();
-  }
-
-  /**
-   * A bootstrapping replica refuses a record below its closed timestamp unless a quorum of old
-   * replicas holds it. This queues one resend for when that quorum is reached.
-   *
-   * @returns whether the resend was queued.
-   */
-  #queueResend(node: string, reason: RefusalReason): boolean {
-    const [old, next] = this.#plan.quorums;
-    const isTooOld = reason === 'below-gc-threshold' || reason === 'not-now';
-    const mayWait =
-      next !== undefined && !old?.nodes.includes(node) && !this.#resent.includes(node);
-    if (!isTooOld || !mayWait) return false;
-    this.#awaitingResend.push(node);
-    this.#resendIfHeld();
-    return true;
-  }
-
-  #resendIfHeld(): void {
-    const [old] = this.#plan.quorums;
-    if (this.#awaitingResend.length === 0 || old === undefined || this.#record === undefined)
-      return;
-    if (!isMet([old], (node) => this.#core.heldBy(node) !== undefined)) return;
-    const { key, ringEpoch: epoch } = this.#plan;
-    const request = {
-      operation: 'replicate',
-      epoch,
-      key,
-      record: this.#record,
-      isHeld: true,
-    } as const;
-    for (const node of this.#awaitingResend.splice(0)) {
-      this.#resent.push(node);
-      this.#ask(node, request, (reply) => this.#onStoreReply(node, reply));
-    }
-  }
-
-  #settle(): void {
-    if (!this.#isAnswered) {
-      const outcome = this.#core.storeOutcome();
-      if (outcome === 'reached') {
-        this.#hintDown();
-        this.#respond();
-      } else if (outcome === 'unreachable') {
-        this.#isAnswered = true;
-        const isTooLate = this.#isPastDeadline() && !this.#core.isCertainlyNotApplied();
-        const code = isTooLate ? 'WRITE_TIMEOUT' : 'REPLICA_FAILURE';
-        this.#listener.onError(
-          this.#storeError(code, isTooLate ? {} : { failed: this.#core.failed }),
-        );
+    this.#core.addStoreReply(node, reply);
+    // A replica can reply to a resend synchronously, which may end or replan the write.
+    while (this.#phase === 'store') {
+      const step = this.#core.storeStep();
+      if (step === 'wait') return;
+      if (step === 'resend') this.#resend();
+      else if (step === 'respond') this.#respond();
+      else if (step === 'fail') this.#failStore();
+      else {
+        this.#hint('all');
+        this.#end();
       }
     }
-    if (this.#core.acknowledged + this.#core.failed < this.#plan.writable.length) return;
-    this.#hintMissing(() => true);
-    this.#end();
+  }
+
+  #resend(): void {
+    const { key, ringEpoch: epoch } = this.#plan;
+    const record = this.#sentRecord;
+    const request = { operation: 'replicate', epoch, key, record, isHeld: true } as const;
+    for (const node of this.#core.takeResends())
+      this.#ask(node, request, (reply) => this.#onStoreReply(node, reply));
+  }
+
+  #failStore(): void {
+    const isTooLate = this.#isPastDeadline() && !this.#core.isCertainlyNotApplied();
+    if (isTooLate) this.#reportStoreError('WRITE_TIMEOUT', {});
+    else this.#reportStoreError('REPLICA_FAILURE', { failed: this.#core.failed });
   }
 
   /**
@@ -335,15 +270,13 @@ export class WriteOperation implements Operation {
   #onOverdue(): void {
     if (this.#phase === 'ended') return;
     if (this.#phase !== 'store') {
-      const isHeldByClock = this.#phase === 'query' && this.#core.queryOutcome() === 'reached';
-      this.#fail(isHeldByClock && this.#isAheadOfAll() ? 'CLOCK_SKEW' : 'WRITE_TIMEOUT', {});
+      const isSkewed =
+        this.#phase === 'query' && this.#core.isBlockedByClock(this.#querySentAtMs());
+      this.#fail(isSkewed ? 'CLOCK_SKEW' : 'WRITE_TIMEOUT', {});
       return;
     }
-    this.#hintMissing(() => true);
-    if (!this.#isAnswered) {
-      this.#isAnswered = true;
-      this.#listener.onError(this.#storeError('WRITE_TIMEOUT', {}));
-    }
+    this.#hint('all');
+    if (this.#core.decide()) this.#reportStoreError('WRITE_TIMEOUT', {});
     this.#end();
   }
 
@@ -360,9 +293,8 @@ export class WriteOperation implements Operation {
   /** Fails before anything was stored. */
   #fail(code: QuorateErrorCode, details: Record<string, number | boolean>): void {
     this.#end();
-    this.#isAnswered = true;
     const waiting = code === 'WRITE_TIMEOUT' ? 'timed-out' : 'pending';
-    const stateOf = (node: string) => this.#queryState(node, waiting);
+    const stateOf = (node: string) => this.#core.queryState(node, waiting);
     this.#listener.onError(
       new QuorateError(code, {
         required: this.#plan.required,
@@ -374,49 +306,29 @@ export class WriteOperation implements Operation {
     );
   }
 
-  #storeError(code: QuorateErrorCode, details: Record<string, number>): QuorateError {
-    const state = code === 'WRITE_TIMEOUT' ? 'timed-out' : 'pending';
-    return new QuorateError(code, {
-      required: this.#plan.required,
-      received: this.#core.acknowledged,
-      ...details,
-      ...(this.#refusal && { reason: this.#refusal }),
-      mayHaveApplied: !this.#core.isCertainlyNotApplied(),
-      replicas: describeReplicas(this.#plan, (node) => this.#storeState(node, state)),
-    });
+  #reportStoreError(code: QuorateErrorCode, details: Record<string, number>): void {
+    const core = this.#core;
+    const waiting = code === 'WRITE_TIMEOUT' ? 'timed-out' : 'pending';
+    this.#listener.onError(
+      new QuorateError(code, {
+        required: this.#plan.required,
+        received: core.acknowledged,
+        ...details,
+        ...(core.refusal && { reason: core.refusal }),
+        mayHaveApplied: !core.isCertainlyNotApplied(),
+        replicas: describeReplicas(this.#plan, (node) => core.storeState(node, waiting)),
+      }),
+    );
   }
 
-  #queryState(node: string, waiting: ReplicaState): ReplicaState {
-    if (!this.#plan.readable.includes(node)) return 'down';
-    return this.#core.hasReportedVersion(node) ? 'answered' : waiting;
-  }
-
-  #storeState(node: string, waiting: ReplicaState): ReplicaState {
-    if (!this.#plan.writable.includes(node)) return 'down';
-    if (this.#core.heldBy(node) !== undefined) return 'answered';
-    return this.#core.hasFailed(node) ? 'failed' : waiting;
-  }
-
-  /** Keeps hints for the replicas that were down from the start. */
-  #hintDown(): void {
-    const { replicas, writable } = this.#plan;
-    if (writable.length < replicas.length) this.#hintMissing((node) => !writable.includes(node));
-  }
-
-  #hintMissing(isWanted: (node: string) => boolean): void {
-    if (this.#record === undefined || !keepsHints(this.#context.mode)) return;
-    if (this.#core.acknowledged === this.#plan.replicas.length) return;
-    for (const node of this.#core.missing()) {
-      if (this.#hinted.has(node) || !isWanted(node)) continue;
-      this.#hinted.add(node);
-      this.#context.hints.keep(node, this.#plan.key, this.#record);
-    }
+  #hint(among: 'down' | 'all'): void {
+    for (const node of this.#core.takeHints(among))
+      this.#context.hints.keep(node, this.#plan.key, this.#sentRecord);
   }
 
   #respond(): void {
-    this.#isAnswered = true;
-    assert(this.#record !== undefined, 'an acknowledged write has a record');
-    const { version } = this.#record;
+    this.#hint('down');
+    const { version } = this.#sentRecord;
     const explanation = this.#times && this.#explain(version, this.#times);
     this.#listener.onResult({ version, explanation }, this.#core.isNewest(version));
   }
@@ -431,22 +343,18 @@ export class WriteOperation implements Operation {
       received: this.#core.acknowledged,
       replicas: this.#plan.replicas.map((node) => ({
         node,
-        state: this.#storeState(node, 'pending'),
-        isHinted: this.#hinted.has(node),
+        state: this.#core.storeState(node, 'pending'),
+        isHinted: this.#core.isHinted(node),
         version: formatVersion(this.#core.heldBy(node)),
         milliseconds: times.tookMs(node),
       })),
       writeBacks: 0,
       repairsStarted: 0,
-      hintsStarted: this.#hinted.size,
+      hintsStarted: this.#plan.replicas.filter((node) => this.#core.isHinted(node)).length,
       isSuperseded: this.#core.isSuperseded(version),
     };
   }
 }
-
-/** Why replicas refused a version: the `reason` in the details of the error. */
-export const olderThanForgotten = 'below the tombstone GC threshold';
-export const aheadOfClocks = 'ahead of the clocks of the replicas';
 
 /** Receives the outcome of a write. */
 interface WriteListener {
