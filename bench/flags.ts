@@ -2,8 +2,8 @@ import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { QuorateError } from '../src/base/quorate-error.ts';
 import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { parseChoice } from '../src/model/choices.ts';
+import type { Intensity, OpenIntensity } from './get-put-plan.ts';
 import { unaryInFlightMax } from './load-clients.ts';
-import type { Intensity, OpenIntensity } from './own-plan.ts';
 
 /** Readers of the benchmarks' flags. All throw QuorateError CONFIGURATION. */
 

@@ -7,11 +7,11 @@ import { NodeClient } from '../src/client/transport/node-client.ts';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
 import { readNumbers } from './flags.ts';
+import { operationsOf, planOwn, resultsOf } from './get-put-plan.ts';
+import { measureOwn, type OwnScope } from './get-put-run.ts';
 import { formatGrowth, type GrowthRow, type GrowthSize, planGrowth } from './growth-plan.ts';
 import { runMain } from './main.ts';
 import { usageOf } from './node-usage.ts';
-import { measureOwn, type OwnScope } from './own-clusters.ts';
-import { operationsOf, planOwn, resultsOf } from './own-plan.ts';
 import { type OwnCluster, withServers } from './servers.ts';
 
 /** How many calls the typed client keeps open. */

@@ -1,6 +1,6 @@
 import { type Column, layOut } from '../src/cli/bench/columns.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
-import type { OwnResult } from './own-plan.ts';
+import type { OwnResult } from './get-put-plan.ts';
 
 /** One configuration of the scaling benchmark, which varies one dimension at a time. */
 export interface GrowthSize {

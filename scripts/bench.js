@@ -1,14 +1,14 @@
 /**
  * `npm run bench` and `npm run bench:*`: builds the checkout and runs a benchmark. For its options:
  *
- *   node scripts/bench.js own --help
+ *   node scripts/bench.js get-put --help
  */
 import { prepare } from './prepare.js';
 import { fail } from './process.js';
 
 const [name] = process.argv.splice(2, 1);
 const names = [
-  'own',
+  'get-put',
   'backup',
   'compare',
   'growth',

@@ -1,8 +1,6 @@
 /** The benchmark measurement loop: phase order and aggregation of samples. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type Figures, measure } from '../../bench/measure.ts';
-import { median, medianOf } from '../../bench/median.ts';
 import {
   type Intensity,
   type OwnPhase,
@@ -10,7 +8,9 @@ import {
   paceOf,
   planOwn,
   resultsOf,
-} from '../../bench/own-plan.ts';
+} from '../../bench/get-put-plan.ts';
+import { type Figures, measure } from '../../bench/measure.ts';
+import { median, medianOf } from '../../bench/median.ts';
 
 const operations = operationsOf({
   levels: ['ONE', 'QUORUM'],

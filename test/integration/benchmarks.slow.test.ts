@@ -28,7 +28,7 @@ describe('npm run bench', () => {
         readonly wrong: number;
         readonly unsent: number;
       }[];
-    }>('own', [...brief, ...load, '--read-share', '0.5', '--distribution', 'zipf']);
+    }>('get-put', [...brief, ...load, '--read-share', '0.5', '--distribution', 'zipf']);
     const names = results.map(({ operation }) => operation);
     const round = ['echo', '50% get QUORUM', '50% get QUORUM, on disk'];
     assert.deepEqual(names, [...round, ...round, ...round]);
@@ -46,7 +46,7 @@ describe('npm run bench', () => {
   });
 
   it('stops all its processes on Ctrl-C', async () => {
-    const bench = spawn(process.execPath, [mainOf('own'), '--seconds', '30'], {
+    const bench = spawn(process.execPath, [mainOf('get-put'), '--seconds', '30'], {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     await once(bench.stderr, 'data');

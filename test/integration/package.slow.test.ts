@@ -120,7 +120,7 @@ describe('the package', () => {
 
   it('ships exactly the benchmark modules that `quorate bench` runs', () => {
     const bench = join(library, 'dist', 'bench');
-    const needed = ['own-main.js', 'load-main.js', 'echo-main.js']
+    const needed = ['get-put-main.js', 'load-main.js', 'echo-main.js']
       .flatMap((entry) => importsOf(join(bench, entry)).files)
       .map((file) => relative(bench, file))
       .filter((file) => !file.startsWith('..'));

@@ -8,7 +8,7 @@ import type { Flag, ValuesOf } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { credentialFlags, kebab, optional, toggle } from '../framework/flags.ts';
 
-const runnerUrl = new URL('../../../bench/own-main.js', import.meta.url);
+const runnerUrl = new URL('../../../bench/get-put-main.js', import.meta.url);
 
 /** Settings such as `QUORATE_MODE` are meant for other commands, so only typed flags count. */
 function typedOnly<Value>(flag: Flag<Value>): Flag<Value | undefined> {

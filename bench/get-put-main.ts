@@ -10,11 +10,11 @@ import { say } from '../src/cli/framework/terminal.ts';
 import { consistencyLevels, parseMode } from '../src/model/choices.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
 import { readChoice, readChoices, readIntensities } from './flags.ts';
+import { type OwnResult, operationsOf, planOwn, resultsOf } from './get-put-plan.ts';
+import { measureOwn, type OwnScope } from './get-put-run.ts';
 import { distributions } from './key-choice.ts';
 import { paths } from './load-clients.ts';
 import { runMain } from './main.ts';
-import { measureOwn, type OwnScope } from './own-clusters.ts';
-import { type OwnResult, operationsOf, planOwn, resultsOf } from './own-plan.ts';
 import { discoverNodes } from './running-cluster.ts';
 import { places, withServers } from './servers.ts';
 

@@ -1,11 +1,11 @@
 import { QuorateError } from '../src/base/quorate-error.ts';
 import type { Clock } from '../src/runtime/clock.ts';
+import { describePhase, type Operation, type OwnPhase, paceOf } from './get-put-plan.ts';
 import type { Distribution } from './key-choice.ts';
 import { killFiguresOf } from './kill-figures.ts';
 import type { paths, Subject } from './load-clients.ts';
 import { Loader } from './loader.ts';
 import { type Figures, figuresOfThreads, measure, type Row, type Sample } from './measure.ts';
-import { describePhase, type Operation, type OwnPhase, paceOf } from './own-plan.ts';
 import type { Servers } from './servers.ts';
 
 /** How load is put on clusters started for the benchmark. */
