@@ -18,8 +18,8 @@ import {
   stepsToRun,
   summarizeSteps,
 } from './backup-plan.ts';
-import { type BuildCluster, requireBuild, startBuild, thisBuild } from './build-cluster.ts';
-import { parseFlags, readChoices, readNumbers } from './flags.ts';
+import { type Cluster, requireBuild, startCluster, thisBuild } from './cluster.ts';
+import { readChoices, readNumbers } from './flags.ts';
 import { runMain } from './main.ts';
 import { usageOf } from './node-usage.ts';
 import { type RunScope, withRunScope } from './run-scope.ts';
@@ -29,7 +29,7 @@ const help = `npm run bench:backup -- [options]: measures import and export on t
 For each size it imports a CSV file, exports the cluster, verifies the export and restores it into a
 new cluster. Values have 100 bytes, and the CLI has a 256 MB heap. Memory is peak anonymous RSS.
 
-  --keys N[,N]    the sizes; 100000,1000000
+  --keys N[,N]    numbers of keys; 100000,1000000
   --steps A,B     ${stepNames.join(', ')}; all of these. A step that only produces the
                   input of a chosen step runs as rarely as possible and is not reported.
   --rounds N      measurements per row, each on new clusters; 1
@@ -40,8 +40,8 @@ Builds take turns, in reverse order every second round. Figures are medians over
 "× baseline" is the speed relative to the first baseline, taken within each round.
 `;
 
-/** One build's turn in a round. */
-interface Turn extends Pick<StepSample, 'keys' | 'build' | 'round'> {
+/** The run of one build in one round. */
+interface BuildRun extends Pick<StepSample, 'keys' | 'build' | 'round'> {
   readonly csv: string;
   readonly backup: string;
 }
@@ -64,16 +64,15 @@ const countFields = { import: 'written', export: undefined, verify: 'records', r
 const valueBytes = 100;
 const sampleEveryMs = 100;
 
-await runMain(process.argv.includes('--help') ? help : undefined, async (signal) => {
-  const { values } = parseFlags({
-    options: {
-      keys: { type: 'string', default: '100000,1000000' },
-      steps: { type: 'string', default: stepNames.join(',') },
-      rounds: { type: 'string', default: '1' },
-      baseline: { type: 'string', multiple: true },
-      json: { type: 'boolean' },
-    },
-  });
+const options = {
+  keys: { type: 'string', default: '100000,1000000' },
+  steps: { type: 'string', default: stepNames.join(',') },
+  rounds: { type: 'string', default: '1' },
+  baseline: { type: 'string', multiple: true },
+  json: { type: 'boolean' },
+} as const;
+
+await runMain(help, options, async (values, { signal }) => {
   const sizes = readNumbers(values.keys, '--keys', 100_000_000);
   const chosen = readChoices(values.steps, stepNames, '--steps');
   const rounds = readWholeNumber(values.rounds, '--rounds', 1, 20);
@@ -83,13 +82,13 @@ await runMain(process.argv.includes('--help') ? help : undefined, async (signal)
   const measureSize = async ({ folder }: RunScope, keys: number) => {
     const csv = join(folder, 'data.csv');
     await pipeline(csvLines(keys), createWriteStream(csv), { signal });
-    const turns = builds.map((build) => {
+    const runs = builds.map((build) => {
       const backup = join(mkdtempSync(join(folder, 'export-')), 'backup.ndjson');
       return { keys, build, csv, backup };
     });
     for (let round = 1; round <= rounds; round++) {
-      for (const turn of round % 2 === 0 ? [...turns].reverse() : turns) {
-        samples.push(...(await measureTurn({ ...turn, round }, chosen, signal)));
+      for (const run of round % 2 === 0 ? [...runs].reverse() : runs) {
+        samples.push(...(await measureBuild({ ...run, round }, chosen, signal)));
       }
     }
   };
@@ -103,13 +102,13 @@ await runMain(process.argv.includes('--help') ? help : undefined, async (signal)
   return values.json ? JSON.stringify(results) : formatTable(head, rows);
 });
 
-async function measureTurn(
-  turn: Turn,
+async function measureBuild(
+  run: BuildRun,
   chosen: readonly StepName[],
   signal: AbortSignal,
 ): Promise<readonly StepSample[]> {
-  const steps = stepsToRun(chosen, existsSync(turn.backup));
-  if (steps.includes('export')) rmSync(turn.backup, { force: true });
+  const steps = stepsToRun(chosen, existsSync(run.backup));
+  if (steps.includes('export')) rmSync(run.backup, { force: true });
   const stepsByCluster = [
     steps.filter((step) => step !== 'restore'),
     steps.filter((step) => step === 'restore'),
@@ -117,8 +116,8 @@ async function measureTurn(
   const samples: StepSample[] = [];
   for (const group of stepsByCluster.filter(({ length }) => length > 0)) {
     await withRunScope(signal, async (scope) => {
-      const cluster = await startBuild(scope, { directory: turn.build, nodes: 3, flags: '' });
-      for (const step of group) samples.push(await measureStep(scope, cluster, turn, step));
+      const cluster = await startCluster(scope, { build: run.build, nodes: 3 });
+      for (const step of group) samples.push(await measureStep(scope, cluster, run, step));
     });
   }
   return samples.filter(({ step }) => chosen.includes(step));
@@ -126,38 +125,38 @@ async function measureTurn(
 
 async function measureStep(
   { clock, signal }: RunScope,
-  cluster: BuildCluster,
-  { keys, build, round, csv, backup }: Turn,
+  cluster: Cluster,
+  { keys, build, round, csv, backup }: BuildRun,
   step: StepName,
 ): Promise<StepSample> {
-  const words = {
+  const command = {
     import: ['import', csv],
     export: ['export', backup],
     verify: ['import', backup, '--verify'],
     restore: ['import', backup],
   }[step];
-  const counted = countFields[step];
-  const flags = ['-s', cluster.addresses.join(), ...(counted ? ['-o', 'json'] : [])];
-  const args = ['--max-old-space-size=256', requireBuild(build), ...words, ...flags];
-  const what = `${step} of ${keys} keys with ${nameOf(build)}`;
-  say(`bench: round ${round}: ${what}`);
+  const countField = countFields[step];
+  const flags = ['-s', cluster.addresses.join(), ...(countField ? ['-o', 'json'] : [])];
+  const args = ['--max-old-space-size=256', requireBuild(build), ...command, ...flags];
+  const label = `${step} of ${keys} keys with ${nameOf(build)}`;
+  say(`bench: round ${round}: ${label}`);
   const serverCpuMs = () => usageOf(cluster.pids())?.cpuMs ?? Number.NaN;
   const [startCpuMs, startMs] = [serverCpuMs(), clock.monotonicMs()];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], signal });
   const peak = { cliBytes: 0, nodeBytes: 0 };
   const sample = (): void => {
-    peak.cliBytes = Math.max(peak.cliBytes, usageOf([child.pid ?? 0])?.ownBytes || 0);
-    peak.nodeBytes = Math.max(peak.nodeBytes, usageOf(cluster.pids())?.ownBytes || 0);
+    peak.cliBytes = Math.max(peak.cliBytes, usageOf([child.pid ?? 0])?.privateBytes || 0);
+    peak.nodeBytes = Math.max(peak.nodeBytes, usageOf(cluster.pids())?.privateBytes || 0);
     timer = clock.schedule(sampleEveryMs, sample);
   };
   let timer = clock.schedule(sampleEveryMs, sample);
   const [output, [code]] = await Promise.all([text(child.stdout), once(child, 'exit')]).finally(
     () => timer.cancel(),
   );
-  // The export also holds the key that `startBuild` writes. A restore keeps its newer value.
+  // The export also holds the `ready` key. A restore skips it, because the new cluster's is newer.
   const expected = step === 'verify' ? keys + 1 : keys;
-  if (code !== 0 || (counted && JSON.parse(output)[counted] !== expected)) {
-    throw new QuorateError('INTERNAL', {}, `${what} exited with ${code}: ${output}`);
+  if (code !== 0 || (countField && JSON.parse(output)[countField] !== expected)) {
+    throw new QuorateError('INTERNAL', {}, `${label} exited with ${code}: ${output}`);
   }
   const seconds = (clock.monotonicMs() - startMs) / 1_000;
   const serverCpuSeconds = (serverCpuMs() - startCpuMs) / 1_000;

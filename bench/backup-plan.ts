@@ -12,7 +12,7 @@ export interface StepSample {
   readonly build: string;
   readonly round: number;
   readonly seconds: number;
-  /** Processor time of all nodes and their workers. */
+  /** CPU time of all nodes and their workers. */
   readonly serverCpuSeconds: number;
   readonly cliBytes: number;
   readonly nodeBytes: number;
@@ -46,19 +46,19 @@ export function summarizeSteps(
     );
   return rows.map(({ step, keys, build }) => {
     const ofStep = samples.filter((sample) => sample.step === step && sample.keys === keys);
-    const own = ofStep.filter((sample) => sample.build === build);
-    const ratios = own.map(({ round, seconds }) => {
+    const ofBuild = ofStep.filter((sample) => sample.build === build);
+    const ratios = ofBuild.map(({ round, seconds }) => {
       const other = ofStep.find((sample) => sample.build === baseline && sample.round === round);
       return other && other.seconds / seconds;
     });
-    const runs = own.map(({ seconds }) => seconds);
+    const runs = ofBuild.map(({ seconds }) => seconds);
     return {
       ...{ step, keys, build, runs },
       seconds: median(runs),
       ratio: build === baseline ? undefined : medianOf(ratios),
-      serverCpuSeconds: median(own.map(({ serverCpuSeconds }) => serverCpuSeconds)),
-      cliBytes: median(own.map(({ cliBytes }) => cliBytes)),
-      nodeBytes: median(own.map(({ nodeBytes }) => nodeBytes)),
+      serverCpuSeconds: median(ofBuild.map(({ serverCpuSeconds }) => serverCpuSeconds)),
+      cliBytes: median(ofBuild.map(({ cliBytes }) => cliBytes)),
+      nodeBytes: median(ofBuild.map(({ nodeBytes }) => nodeBytes)),
     };
   });
 }

@@ -5,12 +5,12 @@ import type { RunScope } from './run-scope.ts';
 
 /** Paths of PEM files. Node and client files hold a key, a certificate and the CA certificate. */
 export interface Certificates {
-  readonly authority: string;
+  readonly ca: string;
   readonly client: string;
   readonly node: (index: number) => string;
 }
 
-/** Issues what `quorate certificates` would for the nodes `n0`, `n1`... etcd accepts the same files. */
+/** Issues certificates for one client and for the nodes `n0`, `n1` and so on. etcd uses them too. */
 export function issueCertificates(scope: RunScope, nodes: number): Certificates {
   const folder = new CertificateFolder(scope, join(scope.folder, 'certificates'), 'quorate');
   folder.complete(
@@ -18,7 +18,7 @@ export function issueCertificates(scope: RunScope, nodes: number): Certificates 
     ['bench'],
   );
   return {
-    authority: folder.pathOf('authority', ''),
+    ca: folder.pathOf('authority', ''),
     client: folder.pathOf('user', 'bench'),
     node: (index) => folder.pathOf('node', `n${index}`),
   };

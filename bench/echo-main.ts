@@ -15,7 +15,7 @@ const [port, valueBytes] = process.argv.slice(2).map(Number);
 const response: GetResponse = {
   found: true,
   valueForm: { $case: 'value', value: 'v'.repeat(valueBytes ?? 0) },
-  version: '0019a7b2c3d4e5f6@replica0',
+  version: '0019a7b2c3d4e5f6@n0',
   writeTime: { seconds: 1_700_000_000n, nanos: 123_000_000 },
   expireTime: undefined,
   explanation: undefined,
@@ -29,8 +29,8 @@ const { get } = KeyValueServiceService;
 server.addService(
   { get },
   {
-    get: (_call: unknown, answer: (error: null, response: GetResponse) => void) =>
-      answer(null, response),
+    get: (_call: unknown, respond: (error: null, response: GetResponse) => void) =>
+      respond(null, response),
   },
 );
 // Exit with the parent process, even if the parent is killed.

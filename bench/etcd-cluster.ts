@@ -4,9 +4,9 @@ import { type Clock, sleep } from '../src/runtime/clock.ts';
 import type { Certificates } from './certificates.ts';
 import { freePorts, host } from './free-ports.ts';
 
-/** Nodes of the `etcd` on the path, with default settings, each with its own directory. */
+/** A local cluster of the `etcd` on `PATH`, with default settings. */
 export interface EtcdCluster {
-  /** The leader, as `host:port`: requests to it pass through no other node. */
+  /** The leader at startup, as `host:port`. */
   readonly leader: string;
   /** All nodes, as `host:port`. */
   readonly addresses: readonly string[];
@@ -24,7 +24,7 @@ const quotaBytes = 8 * 2 ** 30;
 export async function startEtcd(
   clock: Clock,
   folder: string,
-  nodes = 3,
+  nodes: number,
   certificates?: Certificates,
 ): Promise<EtcdCluster | string> {
   const ports = await freePorts(3 * nodes);
@@ -40,30 +40,30 @@ export async function startEtcd(
     if (certificates) args.push(...tlsArgsOf(certificates, index, httpUrlOf(index)));
     const child = spawn('etcd', args, {
       stdio: 'ignore',
-      // Ctrl-C is meant for the bench, which stops the servers itself.
+      // Ctrl-C must reach only the benchmark, which then stops its servers.
       detached: true,
     });
     running.add(child);
     return new Promise<void>((resolve) => {
-      const end = (why: string) => {
+      const end = (reason: string) => {
         running.delete(child);
-        failure ??= why;
+        failure ??= reason;
         resolve();
       };
       child.once('error', (error) =>
         end(error.message.includes('ENOENT') ? 'etcd is not installed' : error.message),
       );
-      child.once('exit', (code) => end(`${name} ended with exit code ${code}`));
+      child.once('exit', (code) => end(`${name} exited with code ${code}`));
     });
   });
   const stop = async () => {
     for (const child of running) child.kill('SIGKILL');
     await Promise.all(exits);
   };
-  const untilMs = clock.monotonicMs() + startMsMax;
-  while (failure === undefined && clock.monotonicMs() < untilMs) {
+  const deadlineMs = clock.monotonicMs() + startMsMax;
+  while (failure === undefined && clock.monotonicMs() < deadlineMs) {
     const states = await Promise.all(names.map((_name, index) => stateOf(httpUrlOf(index))));
-    const leader = states.findIndex((state) => state?.leads);
+    const leader = states.findIndex((state) => state?.isLeader);
     if (leader !== -1 && !states.includes(undefined)) {
       const pids = () => [...running].flatMap(({ pid }) => pid ?? []);
       const version = states[leader]?.version ?? '';
@@ -91,12 +91,12 @@ function argsOf(name: string, client: string, peer: string, cluster: string, fol
 }
 
 /** Mutual TLS on the client and peer ports. */
-function tlsArgsOf({ node, authority }: Certificates, index: number, httpUrl: string) {
+function tlsArgsOf({ node, ca }: Certificates, index: number, httpUrl: string) {
   return [
     ...['--', '--peer-'].flatMap((prefix) => [
       `${prefix}cert-file=${node(index)}`,
       `${prefix}key-file=${node(index)}`,
-      `${prefix}trusted-ca-file=${authority}`,
+      `${prefix}trusted-ca-file=${ca}`,
       `${prefix}client-cert-auth`,
     ]),
     // On a TLS port shared with HTTP, etcd would serve gRPC through Go's slower HTTP server.
@@ -119,7 +119,7 @@ async function stateOf(url: string) {
       version?: string;
     };
     if (leader === undefined || leader === '0') return undefined;
-    return { leads: leader === header?.member_id, version };
+    return { isLeader: leader === header?.member_id, version };
   } catch {
     return undefined;
   }

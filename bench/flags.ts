@@ -1,5 +1,4 @@
-import { type ParseArgsConfig, parseArgs } from 'node:util';
-import { QuorateError } from '../src/base/quorate-error.ts';
+import { usageError } from '../src/cli/framework/exit-code.ts';
 import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { parseChoice } from '../src/model/choices.ts';
 import type { Intensity, OpenIntensity } from './get-put-plan.ts';
@@ -13,27 +12,16 @@ const rateMax = 1_000_000;
 const percentMax = 1_000;
 const numbersMax = 8;
 
-/** Parses the command line, reporting an unknown or incomplete flag as a usage error. */
-export function parseFlags<Config extends ParseArgsConfig>(
-  config: Config,
-): ReturnType<typeof parseArgs<Config>> {
-  try {
-    return parseArgs(config);
-  } catch (error: unknown) {
-    throw refused(error instanceof Error ? error.message : String(error));
-  }
-}
-
 /** Reads comma-separated words from a closed list. */
 export function readChoices<Word extends string>(
   given: string,
   words: readonly Word[],
   flag: string,
 ): readonly Word[] {
-  return different(given.split(',').map((word) => readChoice(word, words, flag)));
+  return distinct(given.split(',').map((word) => readChoice(word, words, flag)));
 }
 
-/** Reads one such word. */
+/** Reads one word from a closed list. */
 export function readChoice<Word extends string>(
   given: string,
   words: readonly Word[],
@@ -49,14 +37,16 @@ export function readNumbers(given: string, flag: string, max: number): readonly 
 
 /** Parses rates, given as calls per second or as percentages of peak throughput. */
 export function readRates(given: string): readonly OpenIntensity[] {
-  return partsOf(given, '--rate').map((part) =>
-    part.endsWith('%')
-      ? {
-          kind: 'share',
-          ofClosed: readWholeNumber(part.slice(0, -1), '--rate', 1, percentMax) / 100,
-        }
-      : { kind: 'open', perSecond: readWholeNumber(part, '--rate', 1, rateMax) },
-  );
+  return partsOf(given, '--rate').map(readRate);
+}
+
+/** Parses one rate. */
+export function readRate(given: string): OpenIntensity {
+  if (!given.endsWith('%')) {
+    return { kind: 'open', perSecond: readWholeNumber(given, '--rate', 1, rateMax) };
+  }
+  const percent = readWholeNumber(given.slice(0, -1), '--rate', 1, percentMax);
+  return { kind: 'share', ofPeak: percent / 100 };
 }
 
 /** Parses the load intensities, in the order in which they run. */
@@ -68,14 +58,14 @@ export function readIntensities(given: {
   const rates = given.rate === undefined ? [] : readRates(given.rate);
   const isRelative = rates.some(({ kind }) => kind === 'share');
   if (rates.length > 0 && given.inFlight !== undefined && !isRelative) {
-    throw refused('--rate and --in-flight both set the load: give only one of them');
+    throw usageError('--rate and --in-flight both set the load: give only one of them');
   }
   if (rates.length > 0 && !isRelative) return rates;
   const closed = readNumbers(given.inFlight ?? inFlightDefault, '--in-flight', inFlightMax);
-  const most = Math.max(...closed);
-  if (given.path === 'unary' && most > unaryInFlightMax) {
-    throw refused(
-      `--in-flight ${most} is more than the ${unaryInFlightMax} that a connection carries: use more --connections, or --path pipelined`,
+  const highest = Math.max(...closed);
+  if (given.path === 'unary' && highest > unaryInFlightMax) {
+    throw usageError(
+      `--in-flight ${highest} exceeds the limit of ${unaryInFlightMax} unary calls per connection: use more --connections, or --path pipelined`,
     );
   }
   return [...closed.map((inFlight) => ({ kind: 'closed', inFlight }) as const), ...rates];
@@ -102,15 +92,11 @@ export function parseVariant(given: string): {
 }
 
 function partsOf(given: string, flag: string): readonly string[] {
-  const parts = different(given.split(','));
+  const parts = distinct(given.split(','));
   if (parts.length <= numbersMax) return parts;
-  throw refused(`${flag} ${given} has too many numbers: give ${numbersMax} at most`);
+  throw usageError(`${flag} ${given} has too many numbers: give ${numbersMax} at highest`);
 }
 
-function different<Item>(items: readonly Item[]): readonly Item[] {
+function distinct<Item>(items: readonly Item[]): readonly Item[] {
   return [...new Set(items)];
-}
-
-function refused(message: string): QuorateError {
-  return new QuorateError('CONFIGURATION', {}, message);
 }

@@ -1,4 +1,5 @@
 import type { ConsistencyLevel } from '../src/model/choices.ts';
+import type { Storage } from './cluster.ts';
 import {
   callsPerSecond,
   type Row,
@@ -8,7 +9,6 @@ import {
   summarize,
 } from './measure.ts';
 import { medianOf } from './median.ts';
-import type { Place } from './servers.ts';
 
 /** An operation that `npm run bench` measures. */
 export type Operation =
@@ -20,26 +20,31 @@ export type Operation =
       readonly level: ConsistencyLevel;
       /** The share of calls that read; the others write. */
       readonly readShare: number;
-      readonly place: Place | 'running';
+      readonly cluster: Storage | 'running';
     };
 
-interface Scope {
+interface OperationOptions {
   readonly levels: readonly ConsistencyLevel[];
   /** The share of gets when they are mixed with puts; `undefined` measures both separately. */
   readonly readShare: number | undefined;
-  readonly places: readonly (Place | 'running')[];
-  /** Whether the bare echo is measured too. */
+  readonly clusters: readonly (Storage | 'running')[];
+  /** Whether the echo server is measured too. */
   readonly echo: boolean;
 }
 
 /** Lists the optional echo baseline, then each operation in memory followed by on disk. */
-export function operationsOf({ levels, readShare, places, echo }: Scope): readonly Operation[] {
+export function operationsOf({
+  levels,
+  readShare,
+  clusters,
+  echo,
+}: OperationOptions): readonly Operation[] {
   const shares = readShare === undefined ? [1, 0] : [readShare];
   const operations = shares.flatMap((share) =>
     levels.flatMap((level) =>
-      places.map((place) => {
-        const name = `${describeShare(share)} ${level}${place === 'disk' ? ', on disk' : ''}`;
-        return { kind: 'cluster', name, level, readShare: share, place } as const;
+      clusters.map((cluster) => {
+        const name = `${describeShare(share)} ${level}${cluster === 'disk' ? ', on disk' : ''}`;
+        return { kind: 'cluster', name, level, readShare: share, cluster } as const;
       }),
     ),
   );
@@ -51,75 +56,77 @@ function describeShare(share: number): string {
   return share === 0 ? 'put' : `${Math.round(share * 100)}% get`;
 }
 
-/** How hard to load: callers per connection, or calls per second. */
+/** The offered load: concurrent calls per connection, or calls per second. */
 export type Intensity = { readonly kind: 'closed'; readonly inFlight: number } | OpenIntensity;
 
 export type OpenIntensity =
   | { readonly kind: 'open'; readonly perSecond: number }
   /** A fraction of the operation's peak closed-loop throughput in the same round. */
-  | { readonly kind: 'share'; readonly ofClosed: number };
+  | { readonly kind: 'share'; readonly ofPeak: number };
 
 /** One operation at one intensity. */
-export interface OwnPhase {
+export interface Phase {
   readonly operation: Operation;
   readonly intensity: Intensity;
 }
 
-/** One round: for each intensity, each operation. */
-export function planOwn(
+/** Lists the phases of one round: every operation at each intensity. */
+export function planRound(
   intensities: readonly Intensity[],
   operations: readonly Operation[],
-): readonly OwnPhase[] {
+): readonly Phase[] {
   return intensities.flatMap((intensity) =>
     operations.map((operation) => ({ operation, intensity })),
   );
 }
 
-/** `get QUORUM, 16 in flight`. */
-export function describePhase({ operation, intensity }: OwnPhase): string {
+/** Returns a label such as `get QUORUM, 16 in flight`. */
+export function describePhase({ operation, intensity }: Phase): string {
   if (intensity.kind === 'closed') return `${operation.name}, ${intensity.inFlight} in flight`;
-  if (intensity.kind === 'open') return `${operation.name}, ${intensity.perSecond}/s asked`;
-  return `${operation.name}, ${Math.round(intensity.ofClosed * 100)}% asked`;
+  if (intensity.kind === 'open') return `${operation.name}, ${intensity.perSecond}/s offered`;
+  return `${operation.name}, ${Math.round(intensity.ofPeak * 100)}% of peak`;
 }
 
-/** Resolves a phase's intensity to a pace. @param sofar the samples of the current round. */
-export function paceOf({ operation, intensity }: OwnPhase, sofar: ReadonlyMap<OwnPhase, Sample>) {
+/** Resolves a phase's intensity to a pace. A share refers to the samples of the current round. */
+export function paceOf({ operation, intensity }: Phase, roundSamples: ReadonlyMap<Phase, Sample>) {
   if (intensity.kind !== 'share') return intensity;
-  const rates = [...sofar].map(([phase, sample]) =>
-    isClosedOf(operation, phase) ? sample.callsPerSecond : 0,
+  const rates = [...roundSamples].map(([phase, sample]) =>
+    isClosedLoopOf(operation, phase) ? sample.callsPerSecond : 0,
   );
-  const perSecond = Math.max(1, Math.round(Math.max(0, ...rates) * intensity.ofClosed));
+  const perSecond = Math.max(1, Math.round(Math.max(0, ...rates) * intensity.ofPeak));
   return { kind: 'open', perSecond } as const;
 }
 
-function isClosedOf(operation: Operation, phase: OwnPhase): boolean {
+function isClosedLoopOf(operation: Operation, phase: Phase): boolean {
   return phase.operation === operation && phase.intensity.kind === 'closed';
 }
 
 /** One row of the result. */
-export interface OwnResult extends Summary {
+export interface GetPutResult extends Summary {
   readonly operation: string;
-  /** For a closed loop; an open one has `perSecondAsked`. */
+  /** Set for a closed loop. An open loop has `perSecondAsked` instead. */
   readonly inFlight: number | undefined;
-  /** Throughput as a share of the echo's, if that was measured; 1 for the echo itself. */
+  /** Throughput relative to the echo server, if it was measured. */
   readonly ratioToEcho: number | undefined;
-  /** The same for the 99th percentile of latency. */
+  /** p99 latency relative to the echo server. */
   readonly p99RatioToEcho: number | undefined;
   /** For an open loop: throughput relative to peak closed-loop throughput. */
   readonly ratioToClosed: number | undefined;
-  /** Throughput as a share of the same operation in memory; only for operations on disk. */
+  /** For an operation on disk: throughput relative to the same operation in memory. */
   readonly ratioToMemory: number | undefined;
 }
 
-/** Sums up the measurements, without rows for which an interruption left no samples. */
-export function resultsOf(rows: readonly Row<OwnPhase>[]): readonly OwnResult[] {
+/** Summarizes each row. Omits rows that have no samples because the run was interrupted. */
+export function resultsOf(rows: readonly Row<Phase>[]): readonly GetPutResult[] {
   return rows
     .filter(({ samples }) => samples.length > 0)
     .map((row) => {
       const { operation, intensity } = row.phase;
-      const beside = rows.filter((other) => other.phase.intensity === intensity);
-      const echo = beside.find((other) => other.phase.operation.kind === 'echo');
-      const inMemory = beside.find((other) => isInMemoryOf(operation, other.phase.operation));
+      const sameIntensity = rows.filter((other) => other.phase.intensity === intensity);
+      const echo = sameIntensity.find((other) => other.phase.operation.kind === 'echo');
+      const inMemory = sameIntensity.find((other) =>
+        isInMemoryCounterpart(operation, other.phase.operation),
+      );
       return {
         operation: operation.name,
         inFlight: intensity.kind === 'closed' ? intensity.inFlight : undefined,
@@ -132,8 +139,8 @@ export function resultsOf(rows: readonly Row<OwnPhase>[]): readonly OwnResult[] 
     });
 }
 
-function ratioToClosed(row: Row<OwnPhase>, rows: readonly Row<OwnPhase>[]): number | undefined {
-  const closed = rows.filter(({ phase }) => isClosedOf(row.phase.operation, phase));
+function ratioToClosed(row: Row<Phase>, rows: readonly Row<Phase>[]): number | undefined {
+  const closed = rows.filter(({ phase }) => isClosedLoopOf(row.phase.operation, phase));
   if (closed.length === 0) return undefined;
   const ratios = row.samples.map((sample, round) => {
     const rates = closed.flatMap(({ samples }) => samples[round] ?? []).map(callsPerSecond);
@@ -142,13 +149,12 @@ function ratioToClosed(row: Row<OwnPhase>, rows: readonly Row<OwnPhase>[]): numb
   return medianOf(ratios);
 }
 
-/** Whether `other` is the same operation in memory. */
-function isInMemoryOf(operation: Operation, other: Operation): boolean {
+function isInMemoryCounterpart(operation: Operation, other: Operation): boolean {
   return (
     operation.kind === 'cluster' &&
     other.kind === 'cluster' &&
-    operation.place === 'disk' &&
-    other.place === 'memory' &&
+    operation.cluster === 'disk' &&
+    other.cluster === 'memory' &&
     operation.level === other.level &&
     operation.readShare === other.readShare
   );

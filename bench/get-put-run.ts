@@ -1,112 +1,142 @@
+/** Starts the servers of the main benchmark, writes the keys, and measures each phase. */
+import { fileURLToPath } from 'node:url';
 import { QuorateError } from '../src/base/quorate-error.ts';
+import { say } from '../src/cli/framework/terminal.ts';
 import type { Clock } from '../src/runtime/clock.ts';
-import { describePhase, type Operation, type OwnPhase, paceOf } from './get-put-plan.ts';
-import type { Distribution } from './key-choice.ts';
+import { type Cluster, type Storage, startCluster } from './cluster.ts';
+import { freePorts, host } from './free-ports.ts';
+import {
+  describePhase,
+  type GetPutResult,
+  type Operation,
+  type Phase,
+  paceOf,
+  resultsOf,
+} from './get-put-plan.ts';
+import type { GetPutSettings, LoadSettings } from './get-put-settings.ts';
 import { killFiguresOf } from './kill-figures.ts';
-import type { paths, Subject } from './load-clients.ts';
+import type { LoadTarget } from './load-clients.ts';
 import { Loader } from './loader.ts';
-import { type Figures, figuresOfThreads, measure, type Row, type Sample } from './measure.ts';
-import type { Servers } from './servers.ts';
+import { type Figures, figuresOfThreads, measure, type Sample } from './measure.ts';
+import type { RunScope } from './run-scope.ts';
+import { ServerProcess } from './server-process.ts';
 
-/** How load is put on clusters started for the benchmark. */
-export interface OwnScope {
-  /** The nodes of a running cluster to measure instead, as `host:port`. */
+interface Servers {
+  readonly echo: { readonly address: string; readonly pids: readonly number[] } | undefined;
+  readonly clusters: ReadonlyMap<Storage, Cluster>;
+  /** The nodes of an existing cluster, as `host:port`. */
   readonly running?: readonly string[] | undefined;
-  readonly rounds: number;
-  readonly seconds: number;
-  readonly connections: number;
-  readonly path: (typeof paths)[number];
-  readonly coordinators: 'one' | 'all';
-  readonly keys: number;
-  readonly distribution: Distribution;
-  readonly valueBytes: number;
-  /** Whether a node is killed half-way through each phase. */
-  readonly killNode: boolean;
-  /** The first calls run slow, freshly loaded code, so they are not measured. */
-  readonly warmUp: { readonly inFlight: number; readonly durationMs: number };
+}
+
+/** Starts the temporary clusters and the echo server. @throws QuorateError */
+export async function startServers(scope: RunScope, settings: GetPutSettings): Promise<Servers> {
+  const { nodes, mode, load } = settings;
+  const clusters = new Map<Storage, Cluster>();
+  for (const storage of settings.storage) {
+    say(`bench: starting ${nodes} nodes (${storage})`);
+    clusters.set(storage, await startCluster(scope, { nodes, mode, storage }));
+  }
+  return { clusters, echo: settings.echo ? await startEcho(scope, load.valueBytes) : undefined };
+}
+
+async function startEcho(scope: RunScope, valueBytes: number): Promise<Servers['echo']> {
+  const [port] = await freePorts(1);
+  const main = fileURLToPath(new URL('./echo-main.js', import.meta.url));
+  const args = [main, String(port), String(valueBytes)];
+  const echo = new ServerProcess({ name: 'the echo server', args });
+  scope.defer(() => echo.kill());
+  await echo.start();
+  return { address: `${host}:${port}`, pids: [echo.pid ?? 0] };
 }
 
 /** Writes the keys, warms up, and measures. @throws QuorateError */
-export async function measureOwn(
-  clock: Clock,
-  phases: readonly OwnPhase[],
-  scope: OwnScope,
+export async function measureGetPut(
+  scope: RunScope,
+  { load, phases }: GetPutSettings,
   servers: Servers,
-  { signal, say }: { readonly signal: AbortSignal; readonly say: (sentence: string) => void },
-): Promise<readonly Row<OwnPhase>[]> {
-  const loader = new Loader(clock, { ...scope, signal });
-  const own = new OwnLoads(clock, scope, servers, loader);
-  const operations = [...new Set(phases.map(({ operation }) => operation))];
+): Promise<readonly GetPutResult[]> {
+  const { clock, signal } = scope;
+  const { clusters, running } = servers;
+  const loader = new Loader(clock, { ...load, signal });
+  const runner = new PhaseRunner(scope, load, servers, loader);
   try {
-    for (const { addresses } of Object.values(servers.own)) {
-      await loader.writeKeys(bulkSubject('put', addresses, scope));
+    for (const { addresses } of clusters.values()) {
+      await loader.writeKeys(bulkTarget('put', addresses, load));
     }
-    if (scope.running) await loader.writeKeys(bulkSubject('put', scope.running, scope));
-    for (const operation of operations) {
-      const pace = { kind: 'closed', ...scope.warmUp } as const;
-      await loader.run(own.subjectOf(operation), pace, `warming up ${operation.name}`);
+    if (running) await loader.writeKeys(bulkTarget('put', running, load));
+    for (const operation of new Set(phases.map((phase) => phase.operation))) {
+      const pace = { kind: 'closed', ...load.warmUp } as const;
+      await loader.run(runner.targetOf(operation), pace, `warming up ${operation.name}`);
     }
-    return await measure(phases, {
-      ...{ rounds: scope.rounds, signal, say, describe: describePhase },
-      pidsOf: ({ operation }) => own.pidsOf(operation),
-      load: (phase, sofar) => own.take(phase, sofar),
+    const rows = await measure(phases, {
+      ...{ rounds: load.rounds, signal, say, describe: describePhase },
+      pidsOf: ({ operation }) => runner.pidsOf(operation),
+      load: (phase, roundSamples) => runner.run(phase, roundSamples),
     });
+    return resultsOf(rows);
   } finally {
     await loader.close();
-    await deleteKeys(clock, scope).catch((error: unknown) =>
-      say(`bench: the keys could not be deleted: ${QuorateError.from(error).message}`),
-    );
+    if (running) await deleteKeys(clock, running, load);
   }
 }
 
-/** Removes the benchmark's keys from a running cluster, also after an interruption. */
-async function deleteKeys(clock: Clock, scope: OwnScope): Promise<void> {
-  if (scope.running === undefined) return;
-  const loader = new Loader(clock, { ...scope, signal: new AbortController().signal });
+/** Removes the benchmark's keys from an existing cluster, even after an interruption. */
+async function deleteKeys(
+  clock: Clock,
+  addresses: readonly string[],
+  load: LoadSettings,
+): Promise<void> {
+  const loader = new Loader(clock, { ...load, signal: new AbortController().signal });
   try {
-    await loader.writeKeys(bulkSubject('delete', scope.running, scope), 'deleting the keys');
+    await loader.writeKeys(bulkTarget('delete', addresses, load), 'deleting the keys');
+  } catch (error: unknown) {
+    say(`bench: the keys could not be deleted: ${QuorateError.from(error).message}`);
   } finally {
     await loader.close();
   }
 }
 
-function bulkSubject(
+function bulkTarget(
   action: 'put' | 'delete',
   addresses: readonly string[],
-  { valueBytes }: OwnScope,
-): Subject {
-  const actions = [{ action, part: 1 }];
+  { valueBytes }: LoadSettings,
+): LoadTarget {
+  const actions = [{ action, share: 1 }];
   return { kind: 'cluster', path: 'pipelined', level: 'QUORUM', addresses, actions, valueBytes };
 }
 
-class OwnLoads {
-  readonly #clock: Clock;
-  readonly #scope: OwnScope;
+class PhaseRunner {
+  readonly #scope: RunScope;
+  readonly #load: LoadSettings;
   readonly #servers: Servers;
   readonly #loader: Loader;
 
-  constructor(clock: Clock, scope: OwnScope, servers: Servers, loader: Loader) {
-    this.#clock = clock;
+  constructor(scope: RunScope, load: LoadSettings, servers: Servers, loader: Loader) {
     this.#scope = scope;
+    this.#load = load;
     this.#servers = servers;
     this.#loader = loader;
   }
 
-  async take(phase: OwnPhase, sofar: ReadonlyMap<OwnPhase, Sample>): Promise<Figures> {
-    const durationMs = this.#scope.seconds * 1_000;
-    const pace = { ...paceOf(phase, sofar), durationMs };
-    const victim = this.#scope.killNode ? this.#clusterOf(phase.operation) : undefined;
+  async run(phase: Phase, roundSamples: ReadonlyMap<Phase, Sample>): Promise<Figures> {
+    const { clock, signal } = this.#scope;
+    const durationMs = this.#load.seconds * 1_000;
+    const pace = { ...paceOf(phase, roundSamples), durationMs };
+    const cluster = this.#clusterOf(phase.operation);
+    // The first node may be the only coordinator, so the second is killed.
+    const victim = this.#load.killNode ? cluster?.nodes[1] : undefined;
     let killed: Promise<void> | undefined;
     const onBegin = () => {
       if (victim === undefined) return;
-      this.#clock.schedule(durationMs / 2, () => {
-        killed = victim.killNode();
+      const timer = clock.schedule(durationMs / 2, () => {
+        killed = victim.kill();
       });
+      this.#scope.defer(() => timer.cancel());
     };
-    const subject = this.subjectOf(phase.operation);
-    const outcome = await this.#loader.run(subject, pace, describePhase(phase), { onBegin });
+    const target = this.targetOf(phase.operation);
+    const outcome = await this.#loader.run(target, pace, describePhase(phase), onBegin);
     await killed;
-    if (killed !== undefined) await victim?.restartNode();
+    if (killed !== undefined && !signal.aborted) await cluster?.start();
     return {
       ...figuresOfThreads(outcome),
       perSecondAsked: pace.kind === 'open' ? pace.perSecond : undefined,
@@ -114,32 +144,32 @@ class OwnLoads {
     };
   }
 
-  /** The process ids of the servers; unknown for a cluster that loses a node. */
+  /** The process ids of the servers; none for an existing cluster, or if a node is killed. */
   pidsOf(operation: Operation): readonly number[] {
-    if (operation.kind === 'echo') return this.#servers.echo?.pids() ?? [];
-    return this.#scope.killNode ? [] : (this.#clusterOf(operation)?.pids() ?? []);
+    if (operation.kind === 'echo') return this.#servers.echo?.pids ?? [];
+    return this.#load.killNode ? [] : (this.#clusterOf(operation)?.pids() ?? []);
   }
 
-  subjectOf(operation: Operation): Subject {
-    const { path, coordinators, valueBytes } = this.#scope;
+  targetOf(operation: Operation): LoadTarget {
+    const { path, coordinators, valueBytes } = this.#load;
     if (operation.kind === 'echo') {
       return { kind: 'echo', address: this.#servers.echo?.address ?? '', valueBytes };
     }
     const { level, readShare } = operation;
-    const addresses = this.#clusterOf(operation)?.addresses ?? this.#scope.running ?? [];
-    const shares = [
-      { action: 'get', part: readShare },
-      { action: 'put', part: 1 - readShare },
+    const addresses = this.#clusterOf(operation)?.addresses ?? this.#servers.running ?? [];
+    const actions = [
+      { action: 'get', share: readShare },
+      { action: 'put', share: 1 - readShare },
     ] as const;
     return {
       ...{ kind: 'cluster', path, level, valueBytes },
       addresses: coordinators === 'one' ? addresses.slice(0, 1) : addresses,
-      actions: shares.filter(({ part }) => part > 0),
+      actions: actions.filter(({ share }) => share > 0),
     };
   }
 
-  #clusterOf(operation: Operation) {
-    if (operation.kind === 'echo' || operation.place === 'running') return undefined;
-    return this.#servers.own[operation.place];
+  #clusterOf(operation: Operation): Cluster | undefined {
+    if (operation.kind === 'echo' || operation.cluster === 'running') return undefined;
+    return this.#servers.clusters.get(operation.cluster);
   }
 }

@@ -1,137 +1,134 @@
-/** The command line of `npm run bench:growth`; see {@link help}. */
-import { parseArgs } from 'node:util';
+/** The command line of `npm run bench:growth`: the main benchmark, run once for each size. */
 import { QuorateError } from '../src/base/quorate-error.ts';
-import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
+import { type Column, formatErrors, layOut } from '../src/cli/bench/columns.ts';
+import { formatTable } from '../src/cli/framework/table.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { NodeClient } from '../src/client/transport/node-client.ts';
-import { type Clock, sleep } from '../src/runtime/clock.ts';
-import { SystemClock } from '../src/runtime/system-clock.ts';
+import { sleep } from '../src/runtime/clock.ts';
+import type { Cluster } from './cluster.ts';
 import { readNumbers } from './flags.ts';
-import { operationsOf, planOwn, resultsOf } from './get-put-plan.ts';
-import { measureOwn, type OwnScope } from './get-put-run.ts';
-import { formatGrowth, type GrowthRow, type GrowthSize, planGrowth } from './growth-plan.ts';
+import type { GetPutResult } from './get-put-plan.ts';
+import { measureGetPut, startServers } from './get-put-run.ts';
+import { type GetPutSettings, getPutOptions, readSettings } from './get-put-settings.ts';
 import { runMain } from './main.ts';
 import { usageOf } from './node-usage.ts';
-import { type OwnCluster, withServers } from './servers.ts';
+import { type RunScope, withRunScope } from './run-scope.ts';
 
-/** How many calls the typed client keeps open. */
-const inFlight = 256;
-const pollMs = 500;
-/** Warm-up scales with cluster size: each node needs thousands of calls for JIT compilation. */
-const warmUpMsPerNode = 1_000;
+const help = `npm run bench:growth -- [options]: repeats npm run bench for clusters of different sizes
 
-const help = `npm run bench:growth -- [options]: measures what calls cost in clusters of different sizes
+Each number is one run, in which the other two sizes are 1,000 keys, 4 nodes or 100-byte values.
 
-  --keys N,N         10000,100000,1000000, with 4 nodes and values of 100 bytes
-  --nodes N,N        3,4,8,16, with 1,000 keys
-  --value-bytes N,N  10,100,1024,16384,65536, with 1,000 keys
-  --seconds N        how long to measure gets, and then puts, for each size; 3
-  --rounds N         how often to measure everything; the result shows medians; 1
-  --json             print the result as JSON
+  --keys N,N         10000,100000,1000000
+  --nodes N,N        3,4,8,16
+  --value-bytes N,N  10,100,1024,16384,65536
 
-Starts durable clusters, one after the other, and calls all nodes at QUORUM through the typed client, with ${inFlight} calls open.
+The load and report flags of npm run bench apply, with these defaults: --seconds 3 --rounds 1
+--storage disk --levels QUORUM --path pipelined --coordinators all --in-flight 256 --no-echo.
+After each run, a durable node is killed and restarted to time its startup and anti-entropy.
 `;
 
-const { values } = parseArgs({
-  options: {
-    keys: { type: 'string', default: '10000,100000,1000000' },
-    nodes: { type: 'string', default: '3,4,8,16' },
-    'value-bytes': { type: 'string', default: '10,100,1024,16384,65536' },
-    seconds: { type: 'string', default: '3' },
-    rounds: { type: 'string', default: '1' },
-    json: { type: 'boolean', default: false },
-    help: { type: 'boolean', default: false },
-  },
-});
+const options = {
+  ...getPutOptions,
+  keys: { type: 'string', default: '10000,100000,1000000' },
+  nodes: { type: 'string', default: '3,4,8,16' },
+  'value-bytes': { type: 'string', default: '10,100,1024,16384,65536' },
+  seconds: { type: 'string', default: '3' },
+  rounds: { type: 'string', default: '1' },
+  storage: { type: 'string', default: 'disk' },
+  levels: { type: 'string', default: 'QUORUM' },
+  path: { type: 'string', default: 'pipelined' },
+  coordinators: { type: 'string', default: 'all' },
+  'in-flight': { type: 'string', default: '256' },
+  'no-echo': { type: 'boolean', default: true },
+} as const;
 
-await runMain(values.help ? help : undefined, async (signal) => {
-  const sizes = planGrowth(
-    readNumbers(values.keys, '--keys', 10_000_000),
-    readNumbers(values.nodes, '--nodes', 16),
-    readNumbers(values['value-bytes'], '--value-bytes', 1024 * 1024),
-  );
-  const seconds = readNumber(values.seconds, '--seconds', 0.1, 60);
-  const rounds = readWholeNumber(values.rounds, '--rounds', 1, 20);
-  const rows: GrowthRow[] = [];
+const baseSize = { keys: 1_000, nodes: 4, valueBytes: 100 };
+type Size = typeof baseSize;
+/** The warm-up grows with the cluster, because each node needs thousands of calls for its JIT. */
+const warmUpMsPerNode = 1_000;
+const pollMs = 500;
+
+interface Recovery {
+  /** Time from restarting a killed node until the cluster is ready. */
+  readonly startMs?: number;
+  /** Elapsed time and CPU time per node of anti-entropy after the restart. */
+  readonly comparison?: { readonly tookMs: number; readonly cpuMs: number };
+}
+
+const secondsOf = (ms: number | undefined) => ms && ms / 1_000;
+const columns: readonly Column<Size & Recovery & GetPutResult>[] = [
+  { head: 'keys', cell: ({ keys }) => keys },
+  { head: 'nodes', cell: ({ nodes }) => nodes },
+  { head: 'value bytes', cell: ({ valueBytes }) => valueBytes },
+  { head: 'in flight', cell: ({ inFlight }) => inFlight },
+  { head: 'operation', cell: ({ operation }) => operation, isText: true },
+  { head: 'calls/s', cell: ({ callsPerSecond }) => callsPerSecond },
+  { head: 'p99 ms', cell: ({ p99Ms }) => p99Ms },
+  { head: 'node µs/call', cell: ({ nodeCpuMicros }) => nodeCpuMicros, digits: 1 },
+  { head: 'private MiB', cell: ({ nodeOwnMebibytes }) => nodeOwnMebibytes },
+  { head: 'peak RSS MiB', cell: ({ nodeMebibytesMax }) => nodeMebibytesMax },
+  { head: 'restart s', cell: ({ startMs }) => secondsOf(startMs), digits: 1 },
+  { head: 'repair s', cell: ({ comparison }) => secondsOf(comparison?.tookMs), digits: 1 },
+  { head: 'repair CPU s', cell: ({ comparison }) => secondsOf(comparison?.cpuMs), digits: 1 },
+  { head: 'errors', cell: ({ errorsByCode }) => formatErrors(errorsByCode), isText: true },
+  { head: 'wrong', cell: ({ wrong }) => wrong || undefined },
+];
+
+await runMain(help, options, async (values, { signal }) => {
+  const sizes = [
+    ...readNumbers(values.keys, '--keys', 10_000_000).map((keys) => ({ ...baseSize, keys })),
+    ...readNumbers(values.nodes, '--nodes', 16).map((nodes) => ({ ...baseSize, nodes })),
+    ...readNumbers(values['value-bytes'], '--value-bytes', 1024 * 1024).map((valueBytes) => ({
+      ...baseSize,
+      valueBytes,
+    })),
+  ];
+  // Each run replaces these three sizes.
+  const settings = readSettings({ ...values, keys: '1', nodes: '3', 'value-bytes': '0' });
+  const runs = [];
   for (const size of sizes) {
-    if (signal.aborted) break;
     try {
-      rows.push(await grow(size, seconds, rounds, signal));
+      runs.push(await withRunScope(signal, (scope) => measureSize(scope, settings, size)));
     } catch (error: unknown) {
-      // The other sizes are still worth having.
+      if (signal.aborted) break;
+      // A failure at one size does not invalidate the others.
       say(`bench: ${QuorateError.from(error).message}`);
       process.exitCode = 1;
     }
   }
-  return values.json ? JSON.stringify(rows) : formatGrowth(rows);
+  if (values.json) return JSON.stringify(runs);
+  const results = runs.flatMap((run) => run.results.map((result) => ({ ...run, ...result })));
+  const { head, rows } = layOut(columns, results);
+  return formatTable(head, rows);
 });
 
-async function grow(
-  size: GrowthSize,
-  seconds: number,
-  rounds: number,
-  signal: AbortSignal,
-): Promise<GrowthRow> {
+async function measureSize(scope: RunScope, common: GetPutSettings, size: Size) {
   const { keys, nodes, valueBytes } = size;
+  scope.signal.throwIfAborted();
   say(`bench: ${keys} keys, ${nodes} nodes, ${valueBytes} bytes`);
-  const clock = new SystemClock();
-  const own = { places: ['disk'], mode: 'BOTH', nodes, echo: false, isKilling: true } as const;
-  const phases = planOwn(
-    [{ kind: 'closed', inFlight }],
-    operationsOf({ ...own, levels: ['QUORUM'], readShare: undefined }),
-  );
-  const scope: OwnScope = {
-    rounds,
-    seconds,
-    connections: 1,
-    path: 'pipelined',
-    coordinators: 'all',
-    keys,
-    distribution: 'uniform',
-    valueBytes,
-    killNode: false,
-    warmUp: { inFlight, durationMs: nodes * warmUpMsPerNode },
-  };
-  const measured = await withServers(
-    clock,
-    // Removes this size's listeners from the signal.
-    { ...own, valueBytes, say, signal: AbortSignal.any([signal]) },
-    async (servers) => {
-      const rows = await measureOwn(clock, phases, scope, servers, { signal, say });
-      if (signal.aborted) return { rows };
-      await servers.own.disk?.killNode();
-      const killedMs = clock.monotonicMs();
-      await servers.own.disk?.restartNode();
-      const startMs = clock.monotonicMs() - killedMs;
-      return { rows, startMs, comparison: await compareAll(clock, servers.own.disk, signal) };
-    },
-  );
-  const { rows = [], startMs, comparison } = measured ?? { startMs: undefined };
-  return { ...size, results: resultsOf(rows), startMs, comparison };
+  const warmUp = { inFlight: 256, durationMs: nodes * warmUpMsPerNode };
+  const settings = { ...common, nodes, load: { ...common.load, keys, valueBytes, warmUp } };
+  const servers = await startServers(scope, settings);
+  const results = await measureGetPut(scope, settings, servers);
+  const durable = servers.clusters.get('disk');
+  return { ...size, results, ...(durable && (await measureRecovery(scope, durable))) };
 }
 
-/** Waits until the repair backlog is empty, and measures the elapsed and CPU time. */
-async function compareAll(
-  clock: Clock,
-  cluster: OwnCluster | undefined,
-  signal: AbortSignal,
-): Promise<GrowthRow['comparison']> {
-  const [address = ''] = cluster?.addresses ?? [];
-  const client = new NodeClient(address);
-  const pids = cluster?.pids() ?? [];
-  const cpuMs = () => (usageOf(pids)?.cpuMs ?? 0) / pids.length;
-  const [beganMs, cpuBeganMs] = [clock.monotonicMs(), cpuMs()];
-  try {
-    while (!signal.aborted) {
-      const { nodes } = await client.describeCluster();
-      const tookMs = clock.monotonicMs() - beganMs;
-      if (nodes.every(({ mayLack }) => mayLack === 0)) {
-        return { tookMs, cpuMs: cpuMs() - cpuBeganMs };
-      }
-      await sleep(clock, pollMs);
-    }
-    return undefined;
-  } finally {
-    client.close();
+/** Kills and restarts a node, then waits until the repair backlog is empty. */
+async function measureRecovery(scope: RunScope, cluster: Cluster): Promise<Recovery> {
+  const { clock, signal } = scope;
+  await cluster.nodes[1]?.kill();
+  const killedMs = clock.monotonicMs();
+  await cluster.start(signal);
+  const readyMs = clock.monotonicMs();
+  const client = new NodeClient(cluster.addresses[0] ?? '');
+  scope.defer(() => client.close());
+  const cpuMs = () => (usageOf(cluster.pids())?.cpuMs ?? 0) / cluster.nodes.length;
+  const cpuBeforeMs = cpuMs();
+  while ((await client.describeCluster()).nodes.some(({ mayLack }) => mayLack !== 0)) {
+    signal.throwIfAborted();
+    await sleep(clock, pollMs);
   }
+  const comparison = { tookMs: clock.monotonicMs() - readyMs, cpuMs: cpuMs() - cpuBeforeMs };
+  return { startMs: readyMs - killedMs, comparison };
 }

@@ -28,7 +28,7 @@ export async function loadHotKey(
       if (!isCorrect) wrong++;
       return isCorrect;
     } catch (error: unknown) {
-      // Under overload every error is a result. Another build also has its own error class.
+      // Errors are counted and never abort the load. A baseline build has its own error class.
       const code = error instanceof Error && 'code' in error ? String(error.code) : String(error);
       errors[code] = (errors[code] ?? 0) + 1;
       return false;
@@ -39,13 +39,16 @@ export async function loadHotKey(
   const outcome = await new ThreadLoad(scope, spec, [client], scope.signal).run();
   const figures = { ...figuresOfThreads(outcome), errors, wrong };
   if (pace.kind === 'closed') return figures;
-  const callsPerSecond = sustainedRate(outcome.perTenth, pace.durationMs);
+  const callsPerSecond = sustainedRate(outcome.successesPer100Ms, pace.durationMs);
   return { ...figures, callsPerSecond, perSecondAsked: pace.perSecond };
 }
 
 /** Successes per second in the second half of a load, which excludes queues filling and draining. */
-export function sustainedRate(perTenth: readonly number[], durationMs: number): number {
+export function sustainedRate(successesPer100Ms: readonly number[], durationMs: number): number {
   const end = Math.floor(durationMs / 100);
   const start = Math.floor(end / 2);
-  return (10 * perTenth.slice(start, end).reduce((sum, count) => sum + count, 0)) / (end - start);
+  return (
+    (10 * successesPer100Ms.slice(start, end).reduce((sum, count) => sum + count, 0)) /
+    (end - start)
+  );
 }

@@ -2,15 +2,17 @@
 import type { Column } from '../src/cli/bench/columns.ts';
 import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
-import { type BuildCluster, startBuild, thisBuild } from './build-cluster.ts';
-import { parseFlags, readNumbers } from './flags.ts';
+import type { QuorateClient } from '../src/client/index.ts';
+import { startCluster, thisBuild } from './cluster.ts';
+import { readNumbers } from './flags.ts';
 import { loadHotKey } from './hot-key-load.ts';
 import { runMain } from './main.ts';
 import { markdownTable } from './markdown-table.ts';
 import { measure, type Row, ratioTo, type Summary, summarize } from './measure.ts';
 import { medianOf } from './median.ts';
-import { type RunScope, withRunScope } from './run-scope.ts';
+import type { RunScope } from './run-scope.ts';
 import { summaryColumns, summaryNotes } from './summary-columns.ts';
+import { connectClient } from './typed-client.ts';
 
 const help = `npm run bench:hot-key -- [options]: increments a single key on three durable nodes
 
@@ -27,7 +29,7 @@ A round takes about 30 seconds per cluster.
 
 const overloadFactor = 3;
 /** The open loop must outlast the request timeout to reach a steady state. */
-const openLoopLengths = 4;
+const openLoopDurationFactor = 4;
 
 interface Settings {
   readonly builds: readonly { name: string; directory: string; flags: string }[];
@@ -36,8 +38,14 @@ interface Settings {
   readonly rounds: number;
 }
 
+interface MeasuredCluster {
+  readonly name: string;
+  readonly client: QuorateClient;
+  readonly pids: () => readonly number[];
+}
+
 interface Phase {
-  readonly cluster: BuildCluster & { readonly name: string };
+  readonly cluster: MeasuredCluster;
   /** Absent for the open loop. */
   readonly callers: number | undefined;
 }
@@ -65,17 +73,18 @@ function loadName({ callers }: Phase): string {
 
 async function run(scope: RunScope, settings: Settings): Promise<readonly Row<Phase>[]> {
   const durationMs = settings.seconds * 1_000;
-  const clusters: Phase['cluster'][] = [];
+  const clusters: MeasuredCluster[] = [];
   let counters = 0;
-  const newCounter = ({ client }: BuildCluster) => {
+  const newCounter = (client: QuorateClient) => {
     const key = `counter:${counters++}`;
     return () => client.increment(key);
   };
-  for (const build of settings.builds) {
-    say(`bench: starting and warming up ${build.name}`);
-    const cluster = await startBuild(scope, { ...build, nodes: 3 });
-    await loadHotKey(scope, newCounter(cluster), { kind: 'closed', inFlight: 16, durationMs });
-    clusters.push({ ...cluster, name: build.name });
+  for (const { name, directory: build, flags } of settings.builds) {
+    say(`bench: starting and warming up ${name}`);
+    const cluster = await startCluster(scope, { build, flags, nodes: 3 });
+    const client = await connectClient(scope, cluster, { build });
+    await loadHotKey(scope, newCounter(client), { kind: 'closed', inFlight: 16, durationMs });
+    clusters.push({ name, client, pids: () => cluster.pids() });
   }
   const phases = [...settings.callers, undefined].flatMap((callers) =>
     clusters.map((cluster) => ({ cluster, callers })),
@@ -85,17 +94,17 @@ async function run(scope: RunScope, settings: Settings): Promise<readonly Row<Ph
     describe: (phase) => `${phase.cluster.name}, ${loadName(phase)}`,
     pidsOf: ({ cluster }) => cluster.pids(),
     load: ({ cluster, callers }, earlier) => {
-      const increment = newCounter(cluster);
+      const increment = newCounter(cluster.client);
       if (callers !== undefined) {
         return loadHotKey(scope, increment, { kind: 'closed', inFlight: callers, durationMs });
       }
-      const own = [...earlier].filter(([phase]) => phase.cluster === cluster);
+      const closedLoops = [...earlier].filter(([phase]) => phase.cluster === cluster);
       const perSecond =
-        overloadFactor * Math.max(...own.map(([, sample]) => sample.callsPerSecond));
+        overloadFactor * Math.max(...closedLoops.map(([, sample]) => sample.callsPerSecond));
       return loadHotKey(scope, increment, {
         kind: 'open',
         perSecond,
-        durationMs: openLoopLengths * durationMs,
+        durationMs: openLoopDurationFactor * durationMs,
       });
     },
   });
@@ -118,17 +127,16 @@ function resultOf(row: Row<Phase>, rows: readonly Row<Phase>[]): Result {
   };
 }
 
-await runMain(process.argv.includes('--help') ? help : undefined, async (signal) => {
-  const { values } = parseFlags({
-    options: {
-      baseline: { type: 'string' },
-      variant: { type: 'string', multiple: true },
-      callers: { type: 'string', default: '4,256' },
-      seconds: { type: 'string', default: '3' },
-      rounds: { type: 'string', default: '1' },
-      json: { type: 'boolean' },
-    },
-  });
+const options = {
+  baseline: { type: 'string' },
+  variant: { type: 'string', multiple: true },
+  callers: { type: 'string', default: '4,256' },
+  seconds: { type: 'string', default: '3' },
+  rounds: { type: 'string', default: '1' },
+  json: { type: 'boolean' },
+} as const;
+
+await runMain(help, options, async (values, scope) => {
   const { baseline, variant = [] } = values;
   const settings: Settings = {
     builds: [
@@ -143,7 +151,7 @@ await runMain(process.argv.includes('--help') ? help : undefined, async (signal)
     seconds: readNumber(values.seconds, '--seconds', 0.1, 30),
     rounds: readWholeNumber(values.rounds, '--rounds', 1, 20),
   };
-  const rows = await withRunScope(signal, (scope) => run(scope, settings));
+  const rows = await run(scope, settings);
   const results = rows.map((row) => resultOf(row, rows));
   if (results.some(({ wrong }) => wrong > 0)) process.exitCode = 1;
   if (values.json) return JSON.stringify({ ...settings, results });

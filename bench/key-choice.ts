@@ -1,14 +1,14 @@
 import type { Random } from '../src/runtime/random.ts';
 
-/** Which keys a load touches, and how often. */
+/** How a load's calls are distributed over its keys. */
 export const distributions = ['uniform', 'zipf'] as const;
 
 export type Distribution = (typeof distributions)[number];
 
-/** As in YCSB: of 1,000 keys the first gets an eighth of the calls. */
+/** As in YCSB. With 1,000 keys, the most popular one receives an eighth of the calls. */
 const zipfExponent = 0.99;
 
-/** Chooses keys by number, from 0 to `count` - 1: all equally often, or the first ones most. */
+/** Returns a generator of key numbers below `count`. Zipf favors the lowest numbers. */
 export function chooseKeys(
   random: Random,
   distribution: Distribution,
@@ -19,9 +19,9 @@ export function chooseKeys(
 }
 
 /**
- * The key of rank r is chosen about r^-0.99 as often as the first. After Gray et al., "Quickly
- * generating billion-record synthetic databases" (1994): one pass over the keys here, a few sums
- * for each choice.
+ * Chooses the key of rank r with a probability proportional to r^-0.99. Setup is linear in the
+ * number of keys, and each choice takes constant time. See Gray et al., "Quickly generating
+ * billion-record synthetic databases" (1994).
  */
 function chooseByZipf(random: Random, count: number): () => number {
   let zeta = 0;

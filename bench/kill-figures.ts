@@ -14,38 +14,37 @@ export interface KillFigures {
    */
   readonly recoveredAfterMs: number | undefined;
   readonly p99MsBefore: number;
-  /** Of calls made at least 2 s after the kill. */
+  /** Covers calls made at least 2 s after the kill. */
   readonly p99MsAfter: number;
 }
 
-const tenthMs = 100;
-const windowTenths = 5;
-const recoveredPart = 0.9;
+const bucketMs = 100;
+const windowBuckets = 5;
+const recoveredShare = 0.9;
 
 /**
  * Computes the drop in throughput and the recovery time.
  *
- * @param perTenth successful calls per 100 ms.
  * @param durationMs length of the phase; the node was killed halfway through.
  */
 export function killThroughput(
-  perTenth: readonly number[],
+  successesPer100Ms: readonly number[],
   durationMs: number,
 ): Omit<KillFigures, 'p99MsBefore' | 'p99MsAfter'> {
-  const killedAt = Math.floor(durationMs / 2 / tenthMs);
-  const end = Math.floor(durationMs / tenthMs);
+  const killedAt = Math.floor(durationMs / 2 / bucketMs);
+  const end = Math.floor(durationMs / bucketMs);
   const rateOf = (from: number, to: number) => {
     let sum = 0;
-    for (let tenth = from; tenth < to; tenth++) sum += perTenth[tenth] ?? 0;
-    return (sum * 1_000) / ((to - from) * tenthMs);
+    for (let bucket = from; bucket < to; bucket++) sum += successesPer100Ms[bucket] ?? 0;
+    return (sum * 1_000) / ((to - from) * bucketMs);
   };
   const perSecondBefore = rateOf(Math.floor(killedAt / 2), killedAt);
-  const windows = Array.from({ length: Math.max(0, end - killedAt - windowTenths) }, (_none, at) =>
-    rateOf(killedAt + 1 + at, killedAt + 1 + at + windowTenths),
+  const windows = Array.from({ length: Math.max(0, end - killedAt - windowBuckets) }, (_none, at) =>
+    rateOf(killedAt + 1 + at, killedAt + 1 + at + windowBuckets),
   );
-  const isWell = (rate: number) => rate >= perSecondBefore * recoveredPart;
-  const fellAt = windows.findIndex((rate) => !isWell(rate));
-  const recoveredAt = windows.findIndex((rate, at) => at > fellAt && isWell(rate));
+  const isRecovered = (rate: number) => rate >= perSecondBefore * recoveredShare;
+  const fellAt = windows.findIndex((rate) => !isRecovered(rate));
+  const recoveredAt = windows.findIndex((rate, at) => at > fellAt && isRecovered(rate));
   return {
     perSecondBefore,
     perSecondLowest: Math.min(...windows),
@@ -55,28 +54,28 @@ export function killThroughput(
 
 function recoveredMs(fellAt: number, recoveredAt: number): number | undefined {
   if (fellAt === -1) return 0;
-  return recoveredAt === -1 ? undefined : (recoveredAt + 1) * tenthMs;
+  return recoveredAt === -1 ? undefined : (recoveredAt + 1) * bucketMs;
 }
 
 /** Medians over the rounds. */
 export function medianKill(kills: readonly KillFigures[]): KillFigures | undefined {
   if (kills.length === 0) return undefined;
-  const of = (figure: (kill: KillFigures) => number) => median(kills.map(figure));
+  const medianBy = (figure: (kill: KillFigures) => number) => median(kills.map(figure));
   const never = Number.POSITIVE_INFINITY;
-  const recoveredAfterMs = of((kill) => kill.recoveredAfterMs ?? never);
+  const recoveredAfterMs = medianBy((kill) => kill.recoveredAfterMs ?? never);
   return {
-    perSecondBefore: of(({ perSecondBefore }) => perSecondBefore),
-    perSecondLowest: of(({ perSecondLowest }) => perSecondLowest),
+    perSecondBefore: medianBy(({ perSecondBefore }) => perSecondBefore),
+    perSecondLowest: medianBy(({ perSecondLowest }) => perSecondLowest),
     recoveredAfterMs: Number.isFinite(recoveredAfterMs) ? recoveredAfterMs : undefined,
-    p99MsBefore: of(({ p99MsBefore }) => p99MsBefore),
-    p99MsAfter: of(({ p99MsAfter }) => p99MsAfter),
+    p99MsBefore: medianBy(({ p99MsBefore }) => p99MsBefore),
+    p99MsAfter: medianBy(({ p99MsAfter }) => p99MsAfter),
   };
 }
 
-/** @param durationMs of the phase; the node was killed half-way. */
+/** @param durationMs length of the phase; the node was killed halfway through. */
 export function killFiguresOf(outcome: ThreadOutcome, durationMs: number): KillFigures {
   return {
-    ...killThroughput(outcome.perTenth, durationMs),
+    ...killThroughput(outcome.successesPer100Ms, durationMs),
     p99MsBefore: LatencyHistogram.sum([outcome.before]).percentileMs(0.99),
     p99MsAfter: LatencyHistogram.sum([outcome.after]).percentileMs(0.99),
   };

@@ -2,9 +2,9 @@
 import { existsSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { QuorateError } from '../src/base/quorate-error.ts';
+import { usageError } from '../src/cli/framework/exit-code.ts';
 import { readWholeNumber } from '../src/cli/framework/readers.ts';
-import { parseFlags, readChoice } from './flags.ts';
+import { readChoice } from './flags.ts';
 import { dataProbes } from './limits/data-probes.ts';
 import { loadDataset, sliceCount } from './limits/dataset.ts';
 import { lockProbes } from './limits/lock-probes.ts';
@@ -13,7 +13,6 @@ import { type Probe, runProbe } from './limits/probe.ts';
 import { requestProbes } from './limits/request-probes.ts';
 import { watchProbes } from './limits/watch-probes.ts';
 import { runMain } from './main.ts';
-import { type RunScope, withRunScope } from './run-scope.ts';
 
 const probes: readonly Probe[] = [...requestProbes, ...dataProbes, ...watchProbes, ...lockProbes];
 
@@ -31,32 +30,27 @@ heaps, requests within the limits must work. Exits with 1 if a probe fails. Memo
 Probes:
 ${probes.map(({ name, load }) => `  ${name.padEnd(26)}${load}\n`).join('')}`;
 
-await runMain(process.argv.includes('--help') ? help : undefined, (signal) =>
-  withRunScope(signal, run),
-);
+const options = {
+  heap: { type: 'string', default: '256' },
+  keys: { type: 'string', default: '1000000' },
+  only: { type: 'string', default: '' },
+  data: { type: 'string' },
+  port: { type: 'string', default: '9600' },
+} as const;
 
-async function run(scope: RunScope): Promise<string> {
+await runMain(help, options, async (values, scope) => {
   const { signal } = scope;
-  const { values } = parseFlags({
-    options: {
-      heap: { type: 'string', default: '256' },
-      keys: { type: 'string', default: '1000000' },
-      only: { type: 'string', default: '' },
-      data: { type: 'string', default: scope.folder },
-      port: { type: 'string', default: '9600' },
-    },
-  });
   const isSmallHeap = readChoice(values.heap, ['256', 'default'], '--heap') === '256';
   const keys = readWholeNumber(values.keys, '--keys', sliceCount, 1_000_000);
   const port = readWholeNumber(values.port, '--port', 1_024, 50_000);
   const ports = [port, port + 1, port + 2];
   const chosen = probes.filter(({ name }) => new RegExp(values.only).test(name));
-  if (keys % sliceCount !== 0) throw usage(`--keys must be a multiple of ${sliceCount}`);
-  if (chosen.length === 0) throw usage(`no probe matches ${values.only}: see --help`);
+  if (keys % sliceCount !== 0) throw usageError(`--keys must be a multiple of ${sliceCount}`);
+  if (chosen.length === 0) throw usageError(`no probe matches ${values.only}: see --help`);
   // Nodes inherit this environment.
   process.env['NODE_OPTIONS'] = isSmallHeap ? '--max-old-space-size=256' : '';
 
-  const loaded = resolve(values.data, `${keys}-keys-port-${port}`);
+  const loaded = resolve(values.data ?? scope.folder, `${keys}-keys-port-${port}`);
   if (!existsSync(loaded)) await loadDataset(scope, { folder: loaded, ports, keys });
   const folder = join(scope.folder, 'probed');
   await cp(loaded, folder, { recursive: true });
@@ -76,8 +70,4 @@ async function run(scope: RunScope): Promise<string> {
     await cluster.stop();
   }
   return `${chosen.length - failed} of ${chosen.length} probes passed`;
-}
-
-function usage(message: string): QuorateError {
-  return new QuorateError('CONFIGURATION', {}, message);
-}
+});

@@ -10,64 +10,64 @@ import { ThreadLoad } from './thread-load.ts';
 /** Commands to a load thread: connect, start, and optionally stop early. */
 export type ToThread =
   | { readonly kind: 'prepare'; readonly load: LoadSpec }
-  | { readonly kind: 'go' }
+  | { readonly kind: 'start' }
   | { readonly kind: 'stop' };
 
 /** Messages from a load thread. */
 export type FromThread =
   | { readonly kind: 'ready' }
-  | { readonly kind: 'progress'; readonly answers: number }
+  | { readonly kind: 'progress'; readonly successes: number }
   | { readonly kind: 'done'; readonly outcome: ThreadOutcome }
   | { readonly kind: 'failed'; readonly code: QuorateErrorCode; readonly message: string };
 
 const progressEveryMs = 200;
-const machine = { clock: new SystemClock(), random: new SystemRandom() };
+const runtime = { clock: new SystemClock(), random: new SystemRandom() };
 
 async function run(
   load: LoadSpec,
-  going: Promise<void>,
+  started: Promise<void>,
   signal: AbortSignal,
-  say: (message: FromThread) => void,
+  post: (message: FromThread) => void,
 ): Promise<void> {
-  const opening = Array.from({ length: load.connections }, () => openClient(machine, load.subject));
-  const clients = (await Promise.allSettled(opening)).flatMap((one) =>
-    one.status === 'fulfilled' ? [one.value] : [],
+  const opening = Array.from({ length: load.connections }, () => openClient(runtime, load.target));
+  const clients = (await Promise.allSettled(opening)).flatMap((result) =>
+    result.status === 'fulfilled' ? [result.value] : [],
   );
   try {
     await Promise.all(opening);
-    say({ kind: 'ready' });
-    await going;
-    const made = new ThreadLoad(machine, load, clients, signal);
-    const tell = () => {
-      say({ kind: 'progress', answers: made.answers });
-      timer = machine.clock.schedule(progressEveryMs, tell);
+    post({ kind: 'ready' });
+    await started;
+    const threadLoad = new ThreadLoad(runtime, load, clients, signal);
+    const reportProgress = () => {
+      post({ kind: 'progress', successes: threadLoad.successes });
+      timer = runtime.clock.schedule(progressEveryMs, reportProgress);
     };
-    let timer = machine.clock.schedule(progressEveryMs, tell);
-    const outcome = await made.run().finally(() => timer.cancel());
-    say({ kind: 'done', outcome });
+    let timer = runtime.clock.schedule(progressEveryMs, reportProgress);
+    const outcome = await threadLoad.run().finally(() => timer.cancel());
+    post({ kind: 'done', outcome });
   } finally {
     await Promise.all(clients.map((client) => client.close()));
   }
 }
 
 function serve(port: MessagePort): void {
-  const say = (message: FromThread) => port.postMessage(message);
+  const post = (message: FromThread) => port.postMessage(message);
   let stopping = new AbortController();
-  let go: (() => void) | undefined;
+  let start: (() => void) | undefined;
   port.on('message', (message: ToThread) => {
     if (message.kind === 'prepare') {
       stopping = new AbortController();
-      const going = new Promise<void>((resolve) => {
-        go = resolve;
+      const started = new Promise<void>((resolve) => {
+        start = resolve;
       });
-      run(message.load, going, stopping.signal, say).catch((error: unknown) => {
+      run(message.load, started, stopping.signal, post).catch((error: unknown) => {
         const { code, message } = QuorateError.from(error);
-        say({ kind: 'failed', code, message });
+        post({ kind: 'failed', code, message });
       });
       return;
     }
     if (message.kind === 'stop') stopping.abort();
-    go?.();
+    start?.();
   });
 }
 

@@ -1,13 +1,13 @@
 import type { RecordableHistogram } from 'node:perf_hooks';
 import type { LoadOutcome } from '../src/cli/bench/load.ts';
 import type { Distribution } from './key-choice.ts';
-import type { Subject } from './load-clients.ts';
+import type { LoadTarget } from './load-clients.ts';
 
 /** The specification and result of a load, as passed between threads. */
 
 /** When calls are made. */
 export type Pace =
-  /** Calls each key until it has succeeded once, this many at a time on each connection. */
+  /** One successful call per key, with `inFlight` concurrent calls per connection. */
   | { readonly kind: 'once'; readonly inFlight: number }
   /** Closed loop: `inFlight` callers per connection, each awaiting its response. */
   | { readonly kind: 'closed'; readonly inFlight: number; readonly durationMs: number }
@@ -15,24 +15,24 @@ export type Pace =
   | { readonly kind: 'open'; readonly perSecond: number; readonly durationMs: number };
 
 export interface LoadSpec {
-  readonly subject: Subject;
+  readonly target: LoadTarget;
   readonly pace: Pace;
-  /** How many connections make the load; each is one client. */
+  /** The number of clients, each with its own connection. */
   readonly connections: number;
-  /** Keys are the numbers from `firstKey` on. */
+  /** The load uses `keys` consecutive key numbers, starting at `firstKey`. */
   readonly firstKey: number;
   readonly keys: number;
   readonly distribution: Distribution;
 }
 
 export interface ThreadOutcome extends LoadOutcome {
-  /** Calls that an open loop had not made when its time was up; their waits are in `latencies`. */
+  /** Open-loop calls that were due but unsent at the end. `latencies` includes their waits. */
   readonly unsent: number;
   /** Latencies of calls that were refused with OVERLOADED. */
   readonly refusals: RecordableHistogram;
-  /** Latencies of successful calls in the first half, and of those due 2 s or more after it. */
+  /** Latencies of successful calls in the first half of the load. */
   readonly before: RecordableHistogram;
+  /** Latencies of successful calls that were due at least 2 s after the midpoint. */
   readonly after: RecordableHistogram;
-  /** Successful calls per 100 ms. */
-  readonly perTenth: readonly number[];
+  readonly successesPer100Ms: readonly number[];
 }

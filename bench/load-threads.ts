@@ -11,7 +11,7 @@ interface LoadOptions {
   /** Called when all clients are connected and calls begin. */
   readonly onBegin?: () => void;
   /** Receives the number of successful calls so far, several times a second. */
-  readonly onProgress?: (answers: number) => void;
+  readonly onProgress?: (successes: number) => void;
 }
 
 /**
@@ -28,33 +28,33 @@ export class LoadThreads {
   }
 
   /**
-   * Makes one load, with its connections spread over the threads.
+   * Runs a load, with its connections spread over the threads.
    *
    * @returns the result of all threads; it covers fewer calls if the signal was aborted.
    * @throws QuorateError if a client cannot connect, or if too many calls fail.
    */
   async run(load: LoadSpec, options: LoadOptions): Promise<ThreadOutcome> {
-    const shares = shareOut(load, this.#workers.length);
-    const tell = (message: ToThread) => {
+    const shares = splitLoad(load, this.#workers.length);
+    const broadcast = (message: ToThread) => {
       for (const [index] of shares.entries()) this.#workers[index]?.postMessage(message);
     };
-    const stop = () => tell({ kind: 'stop' });
-    const answers = shares.map(() => 0);
+    const stop = () => broadcast({ kind: 'stop' });
+    const successes = shares.map(() => 0);
     let waiting = shares.length;
     const onReady = () => {
       if (--waiting > 0) return;
       options.onBegin?.();
-      tell({ kind: 'go' });
+      broadcast({ kind: options.signal.aborted ? 'stop' : 'start' });
     };
-    const onProgress = (index: number, sofar: number) => {
-      answers[index] = sofar;
-      options.onProgress?.(answers.reduce((sum, one) => sum + one, 0));
+    const onProgress = (index: number, count: number) => {
+      successes[index] = count;
+      options.onProgress?.(successes.reduce((sum, count) => sum + count, 0));
     };
     options.signal.addEventListener('abort', stop);
     try {
       const outcomes = await Promise.all(
         shares.map((share, index) =>
-          runIn(this.#workers[index], share, onReady, (sofar) => onProgress(index, sofar)),
+          runIn(this.#workers[index], share, onReady, (count) => onProgress(index, count)),
         ),
       );
       return sumOf(outcomes);
@@ -73,12 +73,12 @@ function runIn(
   worker: Worker | undefined,
   load: LoadSpec,
   onReady: () => void,
-  onProgress: (answers: number) => void,
+  onProgress: (successes: number) => void,
 ): Promise<ThreadOutcome> {
   return new Promise((resolve, reject) => {
     const listen = (message: FromThread) => {
       if (message.kind === 'ready') return onReady();
-      if (message.kind === 'progress') return onProgress(message.answers);
+      if (message.kind === 'progress') return onProgress(message.successes);
       worker?.off('message', listen);
       worker?.off('error', reject);
       if (message.kind === 'done') resolve(message.outcome);
@@ -91,48 +91,45 @@ function runIn(
   });
 }
 
-/**
- * Divides the connections, calls or keys of a load, into one part for each thread or connection,
- * whichever are fewer.
- */
-export function shareOut(load: LoadSpec, threads: number): readonly LoadSpec[] {
+/** Divides a load's connections, rate or keys among the threads. Each part has a connection. */
+export function splitLoad(load: LoadSpec, threads: number): readonly LoadSpec[] {
   const parts = Math.min(threads, load.connections);
-  const at = (whole: number, index: number) => Math.floor((whole * index) / parts);
+  const boundary = (total: number, index: number) => Math.floor((total * index) / parts);
   return Array.from({ length: parts }, (_none, index) => {
-    const connections = at(load.connections, index + 1) - at(load.connections, index);
+    const connections = boundary(load.connections, index + 1) - boundary(load.connections, index);
     const { pace } = load;
     if (pace.kind === 'open') {
       const perSecond = (pace.perSecond * connections) / load.connections;
       return { ...load, connections, pace: { ...pace, perSecond } };
     }
     if (pace.kind === 'closed') return { ...load, connections };
-    const first = at(load.keys, index);
-    const keys = at(load.keys, index + 1) - first;
+    const first = boundary(load.keys, index);
+    const keys = boundary(load.keys, index + 1) - first;
     return { ...load, connections, firstKey: load.firstKey + first, keys };
   });
 }
 
 /** Merges the results of concurrent threads. */
 export function sumOf(outcomes: readonly ThreadOutcome[]): ThreadOutcome {
-  const sum = (count: (one: ThreadOutcome) => number) =>
-    outcomes.reduce((total, one) => total + count(one), 0);
+  const sum = (count: (outcome: ThreadOutcome) => number) =>
+    outcomes.reduce((total, outcome) => total + count(outcome), 0);
   const errors: Record<string, number> = {};
-  for (const [code, count] of outcomes.flatMap((one) => Object.entries(one.errors))) {
+  for (const [code, count] of outcomes.flatMap((outcome) => Object.entries(outcome.errors))) {
     errors[code] = (errors[code] ?? 0) + count;
   }
-  const tenths = Math.max(0, ...outcomes.map(({ perTenth }) => perTenth.length));
+  const buckets = Math.max(0, ...outcomes.map(({ successesPer100Ms }) => successesPer100Ms.length));
   return {
     calls: sum(({ calls }) => calls),
     wrong: sum(({ wrong }) => wrong),
     errors,
     unsent: sum(({ unsent }) => unsent),
     elapsedMs: Math.max(0, ...outcomes.map(({ elapsedMs }) => elapsedMs)),
-    latencies: LatencyHistogram.sum(outcomes.map((one) => one.latencies)).recorded,
-    before: LatencyHistogram.sum(outcomes.map((one) => one.before)).recorded,
-    after: LatencyHistogram.sum(outcomes.map((one) => one.after)).recorded,
-    refusals: LatencyHistogram.sum(outcomes.map((one) => one.refusals)).recorded,
-    perTenth: Array.from({ length: tenths }, (_none, tenth) =>
-      sum(({ perTenth }) => perTenth[tenth] ?? 0),
+    latencies: LatencyHistogram.sum(outcomes.map((outcome) => outcome.latencies)).recorded,
+    before: LatencyHistogram.sum(outcomes.map((outcome) => outcome.before)).recorded,
+    after: LatencyHistogram.sum(outcomes.map((outcome) => outcome.after)).recorded,
+    refusals: LatencyHistogram.sum(outcomes.map((outcome) => outcome.refusals)).recorded,
+    successesPer100Ms: Array.from({ length: buckets }, (_none, bucket) =>
+      sum(({ successesPer100Ms }) => successesPer100Ms[bucket] ?? 0),
     ),
   };
 }

@@ -1,13 +1,13 @@
 import { ProgressLine } from '../src/cli/framework/progress-line.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 import type { Distribution } from './key-choice.ts';
-import type { Subject } from './load-clients.ts';
+import type { LoadTarget } from './load-clients.ts';
 import type { Pace, ThreadOutcome } from './load-spec.ts';
 import { LoadThreads } from './load-threads.ts';
 
-/** How many keys are written at once, and how many bytes of values. */
-const setUpInFlightMax = 512;
-const setUpBytesMax = 4 * 1024 * 1024;
+/** Limits on the concurrent writes, and on their total value size, while keys are loaded. */
+const fillInFlightMax = 512;
+const fillBytesMax = 4 * 1024 * 1024;
 
 interface LoaderOptions {
   /** The number of client connections. */
@@ -29,13 +29,11 @@ export class Loader {
     this.#threads = new LoadThreads(options.connections);
   }
 
-  /** Applies the subject's write to every key once. @throws QuorateError */
-  async writeKeys(subject: Subject, what = 'writing the keys'): Promise<void> {
-    const fitting = Math.floor(setUpBytesMax / Math.max(subject.valueBytes, 1));
-    // A cold server cannot finish hundreds of unary calls within their deadline on a slow machine.
-    const limit = 'path' in subject && subject.path === 'unary' ? 64 : setUpInFlightMax;
-    const inFlight = Math.max(1, Math.min(limit, fitting));
-    await this.run(subject, { kind: 'once', inFlight }, what);
+  /** Applies the target's write to every key once. @throws QuorateError */
+  async writeKeys(target: LoadTarget, label = 'writing the keys'): Promise<void> {
+    const fitting = Math.floor(fillBytesMax / Math.max(target.valueBytes, 1));
+    const inFlight = Math.max(1, Math.min(fillInFlightMax, fitting));
+    await this.run(target, { kind: 'once', inFlight }, label);
   }
 
   /**
@@ -44,19 +42,19 @@ export class Loader {
    * @throws QuorateError if a client cannot connect, or if too many calls fail.
    */
   async run(
-    subject: Subject,
+    target: LoadTarget,
     pace: Pace,
-    what: string,
-    { connections = this.#options.connections, keys = this.#options.keys, onBegin = () => {} } = {},
+    label: string,
+    onBegin = () => {},
   ): Promise<ThreadOutcome> {
-    const { distribution, signal } = this.#options;
+    const { connections, keys, distribution, signal } = this.#options;
     const components = { clock: this.#clock, stream: process.stderr };
-    const line = new ProgressLine(components, `bench: ${what}`);
-    const onProgress = (answers: number) => {
-      if (pace.kind === 'once') line.show(answers, 'keys', answers / keys);
-      else line.show(answers, 'calls');
+    const line = new ProgressLine(components, `bench: ${label}`);
+    const onProgress = (successes: number) => {
+      if (pace.kind === 'once') line.show(successes, 'keys', successes / keys);
+      else line.show(successes, 'calls');
     };
-    const load = { subject, pace, connections, firstKey: 0, keys, distribution };
+    const load = { target, pace, connections, firstKey: 0, keys, distribution };
     try {
       return await this.#threads.run(load, { signal, onBegin, onProgress });
     } finally {

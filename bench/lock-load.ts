@@ -1,4 +1,4 @@
-/** Workers that contend for locks, next to unrelated calls on the same clients. */
+/** Workers that contend for locks, while the same clients make unrelated calls. */
 import { type QuorateClient, QuorateError } from '../src/client/index.ts';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
 
@@ -15,7 +15,7 @@ export interface LockLoadResult {
   workerTurnsMin: number;
   workerTurnsMax: number;
   waitMsMax: number;
-  /** The most later arrivals that were served before one waiter. */
+  /** The highest number of later waiters that acquired the lock ahead of one waiter. */
   overtakenMax: number;
   /** Acquisitions while another worker held the lock, or whose fencing token did not grow. */
   violations: number;
@@ -66,33 +66,36 @@ export class LockLoad {
         if (client !== undefined) running.push(this.#work(client, lock));
       }
     }
-    const bystanders = clients.flatMap((client, index) => [
+    const unrelated = clients.flatMap((client, index) => [
       this.#callUnrelated(client, `unrelated:${index}:`),
       this.#watch(client, `unrelated:${index}:`).catch(this.#countFailure('watch')),
     ]);
-    const turns = await Promise.all(running);
-    await Promise.all(bystanders);
+    const acquisitions = await Promise.all(running);
+    await Promise.all(unrelated);
     return {
       ...this.result,
-      workerTurnsMin: Math.min(...turns),
-      workerTurnsMax: Math.max(...turns),
+      workerTurnsMin: Math.min(...acquisitions),
+      workerTurnsMax: Math.max(...acquisitions),
     };
   }
 
   async #work(client: QuorateClient, lock: LockState): Promise<number> {
-    let turns = 0;
+    let acquisitions = 0;
     while (!this.#options.signal.aborted) {
-      await this.#takeTurn(client, lock).then(() => turns++, this.#countFailure('lock'));
+      await this.#acquireAndRelease(client, lock).then(
+        () => acquisitions++,
+        this.#countFailure('lock'),
+      );
     }
-    return turns;
+    return acquisitions;
   }
 
-  #takeTurn(client: QuorateClient, lock: LockState): Promise<void> {
+  #acquireAndRelease(client: QuorateClient, lock: LockState): Promise<void> {
     const { result } = this;
     const arrivedAtMs = this.#clock.monotonicMs();
     const waiter = { overtaken: 0 };
     lock.waiters.add(waiter);
-    const turn = client.lock(lock.name, async ({ token }) => {
+    const released = client.lock(lock.name, async ({ token }) => {
       for (const earlier of lock.waiters) {
         if (earlier === waiter) break;
         earlier.overtaken++;
@@ -108,7 +111,7 @@ export class LockLoad {
       await sleep(this.#clock, holdMs);
       lock.holders--;
     });
-    return turn.finally(() => lock.waiters.delete(waiter));
+    return released.finally(() => lock.waiters.delete(waiter));
   }
 
   async #callUnrelated(client: QuorateClient, key: string): Promise<void> {
@@ -138,7 +141,7 @@ export class LockLoad {
   }
 }
 
-/** Whether no call failed, the locks excluded, and no waiter was passed over for three rounds. */
+/** Whether no call failed, mutual exclusion held, and no waiter was overtaken for three rounds. */
 export function isLockLoadSound(result: LockLoadResult, workersPerLock: number): boolean {
   const { failures, violations, overtakenMax } = result;
   return (

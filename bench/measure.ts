@@ -12,44 +12,51 @@ import { mainThreadCpuMsOf, usageOf } from './node-usage.ts';
  */
 export async function measure<Phase>(
   phases: readonly Phase[],
-  { rounds, signal, say, describe, pidsOf, mainPidsOf, load, reversesEvenRounds }: Measuring<Phase>,
+  {
+    rounds,
+    signal,
+    say,
+    describe,
+    pidsOf,
+    mainPidsOf,
+    load,
+    reversesEvenRounds,
+  }: MeasureOptions<Phase>,
 ): Promise<readonly Row<Phase>[]> {
-  const rows = phases.map((phase) => ({ phase, samples: [] as Sample[], absent: 'interrupted' }));
+  const rows = phases.map((phase) => ({ phase, samples: [] as Sample[] }));
   for (let round = 1; round <= rounds; round++) {
-    const sofar = new Map<Phase, Sample>();
+    const roundSamples = new Map<Phase, Sample>();
     const ordered = reversesEvenRounds && round % 2 === 0 ? [...rows].reverse() : rows;
     for (const [index, row] of ordered.entries()) {
       const pids = pidsOf(row.phase);
       const mainPids = mainPidsOf?.(row.phase) ?? [];
       const mainBeforeMs = mainThreadCpuMsOf(mainPids);
       const [clientBefore, serversBefore] = [process.cpuUsage(), usageOf(pids)];
-      const figures = await load(row.phase, sofar);
+      const figures = await load(row.phase, roundSamples);
       const [client, servers] = [process.cpuUsage(clientBefore), usageOf(pids)];
       const mainMs = mainThreadCpuMsOf(mainPids);
       if (signal.aborted) return rows;
-      const what = `${(round - 1) * phases.length + index + 1}/${rounds * phases.length}`;
-      if (typeof figures === 'string') {
-        row.absent = figures;
-        continue;
-      }
+      const progress = `${(round - 1) * phases.length + index + 1}/${rounds * phases.length}`;
       const sample = {
         ...figures,
         clientCpuMs: (client.user + client.system) / 1_000,
         serverCpuMs: servers && serversBefore && servers.cpuMs - serversBefore.cpuMs,
         mainThreadCpuMs: mainMs && mainBeforeMs && mainMs - mainBeforeMs,
         bytesMax: servers?.bytesMax,
-        ownBytes: servers?.ownBytes,
-        ownBytesTotal: servers?.ownBytesTotal,
+        privateBytes: servers?.privateBytes,
+        privateBytesTotal: servers?.privateBytesTotal,
       };
       row.samples.push(sample);
-      sofar.set(row.phase, sample);
-      say(`bench: ${what} ${describe(row.phase)}: ${formatCount(sample.callsPerSecond)} calls/s`);
+      roundSamples.set(row.phase, sample);
+      say(
+        `bench: ${progress} ${describe(row.phase)}: ${formatCount(sample.callsPerSecond)} calls/s`,
+      );
     }
   }
   return rows;
 }
 
-interface Measuring<Phase> {
+interface MeasureOptions<Phase> {
   readonly rounds: number;
   /** Alternates the order, so that one cluster's background work does not always slow the same row. */
   readonly reversesEvenRounds?: boolean;
@@ -58,13 +65,10 @@ interface Measuring<Phase> {
   readonly describe: (phase: Phase) => string;
   /** The process ids of the servers. */
   readonly pidsOf: (phase: Phase) => readonly number[];
-  /** The processes whose main threads are also measured on their own. */
+  /** The processes whose main threads are also measured separately. */
   readonly mainPidsOf?: (phase: Phase) => readonly number[];
-  /**
-   * Makes the load of a phase. @param sofar samples of this round. @returns the reason if it
-   * cannot.
-   */
-  readonly load: (phase: Phase, sofar: ReadonlyMap<Phase, Sample>) => Promise<Figures | string>;
+  /** Runs one phase. @param roundSamples the earlier samples of the same round. */
+  readonly load: (phase: Phase, roundSamples: ReadonlyMap<Phase, Sample>) => Promise<Figures>;
 }
 
 /** Statistics of one load. Percentiles are NaN if there were no calls. */
@@ -75,37 +79,35 @@ export interface Figures {
   readonly p50Ms?: number;
   readonly p99Ms?: number;
   readonly p999Ms?: number;
-  /** Calls that failed, by the code of the error. */
+  /** Failed calls, by error code. */
   readonly errors: Readonly<Record<string, number>>;
   readonly wrong: number;
   readonly unsent?: number;
   /** p99 latency of calls rejected with OVERLOADED. */
   readonly refusalP99Ms?: number;
-  /** For an open loop only. */
+  /** The offered rate of an open loop. */
   readonly perSecondAsked?: number | undefined;
   readonly kill?: KillFigures | undefined;
 }
 
 /** Load statistics with resource usage. */
 export interface Sample extends Figures {
-  /** Processor time of the load threads, and of all servers that were called. */
+  /** CPU time of the load generator, and of all server processes. */
   readonly clientCpuMs: number;
   readonly serverCpuMs: number | undefined;
   /** The part of `serverCpuMs` that the nodes' main threads used. */
   readonly mainThreadCpuMs?: number | undefined;
-  /** Memory of the server that uses the most; see NodeUsage. */
+  /** Memory of the largest server process; see `NodeUsage`. */
   readonly bytesMax: number | undefined;
-  readonly ownBytes: number | undefined;
+  readonly privateBytes: number | undefined;
   /** Private memory of all server processes together. */
-  readonly ownBytesTotal?: number | undefined;
+  readonly privateBytesTotal?: number | undefined;
 }
 
 /** A phase with its samples, one from each round that reached it. */
 export interface Row<Phase> {
   readonly phase: Phase;
   readonly samples: readonly Sample[];
-  /** Why there are no samples, if so. */
-  readonly absent: string;
 }
 
 /** Converts the load threads' result to statistics. */
@@ -117,48 +119,52 @@ export function figuresOfThreads(outcome: ThreadOutcome): Figures {
   };
 }
 
-/** Sums up the samples of a row: medians over the rounds, and counts over all of them. */
-export function summarize({ samples, absent }: Row<unknown>) {
-  const of = (figure: (sample: Sample) => number | undefined) => medianOf(samples.map(figure));
+/** Summarizes a row: rates and latencies are medians over the rounds, and counts are totals. */
+export function summarize({ samples }: Row<unknown>) {
+  const medianBy = (figure: (sample: Sample) => number | undefined) =>
+    medianOf(samples.map(figure));
   const sum = (figure: (sample: Sample) => number) =>
     samples.reduce((total, sample) => total + figure(sample), 0);
   const errorsByCode = sumByCode(samples);
   return {
-    perSecondAsked: of(({ perSecondAsked }) => perSecondAsked),
+    perSecondAsked: medianBy(({ perSecondAsked }) => perSecondAsked),
     callsPerSecond: median(samples.map(callsPerSecond)),
-    p50Ms: of(({ p50Ms }) => p50Ms),
-    p99Ms: of(({ p99Ms }) => p99Ms),
-    p999Ms: of(({ p999Ms }) => p999Ms),
-    clientCpuMicros: of(({ clientCpuMs, answers }) => (clientCpuMs * 1_000) / answers),
-    nodeCpuMicros: of(({ serverCpuMs, answers }) => serverCpuMs && (serverCpuMs * 1_000) / answers),
-    mainThreadCpuMicros: of(
+    p50Ms: medianBy(({ p50Ms }) => p50Ms),
+    p99Ms: medianBy(({ p99Ms }) => p99Ms),
+    p999Ms: medianBy(({ p999Ms }) => p999Ms),
+    clientCpuMicros: medianBy(({ clientCpuMs, answers }) => (clientCpuMs * 1_000) / answers),
+    nodeCpuMicros: medianBy(
+      ({ serverCpuMs, answers }) => serverCpuMs && (serverCpuMs * 1_000) / answers,
+    ),
+    mainThreadCpuMicros: medianBy(
       ({ mainThreadCpuMs, answers }) => mainThreadCpuMs && (mainThreadCpuMs * 1_000) / answers,
     ),
-    nodeMebibytesMax: of(({ bytesMax }) => bytesMax && bytesMax / 2 ** 20),
-    nodeOwnMebibytes: of(({ ownBytes }) => ownBytes && ownBytes / 2 ** 20),
-    clusterOwnMebibytes: of(({ ownBytesTotal }) => ownBytesTotal && ownBytesTotal / 2 ** 20),
+    nodeMebibytesMax: medianBy(({ bytesMax }) => bytesMax && bytesMax / 2 ** 20),
+    nodeOwnMebibytes: medianBy(({ privateBytes }) => privateBytes && privateBytes / 2 ** 20),
+    clusterOwnMebibytes: medianBy(
+      ({ privateBytesTotal }) => privateBytesTotal && privateBytesTotal / 2 ** 20,
+    ),
     errors: Object.values(errorsByCode).reduce((total, count) => total + count, 0),
     errorsByCode,
-    refusalP99Ms: of(({ refusalP99Ms }) => refusalP99Ms),
+    refusalP99Ms: medianBy(({ refusalP99Ms }) => refusalP99Ms),
     wrong: sum(({ wrong }) => wrong),
     unsent: sum(({ unsent }) => unsent ?? 0),
     kill: medianKill(samples.flatMap(({ kill }) => kill ?? [])),
     /** Throughput in each round. */
     runs: samples.map((sample) => Math.round(sample.callsPerSecond)),
-    absent: samples.length === 0 ? absent : undefined,
   };
 }
 
 export type Summary = ReturnType<typeof summarize>;
 
-/** The median of a figure's ratios to the same figure in another row, each taken within a round. */
+/** Divides a figure by the baseline's figure in each round, and returns the median ratio. */
 export function ratioTo(
   row: Row<unknown>,
-  yardstick: Row<unknown> | undefined,
+  baseline: Row<unknown> | undefined,
   figure: (sample: Sample) => number | undefined = callsPerSecond,
 ): number | undefined {
   const ratios = row.samples.map((sample, round) => {
-    const other = yardstick?.samples[round];
+    const other = baseline?.samples[round];
     return other && (figure(sample) ?? Number.NaN) / (figure(other) ?? Number.NaN);
   });
   return medianOf(ratios);

@@ -6,7 +6,7 @@ export function median(numbers: readonly number[]): number {
   return (lower + upper) / 2;
 }
 
-/** The median of the numbers that are defined; `undefined` if none is. */
+/** The median, ignoring `undefined` and NaN; `undefined` if no number remains. */
 export function medianOf(numbers: readonly (number | undefined)[]): number | undefined {
   const known = numbers.flatMap((number) => number ?? []).filter((number) => !Number.isNaN(number));
   return known.length === 0 ? undefined : median(known);

@@ -2,12 +2,12 @@ import { readFileSync } from 'node:fs';
 
 /** Resource usage of a set of processes, read from `/proc`. */
 export interface NodeUsage {
-  /** Total processor time, in user and kernel mode. */
+  /** Total CPU time, in user and kernel mode. */
   readonly cpuMs: number;
   /** The highest peak RSS of any process, including file-backed pages. */
   readonly bytesMax: number;
   /** The highest current RSS of any process, excluding reclaimable file-backed pages. */
-  readonly ownBytes: number;
+  readonly privateBytes: number;
 }
 
 /** `/proc` reports CPU time in USER_HZ (100 Hz), regardless of the kernel's tick rate. */
@@ -29,7 +29,7 @@ export function withWorkers(pids: readonly number[]): readonly number[] {
 /** @returns `undefined` if one of the processes is gone or there is no `/proc`. */
 export function usageOf(
   pids: readonly number[],
-): (NodeUsage & { readonly ownBytesTotal: number }) | undefined {
+): (NodeUsage & { readonly privateBytesTotal: number }) | undefined {
   if (pids.length === 0) return undefined;
   try {
     const usages = pids.map((pid) =>
@@ -41,15 +41,15 @@ export function usageOf(
     return {
       cpuMs: usages.reduce((sum, { cpuMs }) => sum + cpuMs, 0),
       bytesMax: Math.max(...usages.map(({ bytesMax }) => bytesMax)),
-      ownBytes: Math.max(...usages.map(({ ownBytes }) => ownBytes)),
-      ownBytesTotal: usages.reduce((sum, { ownBytes }) => sum + ownBytes, 0),
+      privateBytes: Math.max(...usages.map(({ privateBytes }) => privateBytes)),
+      privateBytesTotal: usages.reduce((sum, { privateBytes }) => sum + privateBytes, 0),
     };
   } catch {
     return undefined;
   }
 }
 
-/** Total processor time of the processes' main threads; `undefined` as for {@link usageOf}. */
+/** Total CPU time of the main threads; `undefined` if a process is gone or there is no `/proc`. */
 export function mainThreadCpuMsOf(pids: readonly number[]): number | undefined {
   if (pids.length === 0) return undefined;
   try {
@@ -65,7 +65,7 @@ export function parseUsage(stat: string, status: string): NodeUsage {
   return {
     cpuMs: parseCpuMs(stat),
     bytesMax: bytesOf(status, /^VmHWM:\s+(\d+) kB$/m),
-    ownBytes: bytesOf(status, /^RssAnon:\s+(\d+) kB$/m),
+    privateBytes: bytesOf(status, /^RssAnon:\s+(\d+) kB$/m),
   };
 }
 

@@ -20,7 +20,7 @@ export const summaryColumns: readonly Column<Summary>[] = [
   { head: 'wrong results', cell: ({ wrong }) => wrong || undefined },
 ];
 
-/** Explains those columns and describes the machine, as Markdown list items. */
+/** Explains the summary columns and describes the machine, as Markdown list items. */
 export function summaryNotes(): string {
   return `- Figures are medians over the rounds and count successful operations. Ratios are taken within each round.
 - Memory is private resident memory (Linux RssAnon) after a measurement: of the largest server process, and of all server processes including workers.

@@ -8,16 +8,16 @@ import type { LoadSpec, ThreadOutcome } from './load-spec.ts';
 
 /** Calls due at least this long after the midpoint of a phase count in the `after` histogram. */
 const settleMs = 2_000;
-/** Errors caused by too much load: a result of an open loop, not a failure. */
-const codesOfOpenLoad = ['OVERLOADED', 'READ_TIMEOUT', 'WRITE_TIMEOUT'];
+/** An open loop may cause these errors by design, so they do not abort it. */
+const openLoopOverloadCodes = ['OVERLOADED', 'READ_TIMEOUT', 'WRITE_TIMEOUT'];
 const tickMs = 1;
 /** Open-loop calls per event loop iteration. Larger bursts would delay observing rejections. */
-const perTurnMax = 256;
+const burstMax = 256;
 
 /** One thread's share of a load. */
 export class ThreadLoad {
   readonly #clock: Clock;
-  readonly #spec: Omit<LoadSpec, 'subject'>;
+  readonly #spec: Omit<LoadSpec, 'target'>;
   readonly #clients: readonly LimitedClient[];
   readonly #load: Load;
   readonly #choose: () => number;
@@ -26,11 +26,11 @@ export class ThreadLoad {
   readonly #refusals = new LatencyHistogram();
   readonly #before = new LatencyHistogram();
   readonly #after = new LatencyHistogram();
-  readonly #perTenth: number[] = [];
+  readonly #successesPer100Ms: number[] = [];
 
   constructor(
     { clock, random }: { readonly clock: Clock; readonly random: Random },
-    spec: Omit<LoadSpec, 'subject'>,
+    spec: Omit<LoadSpec, 'target'>,
     clients: readonly LimitedClient[],
     signal: AbortSignal,
   ) {
@@ -43,17 +43,17 @@ export class ThreadLoad {
     this.#startMs = clock.monotonicMs();
     this.#middleMs = this.#startMs + (pace.kind === 'once' ? 0 : pace.durationMs / 2);
     const onCall = (call: CompletedCall) => this.#add(call);
-    const overloadCodes = pace.kind === 'open' ? codesOfOpenLoad : undefined;
+    const overloadCodes = pace.kind === 'open' ? openLoopOverloadCodes : undefined;
     this.#load = new Load(clock, { signal, onCall, ...(overloadCodes && { overloadCodes }) });
   }
 
   /** Successful calls so far, or completed keys for a load that calls each key once. */
-  get answers(): number {
+  get successes(): number {
     return this.#load.latencies.count;
   }
 
   /**
-   * Settles when the last answer has arrived. @throws QuorateError the last of too many failures.
+   * Settles after the last response. @throws QuorateError if too many calls fail.
    */
   async run(): Promise<ThreadOutcome> {
     const { pace, firstKey, keys } = this.#spec;
@@ -70,7 +70,7 @@ export class ThreadLoad {
       refusals: this.#refusals.recorded,
       before: this.#before.recorded,
       after: this.#after.recorded,
-      perTenth: this.#perTenth,
+      successesPer100Ms: this.#successesPer100Ms,
     };
   }
 
@@ -83,27 +83,27 @@ export class ThreadLoad {
   async #callAtRate(perSecond: number, durationMs: number): Promise<number> {
     const total = Math.floor((perSecond * durationMs) / 1_000);
     const dueMs = (index: number) => this.#startMs + (index * 1_000) / perSecond;
-    const lanes = this.#clients.map((client) => ({ client, open: 0 }));
-    let [sent, turn] = [0, 0];
+    const lanes = this.#clients.map((client) => ({ client, inFlight: 0 }));
+    let [sent, laneIndex] = [0, 0];
     /** The next client with spare capacity, if any. */
     const laneWithRoom = () => {
       for (let tried = 0; tried < lanes.length; tried++) {
-        turn = (turn + 1) % lanes.length;
-        const lane = lanes[turn];
-        if (lane !== undefined && lane.open < lane.client.inFlightMax) return lane;
+        laneIndex = (laneIndex + 1) % lanes.length;
+        const lane = lanes[laneIndex];
+        if (lane !== undefined && lane.inFlight < lane.client.inFlightMax) return lane;
       }
       return undefined;
     };
     /** @returns whether another call is due and a client has capacity for it. */
     const send = (): boolean => {
       const nowMs = this.#clock.monotonicMs();
-      for (let made = 0; sent < total && dueMs(sent) <= nowMs; made++) {
-        if (made === perTurnMax) return true;
+      for (let burst = 0; sent < total && dueMs(sent) <= nowMs; burst++) {
+        if (burst === burstMax) return true;
         const lane = laneWithRoom();
         if (lane === undefined) return false;
-        lane.open++;
+        lane.inFlight++;
         void this.#load.call(lane.client, this.#choose(), dueMs(sent++)).then(() => {
-          lane.open--;
+          lane.inFlight--;
         });
       }
       return false;
@@ -118,7 +118,7 @@ export class ThreadLoad {
       unsent++;
       this.#load.latencies.add(nowMs - dueMs(index));
     }
-    while (lanes.some(({ open }) => open > 0)) await this.#load.pause(tickMs);
+    while (lanes.some(({ inFlight }) => inFlight > 0)) await this.#load.pause(tickMs);
     return unsent;
   }
 
@@ -128,8 +128,8 @@ export class ThreadLoad {
     if (!isRight) return;
     if (endMs < this.#middleMs) this.#before.add(endMs - dueMs);
     else if (dueMs >= this.#middleMs + settleMs) this.#after.add(endMs - dueMs);
-    const tenth = Math.floor((endMs - this.#startMs) / 100);
-    while (this.#perTenth.length <= tenth) this.#perTenth.push(0);
-    this.#perTenth[tenth] = (this.#perTenth[tenth] ?? 0) + 1;
+    const bucket = Math.floor((endMs - this.#startMs) / 100);
+    while (this.#successesPer100Ms.length <= bucket) this.#successesPer100Ms.push(0);
+    this.#successesPer100Ms[bucket] = (this.#successesPer100Ms[bucket] ?? 0) + 1;
   }
 }

@@ -10,7 +10,7 @@ import { channelOptions } from '../src/client/transport/channel.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 
 /** Only one in this many watchers decodes its events, to save CPU in the load generator. */
-const readingEvery = 10;
+const decodingEvery = 10;
 const watchersPerConnection = 25;
 
 /**
@@ -37,12 +37,12 @@ export class WatchLoad {
   /** Opens the watches and waits until all have caught up. */
   async open(addresses: readonly string[], watchers: number, prefix: string): Promise<void> {
     const opened = Array.from({ length: watchers }, (_, index) => {
-      const isFirst = index % watchersPerConnection === 0;
-      if (isFirst) {
+      const needsConnection = index % watchersPerConnection === 0;
+      if (needsConnection) {
         const address = addresses[this.#clients.length % addresses.length] ?? '';
         this.#clients.push(new Client(address, credentials.createInsecure(), channelOptions));
       }
-      return this.#watch(this.#clients.at(-1) as Client, prefix, index % readingEvery === 0);
+      return this.#watch(this.#clients.at(-1) as Client, prefix, index % decodingEvery === 0);
     });
     await Promise.all(opened);
   }
@@ -58,7 +58,7 @@ export class WatchLoad {
     for (const client of this.#clients) client.close();
   }
 
-  #watch(client: Client, prefix: string, isReading: boolean): Promise<void> {
+  #watch(client: Client, prefix: string, isDecoding: boolean): Promise<void> {
     const request = { keys: { $case: 'prefix', value: prefix }, includeCurrent: false } as const;
     const call = client.makeServerStreamRequest<WatchRequest, Buffer>(
       KeyValueServiceService.watch.path,
@@ -72,16 +72,16 @@ export class WatchLoad {
       call.on('error', (error) => reject(QuorateError.from(error)));
       call.on('data', (bytes: Buffer) => {
         this.messages++;
-        if (isCurrent && !isReading) return;
-        const news = WatchResponse.decode(bytes);
-        isCurrent ||= news.isCurrent;
+        if (isCurrent && !isDecoding) return;
+        const response = WatchResponse.decode(bytes);
+        isCurrent ||= response.isCurrent;
         if (isCurrent) resolve();
-        for (const { valueForm } of news.changes) this.#heard(String(valueForm?.value));
+        for (const { valueForm } of response.changes) this.#recordEvent(String(valueForm?.value));
       });
     });
   }
 
-  #heard(value: string): void {
+  #recordEvent(value: string): void {
     const acknowledgedMs = this.#acknowledgedMs.get(value);
     if (acknowledgedMs === undefined) this.#early.set(value, (this.#early.get(value) ?? 0) + 1);
     else {

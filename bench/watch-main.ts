@@ -1,40 +1,36 @@
 /** The command line of `npm run bench:watch`; see {@link help}. */
+
 import { createHistogram } from 'node:perf_hooks';
-import { parseArgs } from 'node:util';
 import { type Column, layOut } from '../src/cli/bench/columns.ts';
 import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
-import { say } from '../src/cli/framework/terminal.ts';
-import { QuorateClient } from '../src/client/index.ts';
+import type { QuorateClient } from '../src/client/index.ts';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
-import { SystemClock } from '../src/runtime/system-clock.ts';
+import { type Cluster, startCluster, storages } from './cluster.ts';
 import { readChoice } from './flags.ts';
 import { runMain } from './main.ts';
 import { usageOf } from './node-usage.ts';
-import { places, withServers } from './servers.ts';
+import { connectClient } from './typed-client.ts';
 import { WatchLoad } from './watch-load.ts';
 
-const help = `npm run bench:watch -- [options]: measures how soon watchers hear of writes, and what that costs the writes
+const help = `npm run bench:watch -- [options]: measures event latency, and the effect of watchers on puts
 
-  --watchers N  how many clients watch one prefix; 100
-  --rate N      how many puts a second there are under that prefix, spread over 1,000 keys; 1000
-  --seconds N   how long each phase takes; 10
+  --watchers N  watchers of one prefix; 100
+  --rate N      puts per second under that prefix, spread over 1,000 keys; 1000
+  --seconds N   duration of each phase; 10
   --storage A   where the cluster keeps its data, disk or memory; disk
   --json        print the result as JSON
 
-Starts four nodes and warms them up. The first phase has no watchers, the second has them, and so on, four in all.
+Starts four nodes and warms them up. Four phases follow, alternately without and with watchers.
 `;
 
-const { values } = parseArgs({
-  options: {
-    watchers: { type: 'string', default: '100' },
-    rate: { type: 'string', default: '1000' },
-    seconds: { type: 'string', default: '10' },
-    storage: { type: 'string', default: 'disk' },
-    json: { type: 'boolean', default: false },
-    help: { type: 'boolean', default: false },
-  },
-});
+const options = {
+  watchers: { type: 'string', default: '100' },
+  rate: { type: 'string', default: '1000' },
+  seconds: { type: 'string', default: '10' },
+  storage: { type: 'string', default: 'disk' },
+  json: { type: 'boolean', default: false },
+} as const;
 
 const keys = 1_000;
 const tickMs = 10;
@@ -42,7 +38,7 @@ const warmUpSeconds = 8;
 /** Nodes stay subscribed to a range for 10 s after its last watch closes. */
 const lingerMs = 11_000;
 const prefix = 'watched:';
-/** How many puts were made. */
+/** The sequence number of the next put. */
 let sequence = 0;
 
 interface PhaseResult {
@@ -62,47 +58,36 @@ const columns: readonly Column<PhaseResult>[] = [
   { head: 'puts/s', cell: ({ putsPerSecond }) => putsPerSecond },
   { head: 'put p50 ms', cell: ({ putP50Ms }) => putP50Ms, digits: 1 },
   { head: 'put p99 ms', cell: ({ putP99Ms }) => putP99Ms, digits: 1 },
-  { head: 'heard after p50 ms', cell: ({ heardP50Ms }) => heardP50Ms, digits: 1 },
-  { head: 'p99 ms', cell: ({ heardP99Ms }) => heardP99Ms, digits: 1 },
+  { head: 'event p50 ms', cell: ({ heardP50Ms }) => heardP50Ms, digits: 1 },
+  { head: 'event p99 ms', cell: ({ heardP99Ms }) => heardP99Ms, digits: 1 },
   { head: 'messages/s', cell: ({ messagesPerSecond }) => messagesPerSecond },
-  { head: 'cores of the nodes', cell: ({ nodeCpuPerSecond }) => nodeCpuPerSecond, digits: 2 },
+  { head: 'server cores', cell: ({ nodeCpuPerSecond }) => nodeCpuPerSecond, digits: 2 },
   { head: 'failed', cell: ({ failed }) => failed },
 ];
 
-await runMain(values.help ? help : undefined, async (signal) => {
+await runMain(help, options, async (values, scope) => {
+  const { clock, signal } = scope;
   const watchers = readWholeNumber(values.watchers, '--watchers', 1, 10_000);
   const rate = readWholeNumber(values.rate, '--rate', 1, 100_000);
   const seconds = readNumber(values.seconds, '--seconds', 1, 600);
-  const clock = new SystemClock();
-  const place = readChoice(values.storage, places, '--storage');
-  const servers = { places: [place], mode: 'BOTH', nodes: 4, echo: false } as const;
-  const others = { valueBytes: 0, isKilling: false, say, signal };
-  const results = await withServers(clock, { ...servers, ...others }, async ({ own }) => {
-    const { addresses = [], pids = () => [] } = own[place] ?? {};
-    const client = await QuorateClient.connect(`quorate://${addresses.join(',')}`);
-    const measured: PhaseResult[] = [];
-    try {
-      const phase = { addresses, pids, rate };
-      // Warm up the JIT compiler.
-      await measurePhase(clock, client, { ...phase, count: watchers, seconds: warmUpSeconds });
-      for (const count of [0, watchers, 0, watchers]) {
-        if (count === 0) await sleep(clock, lingerMs);
-        if (signal.aborted) break;
-        measured.push(await measurePhase(clock, client, { ...phase, count, seconds }));
-      }
-      return measured;
-    } finally {
-      await client.close();
-    }
-  });
+  const storage = readChoice(values.storage, storages, '--storage');
+  const cluster = await startCluster(scope, { nodes: 4, storage });
+  const client = await connectClient(scope, cluster);
+  // Warm up the JIT compiler.
+  await measurePhase(clock, client, { cluster, rate, count: watchers, seconds: warmUpSeconds });
+  const results: PhaseResult[] = [];
+  for (const count of [0, watchers, 0, watchers]) {
+    if (count === 0) await sleep(clock, lingerMs);
+    if (signal.aborted) break;
+    results.push(await measurePhase(clock, client, { cluster, rate, count, seconds }));
+  }
   if (values.json) return JSON.stringify(results);
-  const { head, rows } = layOut(columns, results ?? []);
+  const { head, rows } = layOut(columns, results);
   return formatTable(head, rows);
 });
 
 interface Phase {
-  readonly addresses: readonly string[];
-  readonly pids: () => readonly number[];
+  readonly cluster: Cluster;
   readonly count: number;
   readonly rate: number;
   readonly seconds: number;
@@ -111,26 +96,26 @@ interface Phase {
 async function measurePhase(
   clock: Clock,
   client: QuorateClient,
-  { addresses, pids, count, rate, seconds }: Phase,
+  { cluster, count, rate, seconds }: Phase,
 ): Promise<PhaseResult> {
   const load = new WatchLoad(clock);
-  if (count > 0) await load.open(addresses, count, prefix);
-  const before = usageOf(pids());
+  if (count > 0) await load.open(cluster.addresses, count, prefix);
+  const before = usageOf(cluster.pids());
   const puts = await putFor(clock, client, rate, seconds * 1_000, (value) =>
     load.acknowledged(value),
   );
-  const after = usageOf(pids());
+  const after = usageOf(cluster.pids());
   await sleep(clock, 500);
   load.close();
-  const heardAt = (percent: number) =>
+  const eventDelayMs = (percent: number) =>
     count === 0 ? undefined : load.delays.percentile(percent) / 1_000;
   return {
     watchers: count,
     putsPerSecond: puts.latencies.count / seconds,
     putP50Ms: puts.latencies.percentile(50) / 1_000,
     putP99Ms: puts.latencies.percentile(99) / 1_000,
-    heardP50Ms: heardAt(50),
-    heardP99Ms: heardAt(99),
+    heardP50Ms: eventDelayMs(50),
+    heardP99Ms: eventDelayMs(99),
     messagesPerSecond: count === 0 ? undefined : load.messages / seconds,
     nodeCpuPerSecond: before && after && (after.cpuMs - before.cpuMs) / seconds / 1_000,
     failed: puts.failed,
@@ -146,7 +131,7 @@ async function putFor(
   onAcknowledged: (value: string) => void,
 ) {
   const latencies = createHistogram();
-  const open = new Set<Promise<void>>();
+  const pending = new Set<Promise<void>>();
   const startMs = clock.monotonicMs();
   let failed = 0;
   const put = async (value: string, key: string) => {
@@ -165,11 +150,11 @@ async function putFor(
     for (; sent < (elapsedMs * rate) / 1_000; sent++) {
       const number = sequence++;
       const call = put(String(number), `${prefix}${number % keys}`);
-      open.add(call);
-      void call.then(() => open.delete(call));
+      pending.add(call);
+      void call.then(() => pending.delete(call));
     }
     await sleep(clock, tickMs);
   }
-  await Promise.all(open);
+  await Promise.all(pending);
   return { latencies, failed };
 }

@@ -10,10 +10,8 @@ const [name] = process.argv.splice(2, 1);
 const names = [
   'get-put',
   'backup',
-  'compare',
   'growth',
   'hot-key',
-  'join',
   'limits',
   'locks',
   'transfer',

@@ -1,6 +1,6 @@
 /**
  * The clients of a probe. All use the first node, so that one node bears the whole load. Floods use
- * plain HTTP/2, which neither retries nor decodes responses, so its timings are those of the node.
+ * plain HTTP/2 without retries or decoding, so that their timings reflect the node alone.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -143,9 +143,11 @@ export async function stall(
   const metrics = await scope.attempt(1, async () =>
     send(await openSession(scope), http('/metrics')),
   );
-  const isHeld = metrics.every((text) => /^quorate_unread_answer_bytes [1-9]/m.test(String(text)));
-  const isCutOff = streams.some(({ destroyed }) => destroyed);
-  assert.ok(isHeld || isCutOff, 'the requests left no unread responses on the node');
+  const hasUnreadBytes = metrics.every((text) =>
+    /^quorate_unread_answer_bytes [1-9]/m.test(String(text)),
+  );
+  const isDisconnected = streams.some(({ destroyed }) => destroyed);
+  assert.ok(hasUnreadBytes || isDisconnected, 'the requests left no unread responses on the node');
 }
 
 /** Opens enough connections for a number of streams. @returns the connection of each stream. */

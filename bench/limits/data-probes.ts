@@ -102,7 +102,7 @@ export const dataProbes: readonly Probe[] = [
     },
     {
       name: `stalled-json-${name}`,
-      load: '24 scans of 1 MiB of empty objects, started in turn, whose responses are not read',
+      load: '24 scans of 1 MiB of empty objects, started one at a time, whose responses are not read',
       run: async (scope) => {
         const session = await openSession(scope);
         await send(session, http('/v1/keys/heavy:1', 'PUT', emptyObjects, 'application/json'));
@@ -158,7 +158,7 @@ export const dataProbes: readonly Probe[] = [
   },
   {
     name: 'metrics',
-    load: '4,096 concurrent scrapes, whose responses can exceed the quota for unread ones',
+    load: '4,096 concurrent scrapes, whose responses can exceed the quota for unread responses',
     isOverLimit: true,
     run: (scope) => flood(scope, 4_096, () => http('/metrics'), 1_000),
   },

@@ -41,7 +41,7 @@ export function recordsOf(keys: readonly string[], writeTimeMs: number): readonl
   return keys.map((key) => ({ key, ...record }));
 }
 
-/** Stores ascending keys as a restore, which is the fastest way: one batch in flight per client. */
+/** Loads ascending keys through the restore path, which is the fastest. */
 export async function restoreKeys(
   { clock, signal }: RunScope,
   clients: readonly NodeClient[],

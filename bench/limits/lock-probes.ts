@@ -27,9 +27,9 @@ async function contend(scope: ProbeScope, locks: number, waiters: number): Promi
   const release = (lease: string) =>
     send(control, grpc(methods.release, ReleaseRequest, { lease }));
   const leases = await Promise.all(times(locks, acquire));
-  const turns = scope.attempt(waiters, (index) => acquire(index).then(release));
+  const acquisitions = scope.attempt(waiters, (index) => acquire(index).then(release));
   await sleep(scope.clock, 3_000);
-  await Promise.all([turns, ...leases.map(release)]);
+  await Promise.all([acquisitions, ...leases.map(release)]);
 }
 
 export const lockProbes: readonly Probe[] = [

@@ -12,7 +12,7 @@ export interface Probe {
   readonly load: string;
   /** Whether the load exceeds a limit, so that nodes with default heaps may refuse it too. */
   readonly isOverLimit?: boolean;
-  /** Anything that it throws is a failure. */
+  /** Any exception fails the probe. */
   readonly run: (scope: ProbeScope) => Promise<unknown>;
 }
 
@@ -21,7 +21,7 @@ export interface ProbeScope extends RunScope {
   readonly cluster: ObservedCluster;
   /** The number of loaded keys. */
   readonly keys: number;
-  /** Runs concurrent requests, recording refusals and failures. @returns the other results. */
+  /** Runs concurrent requests, recording refusals and failures. @returns the successful results. */
   readonly attempt: <Result>(
     count: number,
     request: (index: number) => Promise<Result>,
@@ -32,7 +32,7 @@ interface ProbeOptions extends Pick<ProbeScope, 'cluster' | 'keys' | 'signal'> {
   readonly isSmallHeap: boolean;
 }
 
-/** The requests of a probe that did not work. */
+/** The number of requests that a probe made, and their errors. */
 export interface Tally {
   attempts: number;
   readonly errors: { readonly error: QuorateError; readonly afterMs: number }[];
@@ -102,7 +102,7 @@ export function runProbe(
     const monitoring = monitor();
     const run = async (): Promise<void> => {
       await probe.run({ ...scope, cluster, keys, attempt });
-      // A node that is still busy with the probe must be declared down now, not in the next probe.
+      // If a node is still overloaded, the incident must count against this probe, not the next.
       await cluster.waitUntilReady(end.signal);
     };
     await Promise.race([run(), once(end.signal, 'abort')]).catch((error: unknown) =>

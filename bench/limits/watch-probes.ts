@@ -34,7 +34,7 @@ async function readUntil(
   }
 }
 
-/** Opens watches at once, and checks their initial listings. @returns those not refused. */
+/** Opens watches at once, and checks their initial listings. @returns the accepted watches. */
 function watchAll(
   scope: ProbeScope,
   count: number,
@@ -92,10 +92,10 @@ export const watchProbes: readonly Probe[] = [
   },
   {
     name: 'watch-cost',
-    load: '1,000 and then 10,000 watchers of one key, which may cost 15 times the CPU',
+    load: '1,000 and then 10,000 watchers of one key, which may use at most 15 times the CPU',
     run: async (scope) => {
       const cpuOf = async (count: number): Promise<number> => {
-        const usedMs = () => usageOf(scope.cluster.pids())?.cpuMs ?? Number.NaN;
+        const usedMs = () => usageOf(scope.cluster.mainPids())?.cpuMs ?? Number.NaN;
         const beforeMs = usedMs();
         const closing = new AbortController();
         setMaxListeners(0, closing.signal);

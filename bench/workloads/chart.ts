@@ -24,17 +24,17 @@ export function drawChart(results: readonly WorkloadResult[]): string {
     parts.push(bar(margin, y, 13, colorOf(cluster, clusters)), text(margin + 20, y, cluster));
   }
   for (const client of distinct(results, 'client')) {
-    const own = results.filter((row) => row.client === client);
+    const clientRows = results.filter((row) => row.client === client);
     y += 1.5 * linePitch;
     parts.push(text(margin, y, clientTitles[client], 'bold'));
     y += linePitch;
     for (const [column, callers] of callerCounts.entries()) {
       const x = margin + column * panelWidth;
-      const rows = own.filter((row) => row.callers === callers);
+      const rows = clientRows.filter((row) => row.callers === callers);
       parts.push(text(x + labelWidth, y, callers === 1 ? '1 caller' : `${callers} callers`));
       parts.push(...drawPanel(x, y + linePitch, rows, clusters));
     }
-    y += distinct(own, 'workload').length * groupHeight(clusters);
+    y += distinct(clientRows, 'workload').length * groupHeight(clusters);
   }
   const [width, height] = [2 * margin + callerCounts.length * panelWidth, y + margin];
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img" font-family="sans-serif" font-size="12">

@@ -6,14 +6,14 @@ import { promisify } from 'node:util';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { formatErrors } from '../../src/cli/bench/columns.ts';
 import { sleep } from '../../src/runtime/clock.ts';
-import { thisBuild } from '../build-cluster.ts';
+import { thisBuild } from '../cluster.ts';
 import type { Figures } from '../measure.ts';
 import type { RunScope } from '../run-scope.ts';
 import {
   type ClientName,
-  type Contender,
   type Driver,
   fillCallers,
+  type Store,
   value,
   workloads,
 } from './workload.ts';
@@ -33,30 +33,33 @@ export async function goDrivers(
   child.on('error', () => undefined);
   child.stdin.on('error', () => undefined);
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  const send = async ({ store, addresses }: Contender, job: object): Promise<Figures> => {
+  const send = async ({ store, addresses }: Store, job: object): Promise<Figures> => {
     child.stdin.write(`${JSON.stringify({ store, addresses, certificate, value, ...job })}\n`);
     const line = await lines.next();
     if (line.done) throw new QuorateError('INTERNAL', {}, 'the grpc-go load generator exited');
     return JSON.parse(line.value) as Figures;
   };
   const driver = (isPipelining: boolean): Driver => ({
-    async fill(contender, firstKey, count) {
+    async fill(store, firstKey, count) {
       const sequence = Array.from({ length: count }, (_none, index) => firstKey + index);
       const job = { ...workloads.put, callers: fillCallers, seconds: 0, sequence };
       for (let attempt = 1; !scope.signal.aborted; attempt++) {
-        const { answers, errors } = await send(contender, job);
+        const { answers, errors } = await send(store, job);
         if (answers === count) return;
         if (attempt === fillAttemptsMax) {
-          const message = `cannot load keys into ${contender.name}: ${formatErrors(errors)}`;
+          const message = `cannot load keys into ${store.name}: ${formatErrors(errors)}`;
           throw new QuorateError('INTERNAL', {}, message);
         }
         await sleep(scope.clock, fillBackoffMs);
       }
     },
-    run(contender, { workload, callers, seconds, nextKey }) {
+    run(contender, { workload, callers, seconds, nextKey, pageKeys }) {
       const sequence = Array.from({ length: Math.ceil(seconds * keysDrawnPerSecond) }, nextKey);
       const isPipelined = isPipelining && contender.store === 'quorate';
-      return send(contender, { ...workload, callers, seconds, sequence, isPipelined });
+      const addresses =
+        workload.routing === 'coordinator' ? [contender.coordinator] : contender.addresses;
+      const job = { ...workload, callers, seconds, sequence, isPipelined, pageKeys };
+      return send({ ...contender, addresses }, job);
     },
   });
   return { 'grpc-go': driver(false), 'grpc-go-pipeline': driver(true) };

@@ -25,14 +25,13 @@ export function nodeDriver({ clock, random, signal }: RunScope): Driver {
       // Throws if a key could not be written.
       load.outcome();
     },
-    async run({ client }, { workload, callers, seconds, nextKey }) {
+    async run({ client, compareAndSet }, { workload, callers, seconds, nextKey }) {
       const load = new Load(clock, { signal });
-      await load.callFor(
-        [workloadClient(random, client, workload)],
-        callers,
-        seconds * 1_000,
-        nextKey,
-      );
+      const loadClient: LoadClient =
+        workload.operation === 'cas'
+          ? { call: (key) => compareAndSet(textKey(key)).then(() => true) }
+          : workloadClient(random, client, workload);
+      await load.callFor([loadClient], callers, seconds * 1_000, nextKey);
       return loadStatsOf(load.outcome());
     },
   };
@@ -46,12 +45,16 @@ export function workloadClient(
 ): LoadClient {
   return {
     async call(rawKey) {
-      // Without its binary prefix the key is `bench:000123`, as in the Go generator.
-      const key = rawKey.toString('latin1', 2);
+      const key = textKey(rawKey);
       const isRead = random.fraction() < readShare;
       if ((isRead || readBeforeWrite) && (await client.get(key)) !== value) return false;
       if (!isRead) await client.put(key, value);
       return true;
     },
   };
+}
+
+/** Removes the binary prefix, which leaves a key such as `bench:000123`, as in the Go generator. */
+function textKey(rawKey: Buffer): string {
+  return rawKey.toString('latin1', 2);
 }

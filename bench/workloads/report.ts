@@ -4,27 +4,23 @@ import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { markdownTable } from '../markdown-table.ts';
 import { type Row, ratioTo, type Summary, summarize } from '../measure.ts';
 import { summaryColumns, summaryNotes } from '../summary-columns.ts';
-import { type ClientName, type Contender, value, type WorkloadName } from './workload.ts';
+import type { Scenario } from './scenarios.ts';
+import { type ClientName, type Contender, value, workloads } from './workload.ts';
 
 export interface WorkloadSettings {
   readonly keys: number;
   readonly nodes: number;
   readonly rounds: number;
   readonly seconds: number;
-  readonly callers: readonly number[];
-  readonly clients: readonly ClientName[];
-  readonly workloads: readonly WorkloadName[];
+  readonly scenarios: readonly Scenario[];
+  readonly etcdNodes: number;
+  /** Whether a missing etcd or Go toolchain omits its rows instead of failing the run. */
+  readonly skipsMissingTools: boolean;
   readonly tls: boolean;
-  /** Environment assignments and node flags of additional Quorate clusters. */
+  /** Environment assignments and node flags of each Quorate cluster of this build. */
   readonly variants: readonly string[];
   /** Directories of other builds. */
   readonly baselines: readonly string[];
-}
-
-interface Scenario {
-  readonly client: ClientName;
-  readonly workload: WorkloadName;
-  readonly callers: number;
 }
 
 export interface WorkloadResult extends Scenario, Summary {
@@ -73,14 +69,22 @@ const tlsNote =
   'Both stores use mutual TLS for clients and between peers, with the same P-256 certificates. etcd serves HTTP on a separate port, as its documentation recommends.';
 const pipelineNote =
   '\n- With Pipeline, all callers share one stream per Quorate node through the `batch` package of `examples/go`. etcd receives one unary call per operation.';
+const microbenchmarkNote = `
+- As an exception, list, put-one-key and get-one-key call only Quorate's first node and etcd's leader. A list reads up to 1,000 keys with their values. Quorate coalesces concurrent requests for one key, so single-key rows overstate its rate on many keys.
+- A cas operation includes its retries. etcd's leader receives its transactions through plain grpc-js.`;
 
 /** Formats one table per client, followed by the method. */
 export function formatWorkloads(
   settings: WorkloadSettings,
   results: readonly WorkloadResult[],
 ): string {
-  const { keys, nodes, rounds, seconds } = settings;
-  const tables = settings.clients.map((name) => {
+  const { keys, nodes, etcdNodes, rounds, seconds, scenarios } = settings;
+  const clients = [...new Set(results.map(({ client }) => client))];
+  const hasMicrobenchmarks = scenarios.some(
+    ({ workload }) =>
+      workloads[workload].operation === 'cas' || workloads[workload].routing === 'coordinator',
+  );
+  const tables = clients.map((name) => {
     const rows = results.filter(({ client }) => client === name);
     return `## ${clientTitles[name]}\n\n${markdownTable(columns, rows)}`;
   });
@@ -90,9 +94,9 @@ ${tables.join('\n\n')}
 
 ## Method
 
-- Each cluster has ${nodes} durable nodes and ${keys === 1 ? 'a single key' : `${formatCount(keys)} keys`} with ${value.length}-byte values. Clients use all nodes.
+- Each cluster has ${nodes} durable nodes${etcdNodes === nodes ? '' : ` (etcd: ${etcdNodes})`} and ${keys === 1 ? 'a single key' : `${formatCount(keys)} keys`} with ${value.length}-byte values. Clients use all nodes.
 - Flags and consistency levels are the defaults unless shown. etcd has a larger storage quota and logs only errors.
-- ${settings.tls ? tlsNote : 'Neither store uses TLS.'}${settings.clients.includes('grpc-go-pipeline') ? pipelineNote : ''}
+- ${settings.tls ? tlsNote : 'Neither store uses TLS.'}${clients.includes('grpc-go-pipeline') ? pipelineNote : ''}${hasMicrobenchmarks ? microbenchmarkNote : ''}
 - put and get use uniformly random keys. The YCSB mixes use Zipfian keys (exponent 0.99): A has 50% reads and 50% writes, B 95% reads and 5% writes, and F 50% reads and 50% read-modify-writes (a get, then an unconditional put).
 - Each caller waits for its response, and every value read is checked.
 - CPU is the time of all server processes per successful operation. The main thread column is the part spent on the main threads of all Quorate nodes together, without workers and background threads.

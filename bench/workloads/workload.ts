@@ -6,9 +6,14 @@ import type { Random } from '../../src/runtime/random.ts';
 import { chooseKeys, type Distribution } from '../key-choice.ts';
 import type { Figures } from '../measure.ts';
 
-export const keyWorkloadNames = ['put', 'get', 'ycsb-a', 'ycsb-b', 'ycsb-f'] as const;
+export const defaultWorkloadNames = ['put', 'get', 'ycsb-a', 'ycsb-b', 'ycsb-f'] as const;
 export const workloadNames = [
-  ...keyWorkloadNames,
+  ...defaultWorkloadNames,
+  'put-one-key',
+  'get-one-key',
+  'cas',
+  'cas-one-key',
+  'list',
   'lock',
   'lock-any-node',
   'lock-one-node',
@@ -18,35 +23,48 @@ export type WorkloadName = (typeof workloadNames)[number];
 export const clientNames = ['grpc-go', 'grpc-go-pipeline', 'node'] as const;
 export type ClientName = (typeof clientNames)[number];
 
-/** The chosen workloads that a client runs. */
-export function workloadsOf(
-  client: ClientName,
-  chosen: readonly WorkloadName[],
-): readonly WorkloadName[] {
-  if (client !== 'grpc-go-pipeline') return chosen;
-  return chosen.filter((name) => name === 'put' || name === 'get');
-}
-
 export interface Workload {
+  /** The clients that implement the workload. */
+  readonly clients: readonly ClientName[];
+  /** `mix` consists of gets and puts. `lock` acquires and releases a single lock. */
+  readonly operation: 'mix' | 'cas' | 'list' | 'lock';
   readonly readShare: number;
   /** YCSB's read-modify-write: a get and an unconditional put, counted as one operation. */
   readonly readBeforeWrite: boolean;
-  readonly distribution: Distribution;
-  /** Replaces reads and writes by acquisitions of one lock. Says where a caller sends its calls. */
-  readonly lock?: 'own-node' | 'any-node' | 'one-node';
+  readonly distribution: Distribution | 'one-key';
+  /**
+   * Where a Go caller sends its calls: to a random node each time, to a node assigned to the
+   * caller, to the first node, or to the contender's `coordinator`.
+   */
+  readonly routing: 'any-node' | 'own-node' | 'first-node' | 'coordinator';
 }
 
-const locking = { readShare: 0, readBeforeWrite: false, distribution: 'uniform' } as const;
+const put: Workload = {
+  clients: clientNames,
+  operation: 'mix',
+  readShare: 0,
+  readBeforeWrite: false,
+  distribution: 'uniform',
+  routing: 'any-node',
+};
+const ycsb: Workload = { ...put, clients: ['grpc-go', 'node'], distribution: 'zipf' };
+const goOnly: Workload = { ...put, clients: ['grpc-go'], routing: 'coordinator' };
+const cas: Workload = { ...put, clients: ['node'], operation: 'cas' };
 
 export const workloads: Readonly<Record<WorkloadName, Workload>> = {
-  put: { readShare: 0, readBeforeWrite: false, distribution: 'uniform' },
-  get: { readShare: 1, readBeforeWrite: false, distribution: 'uniform' },
-  'ycsb-a': { readShare: 0.5, readBeforeWrite: false, distribution: 'zipf' },
-  'ycsb-b': { readShare: 0.95, readBeforeWrite: false, distribution: 'zipf' },
-  'ycsb-f': { readShare: 0.5, readBeforeWrite: true, distribution: 'zipf' },
-  lock: { ...locking, lock: 'own-node' },
-  'lock-any-node': { ...locking, lock: 'any-node' },
-  'lock-one-node': { ...locking, lock: 'one-node' },
+  put,
+  get: { ...put, readShare: 1 },
+  'ycsb-a': { ...ycsb, readShare: 0.5 },
+  'ycsb-b': { ...ycsb, readShare: 0.95 },
+  'ycsb-f': { ...ycsb, readShare: 0.5, readBeforeWrite: true },
+  'put-one-key': { ...goOnly, distribution: 'one-key' },
+  'get-one-key': { ...goOnly, distribution: 'one-key', readShare: 1 },
+  cas,
+  'cas-one-key': { ...cas, distribution: 'one-key' },
+  list: { ...goOnly, operation: 'list' },
+  lock: { ...goOnly, operation: 'lock', routing: 'own-node' },
+  'lock-any-node': { ...goOnly, operation: 'lock', routing: 'any-node' },
+  'lock-one-node': { ...goOnly, operation: 'lock', routing: 'first-node' },
 };
 
 export const value: string = 'v'.repeat(100);
@@ -57,12 +75,20 @@ export interface StoreClient {
   put(key: string, value: string): Promise<unknown>;
 }
 
-/** A running cluster under test. */
-export interface Contender {
+/** A running cluster that keys can be loaded into. */
+export interface Store {
   readonly name: string;
   readonly store: 'quorate' | 'etcd';
   readonly addresses: readonly string[];
   readonly client: StoreClient;
+}
+
+/** A cluster under test. */
+export interface Contender extends Store {
+  /** The node that receives single-node workloads: Quorate's first node, or etcd's leader. */
+  readonly coordinator: string;
+  /** Writes a key conditionally, and retries until the write is applied. */
+  readonly compareAndSet: (key: string) => Promise<void>;
   readonly pids: () => readonly number[];
   /** The processes whose main threads are measured; absent for etcd, which has no main thread. */
   readonly mainPids?: () => readonly number[];
@@ -71,7 +97,7 @@ export interface Contender {
 /** Generates load with one kind of client. */
 export interface Driver {
   /** Writes `count` consecutive keys. @throws QuorateError if a key cannot be written. */
-  fill(contender: Contender, firstKey: number, count: number): Promise<void>;
+  fill(store: Store, firstKey: number, count: number): Promise<void>;
   run(contender: Contender, job: Job): Promise<Figures>;
 }
 
@@ -80,6 +106,8 @@ export interface Job {
   readonly callers: number;
   readonly seconds: number;
   readonly nextKey: () => number;
+  /** The number of keys that a list reads. */
+  readonly pageKeys: number;
 }
 
 export const fillCallers = 256;
@@ -102,12 +130,12 @@ const fillBatchKeys = 25_000;
 /** Writes all keys and reports progress. */
 export async function fill(
   driver: Driver,
-  contender: Contender,
+  store: Store,
   keys: number,
   signal: AbortSignal,
 ): Promise<void> {
   for (let done = 0; done < keys && !signal.aborted; done += fillBatchKeys) {
-    say(`bench: loading ${contender.name}: ${formatCount(done)} of ${formatCount(keys)} keys`);
-    await driver.fill(contender, done, Math.min(fillBatchKeys, keys - done));
+    say(`bench: loading ${store.name}: ${formatCount(done)} of ${formatCount(keys)} keys`);
+    await driver.fill(store, done, Math.min(fillBatchKeys, keys - done));
   }
 }

@@ -33,7 +33,7 @@ describe('the flags of the benchmarks', () => {
   it('measure peak throughput first when a rate is a percentage', () => {
     assert.deepEqual(readIntensities({ ...none, inFlight: '64', rate: '150%,40' }), [
       { kind: 'closed', inFlight: 64 },
-      { kind: 'share', ofClosed: 1.5 },
+      { kind: 'share', ofPeak: 1.5 },
       { kind: 'open', perSecond: 40 },
     ]);
     for (const bad of ['%', '0%', '1001%', '-5%', '1.5%', '1000001']) {

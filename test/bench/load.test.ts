@@ -5,7 +5,7 @@ import { chooseKeys } from '../../bench/key-choice.ts';
 import { killThroughput, medianKill } from '../../bench/kill-figures.ts';
 import type { LimitedClient } from '../../bench/load-clients.ts';
 import type { LoadSpec, Pace } from '../../bench/load-spec.ts';
-import { shareOut, sumOf } from '../../bench/load-threads.ts';
+import { splitLoad, sumOf } from '../../bench/load-threads.ts';
 import { parseUsage } from '../../bench/node-usage.ts';
 import { ThreadLoad } from '../../bench/thread-load.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
@@ -18,12 +18,12 @@ class SlowClient implements LimitedClient {
   readonly #latencyMs: () => number;
   readonly #error: QuorateError | undefined;
   readonly #failures: number;
-  open = 0;
-  openMost = 0;
+  inFlight = 0;
+  inFlightPeak = 0;
   readonly keys: string[] = [];
   readonly inFlightMax = 16_384;
 
-  /** @param failures of the first calls; all fail if there is an error and no number. */
+  /** @param failures how many of the first calls fail with `error`; all by default. */
   constructor(
     host: SimulatedHost,
     latencyMs: () => number,
@@ -38,11 +38,11 @@ class SlowClient implements LimitedClient {
 
   call(key: Buffer): Promise<boolean> {
     this.keys.push(key.toString('hex'));
-    this.openMost = Math.max(this.openMost, ++this.open);
+    this.inFlightPeak = Math.max(this.inFlightPeak, ++this.inFlight);
     const error = this.keys.length <= this.#failures ? this.#error : undefined;
     return new Promise((resolve, reject) => {
       this.#host.schedule(this.#latencyMs(), () => {
-        this.open--;
+        this.inFlight--;
         if (error === undefined) resolve(true);
         else reject(error);
       });
@@ -51,8 +51,8 @@ class SlowClient implements LimitedClient {
 }
 
 function loadOf(pace: Pace): LoadSpec {
-  const subject = { kind: 'echo', address: '', valueBytes: 0 } as const;
-  return { subject, pace, connections: 1, firstKey: 0, keys: 100, distribution: 'uniform' };
+  const target = { kind: 'echo', address: '', valueBytes: 0 } as const;
+  return { target, pace, connections: 1, firstKey: 0, keys: 100, distribution: 'uniform' };
 }
 
 /** Runs a load in virtual time. */
@@ -74,11 +74,11 @@ describe('a closed loop', () => {
   it('keeps the configured concurrency and measures latency from the send time', async () => {
     const pace = { kind: 'closed', inFlight: 4, durationMs: 1_000 } as const;
     const { client, outcome } = simulate(pace, () => 10);
-    const { calls, latencies, elapsedMs, perTenth } = await outcome;
-    assert.deepEqual([client.openMost, calls, elapsedMs], [4, 400, 1_000]);
+    const { calls, latencies, elapsedMs, successesPer100Ms } = await outcome;
+    assert.deepEqual([client.inFlightPeak, calls, elapsedMs], [4, 400, 1_000]);
     assert.equal(Math.round(LatencyHistogram.sum([latencies]).percentileMs(0.99)), 10);
     assert.equal(
-      perTenth.reduce((sum, count) => sum + count, 0),
+      successesPer100Ms.reduce((sum, count) => sum + count, 0),
       400,
     );
   });
@@ -97,11 +97,11 @@ describe('an open loop', () => {
   it('keeps its rate regardless of responses', async () => {
     const pace = { kind: 'open', perSecond: 500, durationMs: 2_000 } as const;
     const { client, outcome } = simulate(pace, () => 400);
-    assert.deepEqual([(await outcome).calls, client.openMost >= 200], [1_000, true]);
+    assert.deepEqual([(await outcome).calls, client.inFlightPeak >= 200], [1_000, true]);
   });
 
   it('includes the delay from a stall in latencies', async () => {
-    // Nothing is answered in the first second: half of the calls wait up to a second.
+    // The client stalls for the first second, so half of the calls wait for up to a second.
     const pace = { kind: 'open', perSecond: 1_000, durationMs: 2_000 } as const;
     const { outcome } = simulate(pace, (host) => Math.max(1, 2_000 - host.monotonicMs()));
     const latencies = LatencyHistogram.sum([(await outcome).latencies]);
@@ -124,7 +124,7 @@ describe('an open loop over capacity', () => {
   it('respects the concurrency limit of a client without aborting', async () => {
     const { client, outcome } = simulate(pace, () => 900);
     await outcome;
-    assert.equal(client.openMost, client.inFlightMax);
+    assert.equal(client.inFlightPeak, client.inFlightMax);
   });
 
   it('records overload errors but aborts on persistent other errors', async () => {
@@ -139,7 +139,7 @@ describe('an open loop over capacity', () => {
   it('measures rejection latency from the send time', async () => {
     const error = new QuorateError('OVERLOADED');
     const { refusals, unsent } = await simulate(pace, () => 700, error).outcome;
-    assert.ok(unsent > 0, 'calls were made late');
+    assert.ok(unsent > 0, 'the loop fell behind its schedule');
     assert.equal(Math.round(LatencyHistogram.sum([refusals]).percentileMs(0.99)), 700);
   });
 });
@@ -179,9 +179,9 @@ describe('the keys of a load', () => {
 });
 
 describe('a load in several threads', () => {
-  it('is divided without loss: connections, rates, keys', () => {
+  it('divides its connections, rate and keys without loss', () => {
     const open = loadOf({ kind: 'open', perSecond: 900, durationMs: 1 });
-    const shares = shareOut({ ...open, connections: 3 }, 2);
+    const shares = splitLoad({ ...open, connections: 3 }, 2);
     assert.deepEqual(
       shares.map(({ connections, pace }) => [connections, pace.kind === 'open' && pace.perSecond]),
       [
@@ -189,7 +189,7 @@ describe('a load in several threads', () => {
         [2, 600],
       ],
     );
-    const once = shareOut({ ...loadOf({ kind: 'once', inFlight: 1 }), connections: 3 }, 3);
+    const once = splitLoad({ ...loadOf({ kind: 'once', inFlight: 1 }), connections: 3 }, 3);
     assert.deepEqual(
       once.map(({ firstKey, keys }) => [firstKey, keys]),
       [
@@ -198,7 +198,7 @@ describe('a load in several threads', () => {
         [66, 34],
       ],
     );
-    assert.equal(shareOut(open, 4).length, 1);
+    assert.equal(splitLoad(open, 4).length, 1);
   });
 
   it('merges the results of its threads', async () => {
@@ -207,7 +207,7 @@ describe('a load in several threads', () => {
     const failing = await simulate(pace, () => 20, new QuorateError('READ_TIMEOUT')).outcome;
     const sum = sumOf([fast, failing, failing]);
     assert.deepEqual([sum.calls, sum.errors], [200, { READ_TIMEOUT: 100 }]);
-    assert.deepEqual(sum.perTenth, fast.perTenth);
+    assert.deepEqual(sum.successesPer100Ms, fast.successesPer100Ms);
     assert.equal(LatencyHistogram.sum([sum.latencies]).count, 100);
   });
 });
@@ -240,6 +240,6 @@ describe('node resource usage', () => {
   it('is parsed from /proc for any process name', () => {
     const stat = `12 (a) b) S ${new Array(10).fill('1').join(' ')} 70 30 5 5`;
     const usage = parseUsage(stat, 'VmPeak:\t 9 kB\nVmHWM:\t   2048 kB\nRssAnon:\t 1024 kB\n');
-    assert.deepEqual(usage, { cpuMs: 1_000, bytesMax: 2 * 2 ** 20, ownBytes: 2 ** 20 });
+    assert.deepEqual(usage, { cpuMs: 1_000, bytesMax: 2 * 2 ** 20, privateBytes: 2 ** 20 });
   });
 });

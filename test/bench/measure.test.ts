@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import {
   type Intensity,
-  type OwnPhase,
   operationsOf,
+  type Phase,
   paceOf,
-  planOwn,
+  planRound,
   resultsOf,
 } from '../../bench/get-put-plan.ts';
 import { type Figures, measure } from '../../bench/measure.ts';
@@ -15,7 +15,7 @@ import { median, medianOf } from '../../bench/median.ts';
 const operations = operationsOf({
   levels: ['ONE', 'QUORUM'],
   readShare: undefined,
-  places: ['memory', 'disk'],
+  clusters: ['memory', 'disk'],
   echo: true,
 });
 const one: Intensity = { kind: 'closed', inFlight: 1 };
@@ -35,19 +35,18 @@ function figures(callsPerSecond: number, latencyMs = 1, errors: Record<string, n
 
 /** Runs the measurement loop with scripted load results. */
 function measured(
-  phases: readonly OwnPhase[],
+  phases: readonly Phase[],
   rounds: number,
-  load: (phase: OwnPhase, call: number, perSecondAsked: number | undefined) => Figures | string,
+  load: (phase: Phase, call: number, perSecondAsked: number | undefined) => Figures,
 ) {
   let call = 0;
   return measure(phases, {
     ...{ rounds, signal: new AbortController().signal, say: () => {}, describe: () => '' },
     pidsOf: () => [],
-    load: async (phase, sofar) => {
-      const pace = paceOf(phase, sofar);
+    load: async (phase, roundSamples) => {
+      const pace = paceOf(phase, roundSamples);
       const perSecondAsked = pace.kind === 'open' ? pace.perSecond : undefined;
-      const made = load(phase, call++, perSecondAsked);
-      return typeof made === 'string' ? made : { ...made, perSecondAsked };
+      return { ...load(phase, call++, perSecondAsked), perSecondAsked };
     },
   });
 }
@@ -55,7 +54,7 @@ function measured(
 describe('a benchmark', () => {
   it('measures every operation in each round, in memory and then on disk', async () => {
     const order: string[] = [];
-    await measured(planOwn([one, sixteen], operations), 2, ({ operation }) => {
+    await measured(planRound([one, sixteen], operations), 2, ({ operation }) => {
       order.push(operation.name);
       return figures(1);
     });
@@ -67,8 +66,8 @@ describe('a benchmark', () => {
   });
 
   it('mixes gets and puts in the configured proportion', () => {
-    const scope = { levels: ['ALL'], readShare: 0.8, places: ['memory'] } as const;
-    const namesOf = (echo: boolean) => operationsOf({ ...scope, echo }).map(({ name }) => name);
+    const options = { levels: ['ALL'], readShare: 0.8, clusters: ['memory'] } as const;
+    const namesOf = (echo: boolean) => operationsOf({ ...options, echo }).map(({ name }) => name);
     assert.deepEqual(namesOf(true), ['echo', '80% get ALL']);
     assert.deepEqual(namesOf(false), ['80% get ALL']);
   });
@@ -76,7 +75,7 @@ describe('a benchmark', () => {
   it('computes ratios within a round and reports medians over rounds', async () => {
     // A machine that is half as fast in the second round and twice as fast in the third.
     const speeds = [1, 0.5, 2];
-    const rows = await measured(planOwn([sixteen], operations), 3, ({ operation }, call) => {
+    const rows = await measured(planRound([sixteen], operations), 3, ({ operation }, call) => {
       const speed = speeds[Math.floor(call / operations.length)] ?? 0;
       const isEcho = operation.kind === 'echo';
       return figures((isEcho ? 1_000 : 600) * speed, (isEcho ? 1 : 2) / speed);
@@ -90,14 +89,14 @@ describe('a benchmark', () => {
   it('derives percentage rates from peak closed-loop throughput in the same round', async () => {
     const [, get] = operations;
     assert.ok(get !== undefined);
-    const phases = planOwn([one, sixteen, { kind: 'share', ofClosed: 1.5 }], [get]);
+    const phases = planRound([one, sixteen, { kind: 'share', ofPeak: 1.5 }], [get]);
     const rates = [100, 400, 380, 50, 200, 190];
-    const asked: (number | undefined)[] = [];
+    const offered: (number | undefined)[] = [];
     const rows = await measured(phases, 2, (_phase, call, perSecondAsked) => {
-      asked.push(perSecondAsked);
+      offered.push(perSecondAsked);
       return figures(rates[call] ?? 0);
     });
-    assert.deepEqual(asked, [undefined, undefined, 600, undefined, undefined, 300]);
+    assert.deepEqual(offered, [undefined, undefined, 600, undefined, undefined, 300]);
     assert.deepEqual(
       resultsOf(rows).map(({ perSecondAsked, ratioToClosed }) => [perSecondAsked, ratioToClosed]),
       [
@@ -109,7 +108,7 @@ describe('a benchmark', () => {
   });
 
   it('compares disk with memory, and with the echo server only if it ran', async () => {
-    const rows = await measured(planOwn([sixteen], operations.slice(1)), 1, ({ operation }) =>
+    const rows = await measured(planRound([sixteen], operations.slice(1)), 1, ({ operation }) =>
       figures(operation.name.endsWith('on disk') ? 300 : 400),
     );
     const results = resultsOf(rows);
@@ -118,8 +117,8 @@ describe('a benchmark', () => {
     assert.ok(results.every(({ ratioToEcho }) => ratioToEcho === undefined));
   });
 
-  it('counts failures of all rounds by their codes, and not as calls', async () => {
-    const rows = await measured(planOwn([sixteen], operations), 2, () =>
+  it('totals failures by code over all rounds, and excludes them from throughput', async () => {
+    const rows = await measured(planRound([sixteen], operations), 2, () =>
       figures(100, 1, { OVERLOADED: 3, READ_TIMEOUT: 4 }),
     );
     const [echo] = resultsOf(rows);
@@ -130,7 +129,7 @@ describe('a benchmark', () => {
   it('summarizes partial results after an interruption', async () => {
     const interrupt = new AbortController();
     let calls = 0;
-    const rows = await measure(planOwn([sixteen], operations), {
+    const rows = await measure(planRound([sixteen], operations), {
       ...{ rounds: 3, signal: interrupt.signal, say: () => {}, describe: () => '' },
       pidsOf: () => [],
       load: async () => {

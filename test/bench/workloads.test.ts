@@ -8,9 +8,11 @@ import { measure } from '../../bench/measure.ts';
 import { mainThreadCpuMsOf, usageOf } from '../../bench/node-usage.ts';
 import { withRunScope } from '../../bench/run-scope.ts';
 import { drawChart } from '../../bench/workloads/chart.ts';
+import { retryUntilApplied } from '../../bench/workloads/compare-and-set.ts';
 import { workloadClient } from '../../bench/workloads/node-driver.ts';
 import { formatWorkloads, workloadResults } from '../../bench/workloads/report.ts';
-import { keyWorkloadNames, value, workloads, workloadsOf } from '../../bench/workloads/workload.ts';
+import { presetScenarios, type Scenario, scenariosOf } from '../../bench/workloads/scenarios.ts';
+import { defaultWorkloadNames, value, workloads } from '../../bench/workloads/workload.ts';
 import { benchKey } from '../../src/cli/bench/load.ts';
 
 describe('the workload benchmark', () => {
@@ -70,9 +72,39 @@ describe('the workload benchmark', () => {
     );
   });
 
-  it('runs only put and get through Pipeline', () => {
-    assert.deepEqual(workloadsOf('grpc-go-pipeline', keyWorkloadNames), ['put', 'get']);
-    assert.deepEqual(workloadsOf('grpc-go', keyWorkloadNames), keyWorkloadNames);
+  const labelsOf = (scenarios: readonly Scenario[]) =>
+    scenarios.map(({ client, workload, callers }) => `${client} ${workload} ${callers}`);
+
+  it('runs each workload only through the clients that implement it', () => {
+    assert.deepEqual(labelsOf(scenariosOf(['grpc-go-pipeline'], defaultWorkloadNames, [1])), [
+      'grpc-go-pipeline put 1',
+      'grpc-go-pipeline get 1',
+    ]);
+    assert.deepEqual(labelsOf(scenariosOf(['grpc-go', 'node'], ['cas', 'list'], [1])), [
+      'grpc-go list 1',
+      'node cas 1',
+    ]);
+    assert.throws(() => scenariosOf(['node'], ['lock'], [1]), /lock needs --clients grpc-go/);
+  });
+
+  it('counts --in-flight for each of four connections in a preset', () => {
+    assert.deepEqual(labelsOf(presetScenarios('h2load', [16])), [
+      'grpc-go put-one-key 64',
+      'grpc-go get-one-key 64',
+    ]);
+  });
+
+  it('retries a compare-and-set with the version of each conflict, and remembers it', async () => {
+    const attempts: (string | undefined)[] = [];
+    let version = 7;
+    const compareAndSet = retryUntilApplied(async (_key, expected) => {
+      attempts.push(expected);
+      const isApplied = expected === String(version);
+      return { isApplied, version: String(isApplied ? ++version : version) };
+    });
+    await compareAndSet('key');
+    await compareAndSet('key');
+    assert.deepEqual(attempts, [undefined, '7', '8']);
   });
 
   it('splits a variant into leading environment assignments and flags', () => {
@@ -93,8 +125,8 @@ describe('the workload benchmark', () => {
   });
 
   it('explains the ratios above the tables, and states whether TLS is used', () => {
-    const sizes = { keys: 1, nodes: 3, rounds: 1, seconds: 1, callers: [1] };
-    const choices = { clients: ['node'], workloads: ['put'], variants: [], baselines: [] } as const;
+    const sizes = { keys: 1, nodes: 3, rounds: 1, seconds: 1, etcdNodes: 3 };
+    const choices = { scenarios: [], skipsMissingTools: false, variants: [''], baselines: [] };
     const format = (tls: boolean) => formatWorkloads({ ...sizes, ...choices, tls }, []);
     assert.match(format(true), /^Each ratio is taken within a round.*## Method.*mutual TLS/s);
     assert.match(format(false), /Neither store uses TLS/);

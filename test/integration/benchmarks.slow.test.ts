@@ -1,4 +1,4 @@
-/** Smoke tests for `npm run bench` and `npm run bench:compare`. */
+/** Smoke tests for `npm run bench` and the `npm run bench:*` programs. */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -54,22 +54,49 @@ describe('npm run bench', () => {
     assert.deepEqual(await once(bench, 'exit'), [130, null]);
   });
 
-  it('compares with the installed tools without errors and reports missing ones', async () => {
-    const { rows } = await run<{
-      readonly rows: readonly {
-        readonly tool: string;
-        readonly subject: string;
-        readonly callsPerSecond: number | null;
+  it('measures latency before, during and after a join', async () => {
+    const args = ['--keys', '300', '--rate', '100', '--seconds', '1'];
+    const phases = await run<readonly { readonly phase: string }[]>('transfer', args);
+    assert.deepEqual(
+      phases.map(({ phase }) => phase),
+      ['before', 'joining', 'after'],
+    );
+  });
+
+  it('varies one size at a time, and times a restart at each size', async () => {
+    const sizes = ['--keys', '20', '--nodes', '3', '--value-bytes', '10'];
+    const runs = await run<readonly Record<string, number>[]>('growth', [
+      ...sizes,
+      '--seconds',
+      '0.1',
+      '--read-share',
+      '0.5',
+    ]);
+    assert.deepEqual(
+      runs.map(({ keys, nodes, valueBytes, startMs = 0 }) => [
+        keys,
+        nodes,
+        valueBytes,
+        startMs > 0,
+      ]),
+      [
+        [20, 4, 100, true],
+        [1_000, 3, 100, true],
+        [1_000, 4, 10, true],
+      ],
+    );
+  });
+
+  it('measures compare-and-set without errors, with or without etcd installed', async () => {
+    const args = ['--tools', 'conditional', '--keys', '1000', '--rounds', '1', '--seconds', '0.2'];
+    const { results } = await run<{
+      readonly results: readonly {
+        readonly cluster: string;
+        readonly callsPerSecond: number;
         readonly errors: number;
-        readonly absent?: string;
       }[];
-    }>('compare', ['--rounds', '1', '--seconds', '0.5', '--in-flight', '2']);
-    assert.equal(rows.length, 6 + 6 + 3 + 10 + 4);
-    for (const { tool, subject, callsPerSecond, errors, absent } of rows) {
-      // The list rows also use h2load.
-      const isOurs = tool !== 'h2load' && tool !== 'lists' && !subject.startsWith('etcd');
-      if (absent !== undefined && !isOurs) assert.match(absent, /is not installed/);
-      else assert.ok((callsPerSecond ?? 0) > 0 && errors === 0, `${tool}, ${subject}`);
-    }
+    }>('workloads', args);
+    assert.equal(results.filter(({ cluster }) => cluster === 'Quorate').length, 5);
+    assert.ok(results.every(({ callsPerSecond, errors }) => callsPerSecond > 0 && errors === 0));
   });
 });

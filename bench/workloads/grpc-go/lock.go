@@ -22,10 +22,10 @@ var holders atomic.Int64
 // locker returns the operation of one caller: acquire the lock and release it at once.
 func (j *job) locker(conns []*grpc.ClientConn, caller int) func(int) error {
 	next := func() *grpc.ClientConn {
-		switch j.Lock {
+		switch j.Routing {
 		case "any-node":
 			return conns[rand.N(len(conns))]
-		case "one-node":
+		case "first-node":
 			return conns[0]
 		}
 		return conns[caller*connectionsPerNode%len(conns)]

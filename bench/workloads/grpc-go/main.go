@@ -1,4 +1,4 @@
-// Load generator for `npm run bench:workloads`: grpc-go calls spread over all nodes.
+// Load generator for `npm run bench:workloads`, based on grpc-go.
 // It reads JSON jobs from stdin and writes one JSON result per line to stdout.
 package main
 
@@ -37,7 +37,9 @@ type job struct {
 	Value           string
 	ReadShare       float64
 	ReadBeforeWrite bool
-	Lock            string // If set, callers contend for one lock through their "own-node", "any-node" or "one-node".
+	Operation       string // "mix", "list" or "lock".
+	Routing         string // Where lock calls go: "own-node", "any-node" or "first-node".
+	PageKeys        int    // The number of keys that a list reads.
 }
 
 type result struct {
@@ -82,11 +84,11 @@ func (j *job) dial(address string, options ...grpc.DialOption) *grpc.ClientConn 
 	if j.Certificate != "" {
 		pem, err := os.ReadFile(j.Certificate)
 		must(err)
-		own, err := tls.X509KeyPair(pem, pem)
+		identity, err := tls.X509KeyPair(pem, pem)
 		must(err)
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(pem)
-		security = credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{own}, RootCAs: roots})
+		security = credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{identity}, RootCAs: roots})
 	}
 	conn, err := grpc.NewClient(address, append(options, grpc.WithNoProxy(), grpc.WithTransportCredentials(security))...)
 	must(err)
@@ -128,7 +130,7 @@ func (s *unaryStore) put(ctx context.Context, key, value string) error {
 	return s.conn.Invoke(ctx, s.api.put, appendField(appendField(nil, s.api.key, key), s.api.value, value), new([]byte))
 }
 
-// stores returns the choices for an operation, which picks one at random.
+// stores returns one store per connection. Each operation picks one at random.
 func (j *job) stores() (all []store) {
 	if j.IsPipelined {
 		return []store{j.pipelineStore()}
@@ -176,9 +178,14 @@ func (j *job) run() result {
 	}
 	operations := make([]func(key int) error, j.Callers)
 	for caller := range operations {
-		operations[caller] = func(key int) error { return j.operate(stores[rand.N(len(stores))], key) }
-		if j.Lock != "" {
+		switch j.Operation {
+		case "lock":
 			operations[caller] = j.locker(j.connect(), caller)
+		case "list":
+			conns := j.connect()
+			operations[caller] = func(int) error { return j.list(conns[caller%len(conns)]) }
+		default:
+			operations[caller] = func(key int) error { return j.operate(stores[rand.N(len(stores))], key) }
 		}
 	}
 	begin := time.Now()
