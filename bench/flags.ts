@@ -1,8 +1,8 @@
 import { usageError } from '../src/cli/framework/exit-code.ts';
 import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { parseChoice } from '../src/model/choices.ts';
-import type { Intensity, OpenIntensity } from './get-put-plan.ts';
 import { unaryInFlightMax } from './load-clients.ts';
+import type { Intensity, OpenIntensity } from './load-spec.ts';
 
 /** Readers of the benchmarks' flags. All throw QuorateError CONFIGURATION. */
 

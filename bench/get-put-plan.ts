@@ -1,5 +1,6 @@
 import type { ConsistencyLevel } from '../src/model/choices.ts';
 import type { Storage } from './cluster.ts';
+import type { Intensity } from './load-spec.ts';
 import {
   callsPerSecond,
   type Row,
@@ -55,14 +56,6 @@ function describeShare(share: number): string {
   if (share === 1) return 'get';
   return share === 0 ? 'put' : `${Math.round(share * 100)}% get`;
 }
-
-/** The offered load: concurrent calls per connection, or calls per second. */
-export type Intensity = { readonly kind: 'closed'; readonly inFlight: number } | OpenIntensity;
-
-export type OpenIntensity =
-  | { readonly kind: 'open'; readonly perSecond: number }
-  /** A fraction of the operation's peak closed-loop throughput in the same round. */
-  | { readonly kind: 'share'; readonly ofPeak: number };
 
 /** One operation at one intensity. */
 export interface Phase {

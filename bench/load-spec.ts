@@ -5,6 +5,14 @@ import type { LoadTarget } from './load-clients.ts';
 
 /** The specification and result of a load, as passed between threads. */
 
+/** The offered load: concurrent calls per connection, or calls per second. */
+export type Intensity = { readonly kind: 'closed'; readonly inFlight: number } | OpenIntensity;
+
+export type OpenIntensity =
+  | { readonly kind: 'open'; readonly perSecond: number }
+  /** A fraction of the operation's peak closed-loop throughput in the same round. */
+  | { readonly kind: 'share'; readonly ofPeak: number };
+
 /** When calls are made. */
 export type Pace =
   /** One successful call per key, with `inFlight` concurrent calls per connection. */

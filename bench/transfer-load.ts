@@ -2,8 +2,7 @@
 import type { Column } from '../src/cli/bench/columns.ts';
 import { LatencyHistogram } from '../src/cli/bench/latency-histogram.ts';
 import type { Cluster } from './cluster.ts';
-import type { OpenIntensity } from './get-put-plan.ts';
-import type { Pace, ThreadOutcome } from './load-spec.ts';
+import type { OpenIntensity, Pace, ThreadOutcome } from './load-spec.ts';
 import { sumOf } from './load-threads.ts';
 import { figuresOfThreads } from './measure.ts';
 import { usageOf } from './node-usage.ts';

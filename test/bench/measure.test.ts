@@ -1,14 +1,15 @@
 /** The benchmark measurement loop: phase order and aggregation of samples. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import {
-  type Intensity,
   operationsOf,
   type Phase,
   paceOf,
   planRound,
   resultsOf,
 } from '../../bench/get-put-plan.ts';
+import type { Intensity } from '../../bench/load-spec.ts';
 import { type Figures, measure } from '../../bench/measure.ts';
 import { median, medianOf } from '../../bench/median.ts';
 
