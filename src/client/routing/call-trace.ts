@@ -11,7 +11,7 @@ import type { Clock } from '../../runtime/clock.ts';
 
 /** Describes a call. All events of one call share this object, so it can key a `WeakMap`. */
 export interface TracedCall {
-  readonly operation: 'get' | 'put' | 'delete' | 'increment' | 'expire' | 'list' | 'watch';
+  readonly operation: 'get' | 'put' | 'delete' | 'increment' | 'list' | 'watch';
   /** `undefined` for a watch. */
   readonly consistency: ConsistencyLevel | undefined;
 }

@@ -92,7 +92,9 @@ export class Calls {
     signal: AbortSignal | undefined,
     take: (response: CallResponse) => Result,
   ): Promise<Result> {
-    const trace = CallTrace.start(this.clock, outgoing.kind, outgoing.level);
+    // Subscribers may handle the released operations exhaustively, so that set cannot grow.
+    const operation = outgoing.kind === 'expire' ? 'put' : outgoing.kind;
+    const trace = CallTrace.start(this.clock, operation, outgoing.level);
     const result = new Promise<Result>((resolve, reject) => {
       if (this.#isClosed) return reject(clientClosed());
       if (this.#open >= openMax) return this.#refuse(reject, overloaded());

@@ -57,6 +57,16 @@ describe('client diagnostics events', () => {
     }
   });
 
+  it('reports expire as a put', async (context) => {
+    await client.put('expiring', '1');
+    const ends = record<CallEndEvent>(context, 'quorate:call:end');
+    await client.expire('expiring', 60_000);
+    assert.deepEqual(
+      ends.map(({ call }) => call.operation),
+      ['put'],
+    );
+  });
+
   it('reports errors without keys or values', async (context) => {
     const failures = record<AttemptErrorEvent>(context, 'quorate:attempt:error');
     const ends = record<CallEndEvent>(context, 'quorate:call:end');
