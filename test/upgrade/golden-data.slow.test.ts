@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
@@ -7,10 +8,10 @@ import { formatHexKey, parseKey } from '../../src/server/config/key-spelling.ts'
 import { runCli, until } from '../support/processes.ts';
 import { startZookeeper, zookeeperInstallation } from '../support/zookeeper.ts';
 import { createSession } from '../support/zookeeper-cluster.ts';
-import { GoldenFixture, type Readings, readAll } from './golden-fixture.ts';
+import { GoldenFixture, type Manifest, type Readings, readAll } from './golden-fixture.ts';
 import { migratedReadings } from './migrated-readings.ts';
 
-const releases = ['format-1', 'format-5'];
+const releases = ['format-1', 'format-5', 'format-5-zones'];
 const all = [
   ...releases,
   'format-1-hash',
@@ -36,6 +37,7 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
       assert.deepEqual(await readAll(client, Object.keys(expected)), expected);
       const { partitioner, ringEpoch } = await client.describeCluster();
       assert.deepEqual([partitioner, ringEpoch], [manifest.partitioner, manifest.ringEpoch]);
+      await assertRing(client, manifest, 'kept');
       const outcome = await client.putIf(
         'late',
         { kind: 'text', text: 'new' },
@@ -52,8 +54,19 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
       if (isLegacy(name)) await succeed('migrate', fixture.path('snapshots'));
       const client = await fixture.start('snapshots', () => ({ restore: true }));
       await assertValues(client, expectedOf(name, fixture.manifest.atBackup));
+      await assertRing(client, fixture.manifest, 'raised');
     });
   }
+
+  it('format-5-zones: the checksums of the export detect an edit and a missing line', async (t) => {
+    const path = new GoldenFixture(t, 'format-5-zones').path('export.ndjson');
+    const original = readFileSync(path, 'utf8');
+    await succeed('import', path, '--verify');
+    for (const changed of [original.replace('"once"', '"twice"'), original.replace(/.*\n/, '')]) {
+      writeFileSync(path, changed);
+      assert.equal((await runCli(['import', path, '--verify'])).code, 4);
+    }
+  });
 });
 
 const skip = zookeeperInstallation() === undefined && 'ZooKeeper is not installed';
@@ -86,6 +99,7 @@ describe('ZooKeeper roots of earlier releases', { skip, concurrency: 2 }, () => 
       const client = await startOnRoot(fixture, 'data');
       assert.equal((await client.describeCluster()).membershipState, 'connected');
       await assertValues(client, expectedOf(name, fixture.manifest.atKill));
+      await assertRing(client, fixture.manifest, 'kept');
     });
 
     it(`${name}: gives its partitioner to empty nodes, which import the export`, async (t) => {
@@ -108,6 +122,21 @@ async function assertValues(client: NodeClient, expected: Readings): Promise<voi
   const values = (readings: Readings) =>
     Object.entries(readings).map(([key, { value, expireTimeMs }]) => [key, value, expireTimeMs]);
   assert.deepEqual(values(await readAll(client, Object.keys(expected))), values(expected));
+}
+
+/** Checks the zones, and the version baseline, which determines the version of a created key. */
+async function assertRing(
+  client: NodeClient,
+  { zones, baselineVersion }: Manifest,
+  baseline: 'kept' | 'raised',
+): Promise<void> {
+  const { nodes } = await client.describeCluster();
+  for (const { name, zone } of nodes) assert.equal(zone, zones?.[name]);
+  if (baselineVersion === undefined) return;
+  await client.putIf('new', { kind: 'text', text: 'new' }, undefined);
+  const { version = '' } = await client.get('new');
+  if (baseline === 'kept') assert.equal(version, baselineVersion);
+  else assert.ok(version > baselineVersion, `${version} follows ${baselineVersion}`);
 }
 
 /** Waits until three nodes hold the expected version of every live key. */

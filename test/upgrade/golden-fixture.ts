@@ -19,6 +19,7 @@ import { parseKey } from '../../src/server/config/key-spelling.ts';
 import type { QuorateNodeOptions } from '../../src/server/node/node-options.ts';
 import { QuorateNode } from '../../src/server/node/quorate-node.ts';
 import { freePorts, temporaryFolder, until } from '../support/processes.ts';
+import type { FencingTokens } from './application-data.ts';
 
 /** What the writing program returned for a key; empty if the key was absent. */
 interface Reading {
@@ -40,11 +41,29 @@ export interface Manifest {
   readonly atKill: Readings;
   /** The persistent znodes under the cluster's root, by path. */
   readonly znodes: Readonly<Record<string, string>>;
+  /** The zone of each node, as given in the replicas file. */
+  readonly zones?: Readonly<Record<string, string>> | undefined;
+  /** The version of a conditionally created key, if the cluster has a version baseline. */
+  readonly baselineVersion?: string | undefined;
+  /** Present if the fixture has the keys of `application-data.ts`. */
+  readonly fencingTokens?: FencingTokens | undefined;
 }
 
 export const fixtureNodes = ['replica0', 'replica1', 'replica2', 'replica3'];
 /** Fixtures are written at this time and opened shortly after it, so that they never age. */
 export const fixtureTimeMs = Date.UTC(2024, 0, 1);
+export const fixtureOpenTimeMs = fixtureTimeMs + 5 * 60_000;
+
+/** Makes the wall clock of this process continue from `timeMs`. */
+export function shiftWallClock(timeMs: number): void {
+  const { now } = Date;
+  const offsetMs = timeMs - now();
+  Date.now = () => now() + offsetMs;
+  // grpc-js compares deadlines with `new Date()`, which does not call `Date.now`.
+  globalThis.Date = new Proxy(Date, {
+    construct: (target, args) => Reflect.construct(target, args.length > 0 ? args : [Date.now()]),
+  });
+}
 
 export function archivePath(name: string): string {
   return fileURLToPath(new URL(`../../../test/fixtures/golden/${name}.tar.gz`, import.meta.url));
@@ -76,7 +95,7 @@ export class GoldenFixture {
   address = '';
 
   constructor(context: TestContext, name: string) {
-    const offsetMs = fixtureTimeMs + 5 * 60_000 - Date.now();
+    const offsetMs = fixtureOpenTimeMs - Date.now();
     this.clock = new SystemClock(() => offsetMs);
     execFileSync('tar', ['-xzf', archivePath(name), '-C', this.path()]);
     this.manifest = JSON.parse(readFileSync(this.path('manifest.json'), 'utf8'));
@@ -101,6 +120,7 @@ export class GoldenFixture {
       name,
       host: '127.0.0.1',
       port: ports[index] ?? 0,
+      zone: this.manifest.zones?.[name],
     }));
     const components = { logger: silentLogger, clock: this.clock };
     const open = async (node: string) => {

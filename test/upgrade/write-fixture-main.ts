@@ -5,14 +5,21 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { formatHexKey, parseKey } from '../../src/server/config/key-spelling.ts';
 import { freePorts, ProcessCluster, until } from '../support/processes.ts';
 import { startZookeeper } from '../support/zookeeper.ts';
 import { ZookeeperCluster } from '../support/zookeeper-cluster.ts';
-import { archivePath, fixtureTimeMs, type Manifest, readAll } from './golden-fixture.ts';
+import { writeApplicationData } from './application-data.ts';
+import {
+  archivePath,
+  fixtureTimeMs,
+  type Manifest,
+  readAll,
+  shiftWallClock,
+} from './golden-fixture.ts';
 import { releaseProgram } from './release-build.ts';
 
 interface Recipe {
@@ -21,6 +28,9 @@ interface Recipe {
   readonly args?: readonly string[];
   readonly collectsTombstones?: true;
   readonly changesRing?: true;
+  readonly zones?: Manifest['zones'];
+  readonly setsBaseline?: true;
+  readonly hasApplicationData?: true;
 }
 
 const recipes: Readonly<Record<string, Recipe>> = {
@@ -36,6 +46,13 @@ const recipes: Readonly<Record<string, Recipe>> = {
   'format-4': { commit: '166486a', format: 4 },
   'format-5': { commit: 'f59b9b3', format: 5 },
   'format-5-ring-change': { commit: 'f59b9b3', format: 5, changesRing: true },
+  'format-5-zones': {
+    commit: 'fbc268d',
+    format: 5,
+    zones: { replica0: 'a', replica1: 'a', replica2: 'b', replica3: 'c' },
+    setsBaseline: true,
+    hasApplicationData: true,
+  },
 };
 
 const [name = ''] = process.argv.slice(2);
@@ -54,8 +71,14 @@ const keys = new Set<string>();
 try {
   const offsetMs = fixtureTimeMs - Date.now();
   for (const node of nodes.names) nodes.skew(node, offsetMs);
+  shiftWallClock(fixtureTimeMs);
+  if (recipe.zones) labelZones(recipe.zones);
   await nodes.start();
   const client = nodes.client('replica0', { timeoutMs: 10_000 });
+  if (recipe.setsBaseline) await setBaseline(offsetMs);
+  const application =
+    recipe.hasApplicationData && (await writeApplicationData(program, nodes.address('replica0')));
+  for (const each of application?.keys ?? []) key(each);
   await writeData(client);
   if (recipe.collectsTombstones) await untilCollected();
   if (recipe.changesRing === true) await changeRing(client);
@@ -73,6 +96,9 @@ try {
     atBackup,
     atKill,
     znodes,
+    zones: recipe.zones,
+    baselineVersion: recipe.setsBaseline && atKill['created']?.version,
+    fencingTokens: application?.tokens,
   };
   writeFileSync(join(folder, 'manifest.json'), JSON.stringify(manifest));
   const flags = ['--owner=0', '--group=0', '--mtime=2024-01-01', '--exclude=*lock'];
@@ -80,6 +106,29 @@ try {
   execFileSync('tar', [...flags, '-czf', archivePath(name), '-C', folder, ...members]);
 } finally {
   await cluster.stop();
+}
+// The released client still holds leases.
+process.exit(0);
+
+function labelZones(zones: NonNullable<Manifest['zones']>): void {
+  const lines = readFileSync(nodes.replicasFile, 'utf8');
+  const label = (line: string, node: string) => `${line} zone=${zones[node]}`;
+  writeFileSync(nodes.replicasFile, lines.replace(/^(\w+) .*/gm, label));
+}
+
+/** Version 0.2.0 sets the baseline when it imports the export of another cluster. */
+async function setBaseline(offsetMs: number): Promise<void> {
+  const file = join(folder, 'earlier.ndjson');
+  const earlier = new ProcessCluster({ programOf: () => program }, await freePorts(1));
+  try {
+    earlier.skew('replica0', offsetMs);
+    await earlier.start();
+    await earlier.client('replica0').put(key('imported'), text('from an earlier cluster'));
+    execFileSync(process.execPath, [program, 'export', file, '-s', earlier.address('replica0')]);
+  } finally {
+    await earlier.stop();
+  }
+  run('replica0', 'import', file);
 }
 
 /** Registers a key for the manifest. Format 1 stores a number as one byte. */
