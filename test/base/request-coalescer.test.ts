@@ -26,14 +26,14 @@ describe('RequestCoalescer', () => {
   });
 
   it('bounds the wait for the previous call', async () => {
-    let impatient: () => void = () => undefined;
-    const patience = new Promise<void>((resolve) => {
-      impatient = resolve;
+    let endWait: () => void = () => undefined;
+    const waitLimit = new Promise<void>((resolve) => {
+      endWait = resolve;
     });
-    const calls = new RequestCoalescer<string>(() => patience);
+    const calls = new RequestCoalescer<string>(() => waitLimit);
     void calls.run('a', () => new Promise(() => undefined));
     const next = calls.run('a', async () => 'next');
-    impatient();
+    endWait();
     assert.equal(await next, 'next');
   });
 });

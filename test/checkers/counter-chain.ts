@@ -10,7 +10,7 @@ import { batchSizeMax, formatVersion, parseVersion, versionWith } from '../../sr
 import { describeCall } from './call-lines.ts';
 import { mayBeGone, mayBeThere } from './expiry.ts';
 import type { Call } from './history.ts';
-import { isFloor } from './values.ts';
+import { isThreshold } from './values.ts';
 
 /** What the successful calls reveal about one version of the counter. */
 interface State {
@@ -94,7 +94,7 @@ function absenceProblem(
   state: State | undefined,
   calls: readonly Call[],
 ): string | undefined {
-  if (version === '' || isFloor(version)) return undefined;
+  if (version === '' || isThreshold(version)) return undefined;
   const writes = calls.filter(({ kind, outcome }) => kind !== 'get' && outcome !== 'failed');
   const sources = state === undefined ? writes : [state];
   const isExplained = sources.some(({ expireTimeMs }) => mayBeGone(expireTimeMs, endMs));

@@ -2,7 +2,7 @@ import { isLinearizable } from '../../src/model/consistency-level.ts';
 import { describeCall } from './call-lines.ts';
 import { expiriesOf } from './expiry.ts';
 import type { Call } from './history.ts';
-import { inventionsIn, isFloor } from './values.ts';
+import { inventionsIn, isThreshold } from './values.ts';
 
 /** One replica's copy of a key after all calls and repairs have finished. */
 export interface HeldCopy {
@@ -42,10 +42,10 @@ export function lossesIn(
 ): string[] {
   const expiries = expiriesOf(calls);
   const copies = held.map((copy) => asGet(copy, atMs, expiries));
-  const gcThresholds = copies.filter(({ version }) => isFloor(version));
-  const floor = newestOf(gcThresholds)?.version ?? '';
+  const gcThresholds = copies.filter(({ version }) => isThreshold(version));
+  const threshold = newestOf(gcThresholds)?.version ?? '';
   const answers = copies.map((copy) =>
-    copy.text === undefined && copy.version < floor ? { ...copy, version: floor } : copy,
+    copy.text === undefined && copy.version < threshold ? { ...copy, version: threshold } : copy,
   );
   const [first] = answers;
   if (first === undefined) return [];

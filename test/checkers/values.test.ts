@@ -69,7 +69,7 @@ describe('a version', () => {
     ]);
     assert.deepEqual(wrong('b 0-10 get nothing v1-!'), []);
     assert.deepEqual(wrong('a 0-10 put x\nb 20-30 get x v1-!'), [
-      'the version of a floor holds nothing',
+      'the version of a threshold holds nothing',
     ]);
   });
 });

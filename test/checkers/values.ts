@@ -77,7 +77,7 @@ class Values {
   #problemsOfVersion(call: Call): string[] {
     const { version, text, kind } = call;
     if (version === '') return [];
-    if (isFloor(version)) return ['the version of a floor holds nothing'];
+    if (isThreshold(version)) return ['the version of a threshold holds nothing'];
     const problems: string[] = [];
     const write = this.#writes.get(version);
     if (kind !== 'get' && write !== call) problems.push(`the version of ${describe(write)}`);
@@ -91,7 +91,7 @@ class Values {
   }
 
   #problemsOfAbsence({ version, startMs, endMs = startMs }: Call): string[] {
-    if (version === '' || isFloor(version)) return [];
+    if (version === '' || isThreshold(version)) return [];
     const text = this.#texts.get(version);
     if (text !== undefined) {
       const isGone = mayBeGone(this.#expiries.get(text), endMs);
@@ -116,7 +116,7 @@ class Values {
 }
 
 /** Whether a version denotes a GC threshold rather than a write. */
-export function isFloor(version: string): boolean {
+export function isThreshold(version: string): boolean {
   return version.endsWith('-!');
 }
 

@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { QuorateClient, QuorateError } from '../../src/client/index.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
-import type { WorkerNews, WorkerOrder } from '../support/recipe-worker.ts';
+import type { WorkerOrder, WorkerReport } from '../support/recipe-worker.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
@@ -28,7 +28,7 @@ class Service {
   constructor(size: number, args: readonly (string | number)[], onNews: OnNews) {
     this.processes = Array.from({ length: size }, () => fork(worker, args.map(String)));
     for (const each of this.processes) {
-      each.on('message', (news: WorkerNews) => onNews(news, each));
+      each.on('message', (news: WorkerReport) => onNews(news, each));
     }
   }
 
@@ -53,7 +53,7 @@ class Service {
   }
 }
 
-type OnNews = (news: WorkerNews, from: ChildProcess) => void;
+type OnNews = (news: WorkerReport, from: ChildProcess) => void;
 
 /** Kills, restarts and pauses one node after the other until it is told to stop. */
 async function harass(cluster: ProcessCluster, stop: AbortSignal): Promise<number> {

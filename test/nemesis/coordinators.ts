@@ -21,8 +21,8 @@ export interface Coordinator {
 /**
  * Node health, best first. A `silent` node may just be slow; a `refusing` one returned an error.
  */
-const standings = ['good', 'silent', 'refusing'] as const;
-type Standing = (typeof standings)[number];
+const statuses = ['good', 'silent', 'refusing'] as const;
+type Standing = (typeof statuses)[number];
 
 /** A node is avoided after this long with a request in flight and no responses. */
 export const suspectAfterMs = 250;
@@ -123,7 +123,7 @@ export class Coordinators {
   }
 
   #lower(coordinator: Coordinator, to: Standing): void {
-    const isLower = standings.indexOf(to) > standings.indexOf(coordinator.status);
+    const isLower = statuses.indexOf(to) > statuses.indexOf(coordinator.status);
     if (isLower) coordinator.status = to;
   }
 
@@ -166,6 +166,6 @@ export class Coordinators {
 
 /** The coordinators that are tied for the best health. */
 function bestOf(coordinators: readonly Coordinator[]): readonly Coordinator[] {
-  const best = standings.find((one) => coordinators.some(({ status }) => status === one));
+  const best = statuses.find((one) => coordinators.some(({ status }) => status === one));
   return coordinators.filter(({ status }) => status === best);
 }

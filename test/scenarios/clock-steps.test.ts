@@ -33,7 +33,7 @@ describe('a backward correction of all clocks', () => {
       const cluster = await start(nodes);
       await cluster.delete('replica0', 9);
       await cluster.time.until(() => cluster.gcThresholdOf('replica0', 9) > 0n, 300_000, 1_000);
-      const floor = cluster.gcThresholdOf('replica0', 9);
+      const threshold = cluster.gcThresholdOf('replica0', 9);
       let { version } = await cluster.put('replica0', 7, 'before');
       await cluster.writeIf('replica0', 8, increment);
       const live = cluster.names.slice(event.endsWith('dead') ? 1 : 0);
@@ -53,7 +53,7 @@ describe('a backward correction of all clocks', () => {
         await cluster.time.advance(2_100);
       }
       assert.equal(await cluster.get(live[0] ?? '', 8), String(live.length + 1));
-      assert.ok(cluster.gcThresholdOf(live[0] ?? '', 9) >= floor);
+      assert.ok(cluster.gcThresholdOf(live[0] ?? '', 9) >= threshold);
     });
   }
 

@@ -16,7 +16,7 @@ interface Created {
 }
 
 /** Starts a cluster that has completed one GC round and has a tombstone almost due for the next. */
-async function startWithFloors(flushMsMax = 1, release?: Release): Promise<SimulatedCluster> {
+async function startWithThresholds(flushMsMax = 1, release?: Release): Promise<SimulatedCluster> {
   const random = new SeededRandom(1);
   const cluster = await SimulatedCluster.start({
     flushMs: () => 1 + random.below(flushMsMax),
@@ -63,15 +63,15 @@ async function createUntil(cluster: SimulatedCluster, group: number, isOver: () 
 
 describe('a GC round with concurrent creates', () => {
   it('completes, loses none of them, and no create fails', async () => {
-    const cluster = await startWithFloors(40);
+    const cluster = await startWithThresholds(40);
     // One replica misses every write.
     cluster.network.cut('replica3', 'replica2');
     const before = cluster.gcThresholdOf('replica0', 7);
     const isRaised = () => holders.every((node) => cluster.gcThresholdOf(node, 7) > before);
     const { created, failures } = await createUntil(cluster, 1, isRaised);
     assert.deepEqual(failures, []);
-    const floor = thresholdVersion(cluster.gcThresholdOf('replica2', 7));
-    const isBelow = ({ version }: Created) => compareVersions(version, floor) < 0;
+    const threshold = thresholdVersion(cluster.gcThresholdOf('replica2', 7));
+    const isBelow = ({ version }: Created) => compareVersions(version, threshold) < 0;
     assert.ok(created.filter(isBelow).length > 20, `${created.length} keys`);
     cluster.network.isolate('replica1');
     await cluster.time.advance(2_000);
@@ -93,7 +93,7 @@ describe('a GC round with concurrent creates', () => {
     it(`blocks creates for only a few seconds when ${victim} dies, ${release ? 'without' : 'with'} a vote`, async () => {
       let interrupted = 0;
       for (let delayMs = 0; delayMs < 12; delayMs += 3) {
-        const cluster = await startWithFloors(1, release);
+        const cluster = await startWithThresholds(1, release);
         const { gcThresholds } = cluster.engine('replica2').parts;
         const before = gcThresholds.closedTimestampOf(7);
         await cluster.time.until(() => gcThresholds.closedTimestampOf(7) > before);

@@ -14,10 +14,8 @@ async function measure(cluster: SimulatedCluster): Promise<readonly number[]> {
   const heard: { readonly text: string; readonly atMs: number }[] = [];
   const watch = async (node: string) => {
     const query = { range: rangeOfPrefix(encodeText('key ')), includesCurrent: false };
-    const heartbeatStats = cluster
-      .engine(node)
-      .parts.watches.watch({ ...query, position: undefined });
-    for await (const { changes } of heartbeatStats) {
+    const batches = cluster.engine(node).parts.watches.watch({ ...query, position: undefined });
+    for await (const { changes } of batches) {
       for (const { record } of changes) {
         if (record?.value) heard.push({ text: textOf(record.value), atMs: time.nowMs });
       }

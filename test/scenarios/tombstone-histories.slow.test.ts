@@ -4,7 +4,7 @@ import { repairModes } from '../../src/model/repair-mode.ts';
 import { describeCall } from '../checkers/call-lines.ts';
 import { callsByKey, problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
-import { isFloor } from '../checkers/values.ts';
+import { isThreshold } from '../checkers/values.ts';
 import { CallRecorder, type WantedCall } from '../support/call-recorder.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
@@ -22,16 +22,19 @@ const plainShare = 0.6;
 describe('tombstone GC under faults', () => {
   it('never resurrects a deleted value or hides a live one', async () => {
     let purged = 0;
-    let withFloors = 0;
+    let withThresholds = 0;
     for (const seed of seeds) {
       const history = await run(seed);
       assert.deepEqual(history.violations, [], `seed ${seed}`);
       assert.deepEqual(history.outdated, [], `seed ${seed}`);
       purged += history.purged;
-      withFloors += history.withFloors;
+      withThresholds += history.withThresholds;
     }
     assert.ok(purged > 50 * seeds.length, `only ${purged} tombstones went`);
-    assert.ok(withFloors > 50 * seeds.length, `only ${withFloors} reads were answered by floors`);
+    assert.ok(
+      withThresholds > 50 * seeds.length,
+      `only ${withThresholds} reads were answered by floors`,
+    );
   });
 });
 
@@ -129,9 +132,9 @@ async function run(seed: number) {
   await time.settle(Promise.all([...clients, ...nemesis]), 2 * durationMs);
   for (const node of cluster.names) purged += cluster.engine(node).parts.tombstoneGc.removed;
   const { calls } = recorder;
-  const withFloors = calls.filter(({ version }) => isFloor(version)).length;
+  const withThresholds = calls.filter(({ version }) => isThreshold(version)).length;
   const violations = [...problemsOf(calls), ...[...callsByKey(calls).values()].flatMap(hiddenIn)];
-  return { violations, outdated, purged, withFloors };
+  return { violations, outdated, purged, withThresholds };
 }
 
 /**
@@ -141,10 +144,10 @@ async function run(seed: number) {
  */
 function hiddenIn(calls: readonly Call[]): string[] {
   return calls
-    .filter(({ version }) => isFloor(version))
+    .filter(({ version }) => isThreshold(version))
     .flatMap((get) => {
       const { startMs, endMs = startMs } = get;
-      const told = calls.filter((call) => call.outcome === 'ok' && !isFloor(call.version));
+      const told = calls.filter((call) => call.outcome === 'ok' && !isThreshold(call.version));
       const newest = told
         .filter((call) => (call.endMs ?? startMs) < startMs)
         .reduce<Call | undefined>(
@@ -155,7 +158,7 @@ function hiddenIn(calls: readonly Call[]): string[] {
       if (newest?.text === undefined || expireTimeMs <= endMs + 500) return [];
       const mayHide = ({ kind, outcome, text, version, ...call }: Call) => {
         if (call.startMs > endMs || text !== undefined) return false;
-        if (outcome === 'ok') return version > newest.version && !isFloor(version);
+        if (outcome === 'ok') return version > newest.version && !isThreshold(version);
         return (
           kind === 'delete' && outcome === 'uncertain' && call.startMs + 9_000 >= newest.startMs
         );

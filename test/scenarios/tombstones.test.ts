@@ -22,7 +22,7 @@ const areGone = (cluster: SimulatedCluster) =>
   cluster.names.every((node) => records(cluster, node) === 0);
 
 /** Raises the token's GC threshold by deleting another key and waiting for its purge. */
-async function raiseFloors(cluster: SimulatedCluster, other: Uint8Array): Promise<void> {
+async function raiseThresholds(cluster: SimulatedCluster, other: Uint8Array): Promise<void> {
   const { coordinator } = cluster.engine('replica3').parts;
   const request = { key: other, level: 'QUORUM', timeoutMs: 2_000, isExplained: false } as const;
   await cluster.time.settle(coordinator.write({ ...request, value: undefined }));
@@ -194,7 +194,7 @@ describe('below the GC threshold', () => {
   it('a value lost by one replica is never absent at QUORUM, and repair restores it', async () => {
     const cluster = await start({ mode: 'BOTH' });
     const { version } = await cluster.put('replica3', 7, 'x', 'ALL');
-    await raiseFloors(cluster, Uint8Array.of(7, 1));
+    await raiseThresholds(cluster, Uint8Array.of(7, 1));
     await cluster.time.settle(cluster.engine('replica0').parts.storage.remove([{ key, version }]));
     for (const node of cluster.names) {
       const text = await cluster.get(node, 7).catch(({ code }) => code);

@@ -94,14 +94,14 @@ describe('a watch', () => {
       const watch = watches.watch({ ...query, position: undefined }, (cancel) =>
         cancels.push(cancel),
       );
-      const heartbeatStats = watch[Symbol.asyncIterator]();
-      opened.push(heartbeatStats);
-      return heartbeatStats.next();
+      const batches = watch[Symbol.asyncIterator]();
+      opened.push(batches);
+      return batches.next();
     };
     const first = Array.from({ length: 1_000 }, (_, index) => open(`key ${index}`));
     await assert.rejects(open('one more'), { code: 'OVERLOADED' });
-    const heartbeatStats = await cluster.time.settle(Promise.all(first));
-    assert.ok(heartbeatStats.every(({ value }) => value?.isCurrent));
+    const batches = await cluster.time.settle(Promise.all(first));
+    assert.ok(batches.every(({ value }) => value?.isCurrent));
     assert.equal(watches.count, 1_000);
     for (const cancel of cancels) cancel();
     await cluster.time.settle(Promise.all(opened.slice(0, 1_000).map((watch) => watch.next())));
@@ -109,6 +109,23 @@ describe('a watch', () => {
     // Ranges with no watchers left, such as a lock's after the wait, no longer count toward the
     // limit.
     await cluster.time.settle(open('one more'));
+  });
+
+  it('leaves no timer behind on a stopped node', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 1 });
+    const engine = cluster.engine('replica0');
+    const query = {
+      range: rangeOfKey(encodeText('a')),
+      includesCurrent: false,
+      position: undefined,
+    };
+    const watch = engine.parts.watches.watch(query)[Symbol.asyncIterator]();
+    await cluster.time.settle(watch.next());
+    await watch.return?.();
+    const pending = cluster.time.pending;
+    engine.parts.watches.stop();
+    // One timer checks the ranges, and one would end the idle range.
+    assert.equal(pending - cluster.time.pending, 2);
   });
 
   it('restarts from the current state when the replicas have lost their change history', async () => {

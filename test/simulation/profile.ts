@@ -54,7 +54,7 @@ export interface Profile {
   readonly slowFlushes: number;
   readonly hintLimits: Partial<HintLimits>;
   /** Whether node recovery notifications may be delayed, lost or spurious. */
-  readonly isNewsUnreliable: boolean;
+  readonly isMembershipUnreliable: boolean;
   readonly clockSkewMsMax: number;
   readonly clockDriftMax: number;
   readonly faults: number;
@@ -101,7 +101,7 @@ export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile 
     flushMsMax: random.pick([1, 5, 25]),
     slowFlushes: chance(0.2) ? 0.02 : 0,
     hintLimits: chance(0.3) ? { hintsPerTargetMax: random.pick([1, 2, 4]) } : {},
-    isNewsUnreliable: chance(0.3),
+    isMembershipUnreliable: chance(0.3),
     clockSkewMsMax: random.pick([0, 0, 100, 240]),
     clockDriftMax: chance(0.2) ? 0.02 : 0,
     faults: random.pick([0, 2, 4, 8]),

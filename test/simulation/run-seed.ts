@@ -127,7 +127,7 @@ export function clusterOptionsOf(
     isDurable: true,
     hintLimits: profile.hintLimits,
     flushMs: () => 1 + latencyMs(random, profile.flushMsMax - 1, profile.slowFlushes, 300),
-    ...(profile.isNewsUnreliable && {
+    ...(profile.isMembershipUnreliable && {
       membershipOf: (ring, clock) => new UnreliableMembership(ring, { clock, random }),
     }),
   };

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
 
 /** The response stream of one list or watch, fed by the test. */
-export class FakeAnswers<Request, Answer> implements AsyncIterable<Answer> {
+export class FakeResponses<Request, Answer> implements AsyncIterable<Answer> {
   readonly request: Request;
   /** The number of responses that the caller has consumed. */
   taken = 0;

@@ -18,7 +18,7 @@ import type { PipelineEvents, PipelineStream } from '../../src/client/transport/
 import type { DescribedCluster, GetResult } from '../../src/client/transport/responses.ts';
 import { errorToWire } from '../../src/wire/error-status.ts';
 import { describedCluster, describedNode } from './described-cluster.ts';
-import { FakeAnswers } from './fake-answers.ts';
+import { FakeResponses } from './fake-answers.ts';
 import { ringOf } from './node-context.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
 
@@ -116,8 +116,8 @@ export class FakeNode {
   /** The calls received, grouped by message. */
   readonly messages: Arrived[][] = [];
   /** Its lists and watches, which a test answers. */
-  readonly lists: FakeAnswers<ListRequest, ListResponse>[] = [];
-  readonly watches: FakeAnswers<WatchRequest, WatchResponse>[] = [];
+  readonly lists: FakeResponses<ListRequest, ListResponse>[] = [];
+  readonly watches: FakeResponses<WatchRequest, WatchResponse>[] = [];
   /** When false, the node's streams signal backpressure. */
   takesMore = true;
   connections = 0;
@@ -191,8 +191,8 @@ export class FakeNode {
         return stream;
       },
       call: () => this.#unary(),
-      list: (request, signal) => kept(this.lists, new FakeAnswers(request, signal)),
-      watch: (request, signal) => kept(this.watches, new FakeAnswers(request, signal)),
+      list: (request, signal) => kept(this.lists, new FakeResponses(request, signal)),
+      watch: (request, signal) => kept(this.watches, new FakeResponses(request, signal)),
       close: () => {
         for (const stream of streams) this.#streams.delete(stream);
       },

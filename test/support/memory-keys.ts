@@ -4,7 +4,7 @@ import type { Change } from '../../src/client/keys/range-options.ts';
 import type { KeyEntry, WriteOutcome } from '../../src/client/transport/responses.ts';
 import type { ConditionalKeys, RecipeContext } from '../../src/locks/context.ts';
 import { OpenWork } from '../../src/runtime/open-work.ts';
-import { FakeAnswers } from './fake-answers.ts';
+import { FakeResponses } from './fake-answers.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
 
 /**
@@ -26,7 +26,7 @@ export class MemoryKeys {
   readonly #records = new Map<string, MemoryRecord>();
   #lastVersion = 0;
   #watches: {
-    readonly heartbeatStats: { readonly request: string; isCancelled: boolean };
+    readonly stream: { readonly request: string; isCancelled: boolean };
     look(): void;
   }[] = [];
 
@@ -88,23 +88,23 @@ export class MemoryKeys {
     host: SimulatedHost,
     key: string,
     signal: AbortSignal | undefined,
-  ): FakeAnswers<string, { readonly type: Change<unknown>['type'] }> {
-    const heartbeatStats = new FakeAnswers<string, { readonly type: Change<unknown>['type'] }>(
+  ): FakeResponses<string, { readonly type: Change<unknown>['type'] }> {
+    const stream = new FakeResponses<string, { readonly type: Change<unknown>['type'] }>(
       key,
       signal,
     );
-    if (this.watchFails) heartbeatStats.fail(new QuorateError('UNIMPLEMENTED'));
+    if (this.watchFails) stream.fail(new QuorateError('UNIMPLEMENTED'));
     const isDeaf = this.random.fraction() < this.faults;
     const look = () => {
-      if (heartbeatStats.isCancelled || isDeaf) return;
+      if (stream.isCancelled || isDeaf) return;
       const { value, expireTimeMs = 0 } = this.#read(key, 0);
       const type = value === undefined ? 'delete' : 'put';
-      host.run(() => heartbeatStats.send({ type }));
+      host.run(() => stream.send({ type }));
       if (value !== undefined) this.time.at(expireTimeMs, look);
     };
-    this.#watches.push({ heartbeatStats, look });
+    this.#watches.push({ stream, look });
     look();
-    return heartbeatStats;
+    return stream;
   }
 
   #write(
@@ -149,9 +149,8 @@ export class MemoryKeys {
     if (!isMet) return { applied: false, current };
     const version = String(++this.#lastVersion).padStart(9, '0');
     this.#records.set(key, { ...next, version });
-    this.#watches = this.#watches.filter(({ heartbeatStats }) => !heartbeatStats.isCancelled);
-    for (const { heartbeatStats, look } of this.#watches)
-      if (heartbeatStats.request === key) look();
+    this.#watches = this.#watches.filter(({ stream }) => !stream.isCancelled);
+    for (const { stream, look } of this.#watches) if (stream.request === key) look();
     return { applied: true, version, writeTimeMs: undefined, explanation: undefined };
   }
 

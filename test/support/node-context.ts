@@ -42,7 +42,7 @@ export function contextOf(
 }
 
 /** The progress of a replica with no tokens left to bootstrap. */
-export const noArrivals: BootstrapProgress = {
+export const noBootstrap: BootstrapProgress = {
   hasBlockedTokens: false,
   opening: () => undefined,
   isBootstrapped: () => true,

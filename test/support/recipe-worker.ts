@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type HeldLock, QuorateClient, QuorateError } from '../../src/client/index.ts';
 
 /** Messages to the parent process. */
-export type WorkerNews =
+export type WorkerReport =
   | { readonly kind: 'ready' }
   /** A job was run here. */
   | { readonly kind: 'ran'; readonly job: number }
@@ -35,7 +35,7 @@ export type WorkerOrder =
   /** `value` is the current number, or `undefined` if the fencing token is stale. */
   | { readonly id: number; readonly value: number | undefined };
 
-const tell = (heartbeatStats: WorkerNews) => process.send?.(heartbeatStats);
+const tell = (report: WorkerReport) => process.send?.(report);
 
 /** Makes a call and reports its outcome to the parent. */
 async function attempt(job: number, call: () => Promise<unknown>): Promise<void> {

@@ -92,10 +92,10 @@ export class WatchingClient {
     const watch = this.#cluster.engine(by).parts.watches.watch(query, (callback) => {
       cancel = callback;
     });
-    const heartbeatStats = watch[Symbol.asyncIterator]();
+    const batches = watch[Symbol.asyncIterator]();
     try {
       while (!this.#isStopped && !host.isDead) {
-        const next = heartbeatStats.next();
+        const next = batches.next();
         const result = await this.#orSilence(next, host);
         if (result === undefined || result.done) break;
         this.#hear(result.value);

@@ -134,11 +134,6 @@ export class LocalCluster {
     }
   }
 
-  /** The process ids of the running nodes. */
-  pids(): readonly number[] {
-    return [...this.#nodes.values()].flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
-  }
-
   /** One status line per node. */
   describe(): readonly string[] {
     return this.#replicas.map((replica) => {

@@ -50,6 +50,17 @@ export class RequestRouter {
   }
 
   route(request: FencedRequest): RouteResult {
+    if (!this.#status().servesReads && !isServedWhileRebuilding(request))
+      return refused('rebuilding');
+    try {
+      return this.#dispatch(request);
+    } catch (error: unknown) {
+      if (!isCorruptionError(error)) throw error;
+      return refused('corrupt');
+    }
+  }
+
+  #dispatch(request: FencedRequest): RouteResult {
     const context = this.#context;
     const { reads, writes, acceptor } = this.#handlers;
     switch (request.operation) {
@@ -62,29 +73,29 @@ export class RequestRouter {
         return writes.admit(request);
       case 'prepare':
       case 'accept':
-        return this.#refuseIfRebuilding() ?? this.#vote(request);
+        return this.#vote(request);
       case 'prepare-batch':
       case 'accept-batch':
       case 'replicate-batch':
-        return this.#refuseIfRebuilding() ?? this.#batch(request);
+        return this.#batch(request);
       case 'list-proposals':
-        return this.#refuseIfRebuilding() ?? acceptor.list(request);
+        return acceptor.list(request);
       case 'query-clock':
-        return this.#refuseIfRebuilding() ?? reads.newestClock();
+        return reads.newestClock();
       case 'compare':
-        return this.#refuseIfRebuilding() ?? reads.compare(request);
+        return reads.compare(request);
       case 'list':
-        return this.#refuseIfRebuilding() ?? this.#slices.list(request);
+        return this.#slices.list(request);
       case 'read-slice':
-        return this.#refuseIfRebuilding() ?? this.#slices.read(request);
+        return this.#slices.read(request);
       case 'digest':
-        return this.#refuseIfRebuilding() ?? context.sharedDigests.handle(request);
+        return context.sharedDigests.handle(request);
       case 'watch':
-        return this.#refuseIfRebuilding() ?? context.changes.handle(request);
+        return context.changes.handle(request);
       case 'read-closed-timestamps':
-        return this.#refuseIfRebuilding() ?? this.#closedTimestamps();
+        return this.#closedTimestamps();
       case 'read-bootstrapped':
-        return this.#refuseIfRebuilding() ?? this.#bootstrappedTokens();
+        return this.#bootstrappedTokens();
       case 'repair-tokens':
         return context.copies.want(request.round, TokenSet.fromBytes(request.tokens));
       case 'handoff-status':
@@ -94,10 +105,6 @@ export class RequestRouter {
       default:
         return context.gcRounds.handle(request satisfies GcRequest);
     }
-  }
-
-  #refuseIfRebuilding(): ReplicaReply | undefined {
-    return this.#status().servesReads ? undefined : refused('rebuilding');
   }
 
   /** The key's token, or `undefined` if this node is not one of its replicas. */
@@ -110,18 +117,12 @@ export class RequestRouter {
   #read(request: ReplicaReadRequest): ReplicaReply {
     const token = this.#ownedToken(request.key);
     if (token === undefined) return refused('not-a-replica');
-    if (!this.#status().servesReads) return refused('rebuilding');
-    // After a crash the record may be stale until Paxos repair completes. Repair and streaming
-    // cannot wait for that: they send no epoch, and copy the proposal as well.
+    // After a crash the record may be stale until Paxos repair completes. Repair cannot wait for
+    // that: it sends no epoch, and copies the proposal as well. Bootstrap sends one, and retries.
     const isCounted = request.epoch !== undefined;
     if (isCounted && this.#context.storage.proposals.isDoubted(request.key))
       return refused('not-now');
-    try {
-      return this.#handlers.reads.read(token, request);
-    } catch (error: unknown) {
-      if (!isCorruptionError(error)) throw error;
-      return refused('corrupt');
-    }
+    return this.#handlers.reads.read(token, request);
   }
 
   #vote(request: KeyVoteRequest): ReplicaReply | Promise<ReplicaReply> {
@@ -131,14 +132,9 @@ export class RequestRouter {
     // Coordinators propose no new value to a full replica, but must be able to complete an earlier one.
     if (!this.#handlers.writes.hasSpace(hasNoValue ? 'delete' : 'existing'))
       return refused('read-only');
-    try {
-      return request.operation === 'prepare'
-        ? this.#handlers.acceptor.prepare(token, request)
-        : this.#handlers.acceptor.accept(token, request);
-    } catch (error: unknown) {
-      if (!isCorruptionError(error)) throw error;
-      return refused('corrupt');
-    }
+    return request.operation === 'prepare'
+      ? this.#handlers.acceptor.prepare(token, request)
+      : this.#handlers.acceptor.accept(token, request);
   }
 
   #batch(request: BatchRequest): ReplicaReply | Promise<ReplicaReply> {
@@ -146,14 +142,9 @@ export class RequestRouter {
     if (!writes.hasSpace('new')) return refused('read-only');
     if (request.operation === 'replicate-batch') return writes.storeBatch(request.records);
     const tokenOf = (key: Uint8Array) => this.#ownedToken(key);
-    try {
-      return request.operation === 'prepare-batch'
-        ? acceptor.prepareBatch(request, tokenOf)
-        : acceptor.acceptBatch(request, tokenOf);
-    } catch (error: unknown) {
-      if (!isCorruptionError(error)) throw error;
-      return refused('corrupt');
-    }
+    return request.operation === 'prepare-batch'
+      ? acceptor.prepareBatch(request, tokenOf)
+      : acceptor.acceptBatch(request, tokenOf);
   }
 
   #closedTimestamps(): ReplicaReply {
@@ -178,3 +169,18 @@ export class RequestRouter {
     return refused('unreadable');
   }
 }
+
+/** A rebuilding replica stores writes, but must not report its incomplete data or vote on it. */
+function isServedWhileRebuilding({ operation }: FencedRequest): boolean {
+  // GcParticipant checks the status itself, because every node takes part in a round.
+  return servedWhileRebuilding.has(operation) || operation.startsWith('gc-');
+}
+
+const servedWhileRebuilding: ReadonlySet<FencedRequest['operation']> = new Set([
+  'store',
+  'replicate',
+  'repair-tokens',
+  'handoff-status',
+  'read-gc-thresholds',
+  'unreadable',
+] as const);

@@ -36,6 +36,7 @@ export class Watches {
   readonly #quota: WatchBufferQuota;
   readonly #state: WatchStateQuota;
   #open = 0;
+  readonly #lingerTimers = new Set<Timer>();
   #timer: Timer | undefined;
   #isStopped = false;
 
@@ -99,6 +100,7 @@ export class Watches {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    for (const timer of this.#lingerTimers) timer.cancel();
     for (const range of this.#ranges.values()) range.finish();
     this.#ranges.clear();
   }
@@ -158,9 +160,12 @@ export class Watches {
   }
 
   #endLater(range: WatchedRange): void {
-    this.#context.clock.schedule(lingerMs, () => {
+    if (this.#isStopped) return;
+    const timer = this.#context.clock.schedule(lingerMs, () => {
+      this.#lingerTimers.delete(timer);
       if (range.isIdle && this.#ranges.get(range.name) === range) this.#end(range);
     });
+    this.#lingerTimers.add(timer);
   }
 
   /** Evicts a range without watchers. @returns whether there was one. */

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { Mirror, type MirrorChange } from '../../../src/client/keys/mirror.ts';
 import type { Change } from '../../../src/client/keys/range-options.ts';
-import { FakeAnswers } from '../../support/fake-answers.ts';
+import { FakeResponses } from '../../support/fake-answers.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import { nextUncaught } from '../../support/uncaught.ts';
 
@@ -21,14 +21,14 @@ const put = (key: string, value: string, version: string): Told => ({
 /** A mirror whose watch events the test supplies. */
 function mirrored() {
   const time = new SimulatedTime();
-  const watches: FakeAnswers<undefined, Told>[] = [];
+  const watches: FakeResponses<undefined, Told>[] = [];
   let onProblem: (problem: QuorateError | undefined) => void = () => undefined;
   const mirror = new Mirror<string>({
     clock: new SimulatedHost(time),
     random: new SeededRandom(1),
     watch: (signal, tell) => {
       onProblem = tell;
-      const watch = new FakeAnswers<undefined, Told>(undefined, signal);
+      const watch = new FakeResponses<undefined, Told>(undefined, signal);
       watches.push(watch);
       return watch;
     },

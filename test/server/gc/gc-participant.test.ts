@@ -10,7 +10,7 @@ import type { ReplicaReply } from '../../../src/server/protocol/replica-messages
 import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
 import { GcVotes } from '../../../src/server/storage/state/gc-votes.ts';
 import { versionAt } from '../../model/samples.ts';
-import { contextOf, noArrivals, ringOf } from '../../support/node-context.ts';
+import { contextOf, noBootstrap, ringOf } from '../../support/node-context.ts';
 import { PowerCutTables } from '../../support/power-cut-tables.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
@@ -31,7 +31,7 @@ describe('GcParticipant', () => {
   let raised: number;
   let startMs: number;
   /** Each node's response to a request to leave a round; `undefined` if it is unreachable. */
-  let floorsElsewhere: Map<string, GcThresholds | undefined>;
+  let peerThresholds: Map<string, GcThresholds | undefined>;
   let asked: string[];
   let versions: Map<number, Version>;
   let copies: string[];
@@ -44,7 +44,7 @@ describe('GcParticipant', () => {
       tombstoneAgeMs: 60_000,
       isDurable,
       gcVotes: new GcVotes(disk.tables),
-      bootstrap: noArrivals,
+      bootstrap: noBootstrap,
       leases: { isAnyRunningBelow: () => false },
       gcThresholds,
       storage: {
@@ -71,7 +71,7 @@ describe('GcParticipant', () => {
           hasCapacity: () => true,
           send: ({ operation }, _deadlineMs, onReply) => {
             asked.push(`${node} ${operation}`);
-            const theirs = floorsElsewhere.get(node);
+            const theirs = peerThresholds.get(node);
             onReply(theirs ? { outcome: 'thresholds', thresholds: theirs.toBytes() } : notNow);
           },
         }),
@@ -100,7 +100,7 @@ describe('GcParticipant', () => {
     asked = [];
     copies = [];
     versions = new Map();
-    floorsElsewhere = new Map([
+    peerThresholds = new Map([
       ['replica1', noThresholds],
       ['replica2', noThresholds],
     ]);
@@ -126,9 +126,9 @@ describe('GcParticipant', () => {
   const seal = (round: bigint) => ask({ operation: 'gc-close', round });
   const raise = (round: bigint) => ask({ operation: 'gc-raise', round });
   const isDone = (reply: ReplicaReply) => reply.outcome === 'thresholds';
-  const floorIn = (reply: ReplicaReply) =>
+  const thresholdIn = (reply: ReplicaReply) =>
     reply.outcome === 'thresholds' ? GcThresholds.fromBytes(reply.thresholds).of(7) : undefined;
-  const sealAt = async (round: bigint, ms: number) => {
+  const closeAt = async (round: bigint, ms: number) => {
     for (const reply of [await join(round, ms), await open(round), await seal(round)]) {
       assert.ok(isDone(reply));
     }
@@ -136,7 +136,7 @@ describe('GcParticipant', () => {
 
   it('persists the closed timestamp and then the raised threshold', async () => {
     const clockWanted = at(-60_000);
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     assert.deepEqual(
       [gcThresholds.closedTimestampOf(7), gcThresholds.gcThresholdOf(7)],
       [clockWanted, 0n],
@@ -147,13 +147,13 @@ describe('GcParticipant', () => {
       [gcThresholds.closedTimestampOf(7), gcThresholds.gcThresholdOf(7)],
       [clockWanted, 0n],
     );
-    await sealAt(2n, -60_000);
-    assert.equal(floorIn(await raise(2n)), at(-60_000));
+    await closeAt(2n, -60_000);
+    assert.equal(thresholdIn(await raise(2n)), at(-60_000));
     assert.equal(raised, 1);
     disk.cut();
     restart();
     assert.equal(
-      floorIn(await ask({ operation: 'read-gc-thresholds' })),
+      thresholdIn(await ask({ operation: 'read-gc-thresholds' })),
       gcThresholds.closedTimestampOf(7),
     );
     assert.notEqual(gcThresholds.gcThresholdOf(7), 0n);
@@ -174,7 +174,7 @@ describe('GcParticipant', () => {
   });
 
   it('ends a round when an overlapping one begins, even if it was ready to raise', async () => {
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     await join(2n, -60_000, 8);
     await join(3n);
     assert.deepEqual(await raise(1n), notNow);
@@ -184,11 +184,11 @@ describe('GcParticipant', () => {
 
   it('reports a threshold that was being raised when the next round began', async () => {
     const clockWanted = at(-60_000);
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     const raising = member.handle({ operation: 'gc-raise', round: 1n });
     const joined = await join(2n);
     await time.settle(raising);
-    assert.equal(floorIn(joined), clockWanted);
+    assert.equal(thresholdIn(joined), clockWanted);
   });
 
   it('lists the keys of its tokens written below the new threshold during an open round', async () => {
@@ -238,7 +238,7 @@ describe('GcParticipant', () => {
   });
 
   it('copies the tracked keys of all peers and resumes at its cursors', async () => {
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     const settle = () => ask({ operation: 'gc-settle', round: 1n });
     assert.ok(isDone(await settle()));
     assert.ok(isDone(await settle()));
@@ -248,18 +248,18 @@ describe('GcParticipant', () => {
   });
 
   it('lets blocked writes wait a bounded time for the round to end', async () => {
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     assert.equal(member.untilReopened(8), undefined);
     const ended = member.untilReopened(7);
     assert.ok(ended !== undefined);
-    let floorAtEnd: bigint | undefined;
+    let thresholdAtEnd: bigint | undefined;
     void ended.then(() => {
-      floorAtEnd = gcThresholds.gcThresholdOf(7);
+      thresholdAtEnd = gcThresholds.gcThresholdOf(7);
     });
     await raise(1n);
-    assert.equal(floorAtEnd, at(-60_000));
+    assert.equal(thresholdAtEnd, at(-60_000));
     assert.equal(member.untilReopened(7), undefined);
-    await sealAt(2n, -59_900);
+    await closeAt(2n, -59_900);
     const beganMs = time.nowMs;
     await time.settle(member.untilReopened(7) ?? Promise.reject(new Error('nothing to wait for')));
     assert.ok(time.nowMs - beganMs <= 500);
@@ -267,7 +267,7 @@ describe('GcParticipant', () => {
   });
 
   it('reopens its timestamp when the leader aborts', async () => {
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     assert.ok(isDone(await ask({ operation: 'gc-end', round: 1n })));
     assert.equal(gcThresholds.closedTimestampOf(7), 0n);
     assert.deepEqual(await raise(1n), notNow);
@@ -275,12 +275,12 @@ describe('GcParticipant', () => {
 
   it('reopens its timestamp after a leader timeout if no other replica has raised', async () => {
     restart(true, 'replica1');
-    floorsElsewhere.set('replica2', undefined);
-    await sealAt(1n, -60_000);
+    peerThresholds.set('replica2', undefined);
+    await closeAt(1n, -60_000);
     await time.advance(4_000);
     assert.notEqual(gcThresholds.closedTimestampOf(7), 0n);
     assert.deepEqual(await raise(1n), notNow);
-    floorsElsewhere.set('replica2', noThresholds);
+    peerThresholds.set('replica2', noThresholds);
     await time.advance(4_000);
     assert.equal(gcThresholds.closedTimestampOf(7), 0n);
     assert.deepEqual(new Set(asked), new Set(['replica2 gc-leave']));
@@ -288,8 +288,8 @@ describe('GcParticipant', () => {
 
   it('raises its threshold after a leader timeout if another replica has raised', async () => {
     restart(true, 'replica1');
-    await sealAt(1n, -60_000);
-    floorsElsewhere.set(
+    await closeAt(1n, -60_000);
+    peerThresholds.set(
       'replica2',
       noThresholds.with([7], () => at(-60_000)),
     );
@@ -299,14 +299,14 @@ describe('GcParticipant', () => {
   });
 
   it('rejects further steps after a peer made it leave the round', async () => {
-    await sealAt(1n, -60_000);
-    assert.equal(floorIn(await ask({ operation: 'gc-leave', round: 1n })), 0n);
+    await closeAt(1n, -60_000);
+    assert.equal(thresholdIn(await ask({ operation: 'gc-leave', round: 1n })), 0n);
     assert.deepEqual(await raise(1n), notNow);
-    assert.equal(floorIn(await ask({ operation: 'gc-leave', round: 9n })), 0n);
+    assert.equal(thresholdIn(await ask({ operation: 'gc-leave', round: 9n })), 0n);
   });
 
   it('reopens a closed timestamp that no replica has adopted as its GC threshold', async () => {
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     await join(2n);
     await open(2n, at(-90_000));
     assert.deepEqual(
@@ -316,7 +316,7 @@ describe('GcParticipant', () => {
   });
 
   it('never lowers its closed timestamp below its threshold, whatever a peer sends', async () => {
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     await raise(1n);
     await join(2n);
     await open(2n, 0n);
@@ -333,7 +333,7 @@ describe('GcParticipant', () => {
   });
 
   it('adopts a threshold from a peer if it has closed that timestamp', async () => {
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     const sealed = gcThresholds.closedTimestampOf(7);
     assert.equal(await time.settle(member.raiseTo(7, sealed)), true);
     assert.equal(gcThresholds.gcThresholdOf(7), sealed);
@@ -381,19 +381,19 @@ describe('GcParticipant', () => {
 
   it('reports a threshold that a full disk rejected, because the next write persists it', async () => {
     const clockWanted = at(-60_000);
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     disk.isFull = true;
     assert.deepEqual(await raise(1n), notNow);
     assert.equal(gcThresholds.gcThresholdOf(7), 0n);
     disk.isFull = false;
     await time.advance(2_000);
-    assert.equal(floorIn(await join(2n)), clockWanted);
+    assert.equal(thresholdIn(await join(2n)), clockWanted);
     await open(2n, clockWanted);
     assert.equal(gcThresholds.gcThresholdOf(7), clockWanted);
   });
 
   it('has no thresholds if their stored form is corrupt', async () => {
-    await sealAt(1n, -60_000);
+    await closeAt(1n, -60_000);
     await raise(1n);
     const { tables } = disk;
     const [entry] = tables.range('meta', { start: new Uint8Array(), limit: 1, bytesMax: 1 });

@@ -198,7 +198,7 @@ describe('PeerLink', () => {
     old?.handlers.onFrame(welcomeOf(helloOf('b')));
     assert.equal(link.isLive(), false);
     welcome();
-    old?.handlers.onClosed('late heartbeatStats');
+    old?.handlers.onClosed('late close');
     assert.equal(link.isLive(), true);
   });
 

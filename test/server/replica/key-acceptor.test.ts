@@ -15,8 +15,9 @@ import { OutcomeCache } from '../../../src/server/storage/records/outcome-cache.
 import { PromisedBallots } from '../../../src/server/storage/records/promised-ballots.ts';
 import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
+import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
 import { numberKey, textRecord } from '../../model/samples.ts';
-import { contextOf, noArrivals, ringOf } from '../../support/node-context.ts';
+import { contextOf, noBootstrap, ringOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const key = numberKey(7);
@@ -25,17 +26,18 @@ describe('KeyAcceptor', () => {
   let time: SimulatedTime;
   let replica: Replica;
   let storage: DurableStorage;
+  let tables: MemoryTables;
   let startMs: number;
 
   beforeEach(async () => {
     time = new SimulatedTime();
     const clock = new SimulatedHost(time);
     startMs = clock.realtimeMs();
-    const tables = new MemoryTables({ clock });
+    tables = new MemoryTables({ clock });
     storage = new DurableStorage(tables);
     replica = new Replica({
       leases: { isRunning: () => undefined, note: () => {} },
-      bootstrap: noArrivals,
+      bootstrap: noBootstrap,
       ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),
       hybridClock: new HybridClock(),
       storage,
@@ -90,6 +92,16 @@ describe('KeyAcceptor', () => {
     assert.deepEqual([reply.isPromised, reply.version], [false, at(1)]);
     const lower = await prepare(at(10));
     assert.ok(lower.outcome === 'prepared' && lower.isPromised);
+  });
+
+  it('fails a batch, with no unhandled rejection, if its promises cannot be flushed', async () => {
+    tables.write = () => Promise.reject(new StorageError('FAILED'));
+    const keys = [1, 2, 3].map((number) => Uint8Array.of(7, number));
+    // The last ballot is beyond the ceiling that the first one starts to write.
+    const replies = [at(0), at(400)].map((ballot) =>
+      ask({ operation: 'prepare-batch', ballot, keys }),
+    );
+    for (const reply of await Promise.all(replies)) assert.equal(reply.outcome, 'unknown');
   });
 
   it('votes on but refuses to read a key that may be stale after a restart', async () => {

@@ -28,7 +28,7 @@ import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
 import { numberKey, textRecord } from '../../model/samples.ts';
-import { contextOf, noArrivals, ringOf } from '../../support/node-context.ts';
+import { contextOf, noBootstrap, ringOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 
 const dayMs = 24 * 60 * 60 * 1_000;
@@ -89,7 +89,7 @@ describe('Replica', () => {
   let gcRounds: GcRounds;
   let watched: bigint;
   let noted: number[];
-  let isFloorKnown: boolean;
+  let areThresholdsKnown: boolean;
   let fetches: number;
   let warnings: string[];
   /** The version that the other replicas hold. */
@@ -126,14 +126,14 @@ describe('Replica', () => {
       trackedBelow: () => watched,
       trackWrite: (token) => noted.push(token),
       untilReopened: () => undefined,
-      raiseTo: async (token, floor) => {
-        if (floor > gcThresholds.closedTimestampOf(token)) return false;
-        await gcThresholds.raise([token], () => floor);
+      raiseTo: async (token, threshold) => {
+        if (threshold > gcThresholds.closedTimestampOf(token)) return false;
+        await gcThresholds.raise([token], () => threshold);
         return true;
       },
     };
-    isFloorKnown = true;
-    const knowsThresholds = () => isFloorKnown;
+    areThresholdsKnown = true;
+    const knowsThresholds = () => areThresholdsKnown;
     const context = contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3'));
     const votes = {
       promises: new PromisedBallots(new MemoryTables({ clock }), 0n),
@@ -152,7 +152,7 @@ describe('Replica', () => {
     };
     replica = new Replica({
       leases: { isRunning: () => undefined, note: () => {} },
-      bootstrap: noArrivals,
+      bootstrap: noBootstrap,
       ...context,
       logger: { ...silentLogger, warn: (event) => warnings.push(event) },
       ...parts,
@@ -382,14 +382,14 @@ describe('Replica', () => {
     list(7);
     list(8);
     assert.deepEqual(replies, [
-      [0, { outcome: 'listed', keys: [], corrupt: [numberKey(7)], next: undefined }],
+      [0, { outcome: 'listed', keys: [], corrupt: [Buffer.of(7)], next: undefined }],
       [0, { outcome: 'listed', keys: [], corrupt: [], next: undefined }],
     ]);
   });
 
   it('refuses hints during a rebuild until the GC thresholds are known', async () => {
     replica.setStatus({ servesReads: false });
-    isFloorKnown = false;
+    areThresholdsKnown = false;
     handle(storing('replicate', aheadBy(0), 1), storing('store', aheadBy(0), 2));
     await storage.flush();
     assert.deepEqual(replies, [
@@ -399,7 +399,7 @@ describe('Replica', () => {
   });
 
   describe('with a GC threshold', () => {
-    const floor = () => ({ clock: aheadBy(-10_000).clock, node: '!' });
+    const threshold = () => ({ clock: aheadBy(-10_000).clock, node: '!' });
     const hold = async (key: number, record: VersionedValue) => {
       const stored = storage.applyBatch([{ key: numberKey(key), record }]);
       await storage.flush();
@@ -416,19 +416,27 @@ describe('Replica', () => {
     const above = () => aheadBy(-9_999);
 
     beforeEach(async () => {
-      await time.settle(gcThresholds.setClosedTimestamps([7], () => floor().clock));
-      await time.settle(gcThresholds.raise([7], () => floor().clock));
+      await time.settle(gcThresholds.setClosedTimestamps([7], () => threshold().clock));
+      await time.settle(gcThresholds.raise([7], () => threshold().clock));
     });
 
     it('reports an absent key with the threshold of its own token', () => {
-      assert.deepEqual(ask(7), [answered(floor()), answered(floor()), answered(floor())]);
-      const nothing = { ...answered(floor()), version: undefined };
+      assert.deepEqual(ask(7), [
+        answered(threshold()),
+        answered(threshold()),
+        answered(threshold()),
+      ]);
+      const nothing = { ...answered(threshold()), version: undefined };
       assert.deepEqual(ask(8), [nothing, nothing, nothing]);
     });
 
     it('hides a tombstone below the threshold', async () => {
       await hold(7, { version: below(), value: undefined });
-      assert.deepEqual(ask(7), [answered(floor()), answered(floor()), answered(floor())]);
+      assert.deepEqual(ask(7), [
+        answered(threshold()),
+        answered(threshold()),
+        answered(threshold()),
+      ]);
       handle({ operation: 'list', key: numberKey(0), tokens: TokenSet.of([7]).toBytes() });
       assert.deepEqual(replies, [
         [0, { outcome: 'listed', keys: [], corrupt: [], next: undefined }],
@@ -452,7 +460,7 @@ describe('Replica', () => {
           { ...answered(below()), record: textRecord(below()) },
           answered(below()),
           // The next write must pick a greater version, or it would be refused.
-          answered(floor()),
+          answered(threshold()),
         ],
       );
     });
@@ -522,27 +530,27 @@ describe('Replica', () => {
       handle({
         operation: 'replicate',
         key: numberKey(7),
-        record: { version: floor(), value: undefined },
+        record: { version: threshold(), value: undefined },
       });
       await time.advance(0);
       await storage.flush();
-      assert.deepEqual(replies, [[0, answered(floor())]]);
-      assert.deepEqual(storage.get(numberKey(7)), { version: floor(), value: undefined });
+      assert.deepEqual(replies, [[0, answered(threshold())]]);
+      assert.deepEqual(storage.get(numberKey(7)), { version: threshold(), value: undefined });
     });
 
     it('reports a value that expired below the threshold as absent, regardless of its clock', async () => {
       const { version, value } = textRecord(below());
       assert.ok(value !== undefined);
-      const floorMs = clockToMs(floor().clock);
+      const thresholdMs = clockToMs(threshold().clock);
       const expiring = (expireTimeMs: number) => ({ version, value: { ...value, expireTimeMs } });
-      const keys = [floorMs, floorMs - 1].map((ms, index) => {
+      const keys = [thresholdMs, thresholdMs - 1].map((ms, index) => {
         const key = Uint8Array.of(7, index);
         return { key, record: expiring(ms) };
       });
       const stored = storage.applyBatch(keys);
       await storage.flush();
       await stored;
-      const [kept, gone] = [answered(below()), answered(floor())];
+      const [kept, gone] = [answered(below()), answered(threshold())];
       clock.skewMs += 1_000_000;
       for (const { key } of keys) handle({ operation: 'read-version', key });
       const at = { clockMs: clock.realtimeMs() };
@@ -554,7 +562,7 @@ describe('Replica', () => {
       const values = replies
         .slice(2)
         .map(([, reply]) => reply.outcome === 'ok' && reply.record?.value?.expireTimeMs);
-      assert.deepEqual(values, [floorMs, undefined]);
+      assert.deepEqual(values, [thresholdMs, undefined]);
     });
 
     it('tracks writes below the target of a GC round', async () => {
@@ -597,10 +605,10 @@ describe('Replica', () => {
     assert.deepEqual(compare([notHeld, same], [6, same]), []);
     await time.settle(gcThresholds.setClosedTimestamps([7], () => same.clock));
     await time.settle(gcThresholds.raise([7], () => same.clock));
-    const floor = { clock: same.clock, node: '!' };
-    assert.deepEqual(compare([7, older], [7, floor], [7, undefined]), [
-      { index: 0, version: floor },
-      { index: 2, version: floor },
+    const threshold = { clock: same.clock, node: '!' };
+    assert.deepEqual(compare([7, older], [7, threshold], [7, undefined]), [
+      { index: 0, version: threshold },
+      { index: 2, version: threshold },
     ]);
   });
 

@@ -21,18 +21,18 @@ const newWatcher = (quota = new WatchBufferQuota()) => new Watcher(quota, pacer)
 describe('Watcher', () => {
   it('passes the shared batch to a fast client, so that it is encoded once', async () => {
     const watcher = newWatcher();
-    const heartbeatStats = eventsOf(1, 1);
-    watcher.tell(heartbeatStats);
-    assert.equal(await watcher.next(), heartbeatStats);
+    const batch = eventsOf(1, 1);
+    watcher.tell(batch);
+    assert.equal(await watcher.next(), batch);
   });
 
   it('keeps only the newest change of each key for a slow client', async () => {
     const watcher = newWatcher();
     for (let number = 1; number <= 100; number++) watcher.tell(eventsOf(number % 2, number));
-    const heartbeatStats = await watcher.next();
-    const versions = heartbeatStats?.changes.map(({ record }) => record?.version);
+    const batch = await watcher.next();
+    const versions = batch?.changes.map(({ record }) => record?.version);
     assert.deepEqual(versions, [versionAt(99), versionAt(100)]);
-    assert.deepEqual(heartbeatStats?.position, Uint8Array.of(100));
+    assert.deepEqual(batch?.position, Uint8Array.of(100));
   });
 
   it('drops the buffer and reports an overflow when a client is too slow', async () => {
@@ -88,9 +88,9 @@ describe('Watcher', () => {
     }
     const reader = newWatcher(untaken);
     for (let number = 1; number <= 100; number++) {
-      const heartbeatStats = eventsOf(1, number, 10_000);
-      reader.tell(heartbeatStats);
-      assert.equal(await reader.next(), heartbeatStats);
+      const batch = eventsOf(1, number, 10_000);
+      reader.tell(batch);
+      assert.equal(await reader.next(), batch);
     }
     for (const watcher of [...silent, reader]) watcher.close();
     assert.equal(untaken.bytes, 0);
@@ -99,9 +99,9 @@ describe('Watcher', () => {
   it('counts a shared batch once', async () => {
     const untaken = new WatchBufferQuota(16 * 1024 * 1024);
     const watchers = Array.from({ length: 1_000 }, () => newWatcher(untaken));
-    const heartbeatStats = eventsOf(1, 1, 1024 * 1024);
-    for (const watcher of watchers) watcher.tell(heartbeatStats);
-    for (const watcher of watchers) assert.equal(await watcher.next(), heartbeatStats);
+    const batch = eventsOf(1, 1, 1024 * 1024);
+    for (const watcher of watchers) watcher.tell(batch);
+    for (const watcher of watchers) assert.equal(await watcher.next(), batch);
     for (const watcher of watchers) watcher.close();
     assert.equal(untaken.bytes, 0);
   });

@@ -3,12 +3,12 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Batch } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { asBuffer } from '../../../base/bytes.ts';
-import { keyBytesMax, valueBytesMax } from '../../../base/limits.ts';
+import { valueBytesMax } from '../../../base/limits.ts';
 import { PackedRecords, RecordPacker } from '../../../model/packed-records.ts';
 import { serializeRecord } from '../../../model/record-layout.ts';
 import type { KeyedRecord } from '../../../model/versioned-value.ts';
 import type { BatchRequest } from '../../protocol/batch-messages.ts';
-import { check, versionOf } from './peer-record-codec.ts';
+import { check, validKey, versionOf } from './peer-record-codec.ts';
 
 export function writeBatch(writer: BinaryWriter, request: BatchRequest): void {
   const packer = new RecordPacker();
@@ -30,9 +30,7 @@ export function batchRequestOf(
   const ballot = batch.ballot && versionOf(batch.ballot.clock, batch.ballot.node, 0);
   check(ballot !== undefined, 'a vote without a ballot');
   if (operation === 'prepare-batch') {
-    const areKeys = batch.keys.every(({ length }) => length >= 1 && length <= keyBytesMax);
-    check(areKeys, 'a key of invalid length');
-    return { operation, ballot, keys: batch.keys };
+    return { operation, ballot, keys: batch.keys.map(validKey) };
   }
   const records = unpack(batch.records);
   const areConditional = records.every(({ record }) => record.origin !== undefined);

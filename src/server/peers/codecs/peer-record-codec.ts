@@ -168,9 +168,8 @@ export function readKeyedProposal(reader: PeerReader): KeyedProposal {
     else if (tag === keyedProposalTags.record) record = readRecord(reader);
     else reader.skip(tag & 7, tag >>> 3);
   }
-  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of invalid length');
   check(ballot !== undefined && record !== undefined, 'an empty proposal');
-  return { key, ballot, record };
+  return { key: validKey(key), ballot, record };
 }
 
 /** Writes a key and its version, if it has one. */
@@ -184,8 +183,7 @@ export function writeKeyedVersion(writer: BinaryWriter, { key, version }: Compar
 /** Reads a key and its version, if it has one. */
 export function readComparedVersion(reader: PeerReader): ComparedVersion {
   const { key, version } = readVersioned(reader);
-  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of invalid length');
-  return { key, version };
+  return { key: validKey(key), version };
 }
 
 export function readKeyedVersion(reader: PeerReader): KeyedVersion {
@@ -275,6 +273,11 @@ export function readId(reader: PeerReader, start: number, end: number): number {
 /** Validates peer input. @throws QuorateError INVALID_ARGUMENT if `condition` is false. */
 export function check(condition: boolean, problem: string): asserts condition {
   if (!condition) throw new QuorateError('INVALID_ARGUMENT', {}, `a peer sent ${problem}`);
+}
+
+export function validKey(key: Uint8Array): Uint8Array {
+  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of invalid length');
+  return key;
 }
 
 /** Inverts a name-to-number map into an array indexed by number. */

@@ -3,19 +3,13 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { RingVote as WireVote } from '../../../../generated/quorate/internal/v1/peer.ts';
 import type { Ring } from '../../../model/ring.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../protocol/replica-messages.ts';
+import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import type { RingVote } from '../../protocol/topology-messages.ts';
 import { formatRing, parseRing } from '../../ring/ring-text.ts';
-import { replyTags, requestTags } from './field-tags.ts';
+import { replyTags } from './field-tags.ts';
 import { check, type PeerReader } from './peer-record-codec.ts';
 
-/** Writes the request fields that are used only during ring changes. */
-export function writeRingParts(writer: BinaryWriter, request: ReplicaRequest): void {
-  if ('vote' in request) writeRingVote(writer.uint32(requestTags.ringVote), request.vote);
-  if ('isHeld' in request && request.isHeld) writer.uint32(requestTags.isHeld).bool(true);
-}
-
-function writeRingVote(writer: BinaryWriter, { ballot, ring }: RingVote): void {
+export function writeRingVote(writer: BinaryWriter, { ballot, ring }: RingVote): void {
   const { clock, node } = ballot;
   const text = ring === undefined ? '' : formatRing(ring);
   const vote: WireVote = { ballot: { clock, node, number: 0n }, ring: text };
@@ -31,8 +25,12 @@ export function writeTokensReply(writer: BinaryWriter, reply: ReplicaReply): voi
 }
 
 export function readRingVote(reader: PeerReader): RingVote {
-  const { ballot, ring } = WireVote.decode(reader, reader.uint32());
-  check(ballot !== undefined, 'a vote without a ballot');
+  return ringVoteFromWire(WireVote.decode(reader, reader.uint32()));
+}
+
+export function ringVoteFromWire(vote: WireVote | undefined): RingVote {
+  check(vote?.ballot !== undefined, 'a vote without a ballot');
+  const { ballot, ring } = vote;
   const { clock, node } = ballot;
   return { ballot: { clock, node }, ring: ring === '' ? undefined : ringFromText(ring) };
 }

@@ -15,7 +15,7 @@ import { replyTags, sliceTags } from './field-tags.ts';
 import { check, endOf, noBytes, type PeerReader } from './peer-record-codec.ts';
 
 /** A request without its operation and tokens. */
-export type SliceParts = Omit<SliceRequest, 'operation' | 'tokens'>;
+type SliceParts = Omit<SliceRequest, 'operation' | 'tokens'>;
 
 export function writeSliceRequest(writer: BinaryWriter, request: SliceParts): void {
   const { range, isReverse, limit, bytesMax, sent, isOutline, groups, expiredByMs } = request;
@@ -26,8 +26,8 @@ export function writeSliceRequest(writer: BinaryWriter, request: SliceParts): vo
   WireSliceRequest.encode(wire, writer.fork()).join();
 }
 
-export function readSliceRequest(reader: PeerReader): SliceParts {
-  const { start, end, expiredByMs, ...others } = WireSliceRequest.decode(reader, reader.uint32());
+export function sliceRequestFromWire(wire: WireSliceRequest): SliceParts {
+  const { start, end, expiredByMs, ...others } = wire;
   // A bound can be the successor of a key, which is one byte longer.
   const isRange = Math.max(start.length, end.length) <= keyBytesMax + 1;
   check(isRange, 'a range bound that is too long');

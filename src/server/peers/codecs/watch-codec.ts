@@ -11,7 +11,7 @@ import type { ChangePosition, ChangesReply, WatchPoll } from '../../protocol/wat
 import { check, noBytes, type PeerReader } from './peer-record-codec.ts';
 
 /** The fields of a watch poll, apart from its operation and start key. */
-export type WatchedParts = Omit<WatchPoll, 'operation' | 'key'>;
+type WatchedParts = Omit<WatchPoll, 'operation' | 'key'>;
 
 /** The fields of a poll reply, apart from the changed keys. */
 export type ChangesParts = Omit<ChangesReply, 'outcome' | 'changes'>;
@@ -25,8 +25,7 @@ export function writeWatched(writer: BinaryWriter, { end, since, isLongPoll }: W
   Watched.encode(watched, writer.fork()).join();
 }
 
-export function readWatched(reader: PeerReader): WatchedParts {
-  const { end, since, isPatient: isLongPoll } = Watched.decode(reader, reader.uint32());
+export function watchedFromWire({ end, since, isPatient: isLongPoll }: Watched): WatchedParts {
   // A bound can be the successor of a key, which is one byte longer.
   check(end.length <= keyBytesMax + 1, 'the end of a range that is too long');
   return {

@@ -1,3 +1,4 @@
+import { assert } from '../../../base/assert.ts';
 import { bytesToMapKey, mapKeyToBytes } from '../../../base/bytes.ts';
 import { compareVersions, type Version } from '../../../model/version.ts';
 import { type KeyedRecord, madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
@@ -206,6 +207,10 @@ export class RecordWriter {
     changes: TableChange[],
     staged: InFlight[],
   ): void {
+    assert(
+      compareVersions(known.flight?.version, record.version) < 0,
+      'a write in flight is followed only by a newer version',
+    );
     const mark = this.#newestClock.cover(madeAt(record));
     if (mark !== undefined) changes.push(mark);
     const value = encodeRecord(key, record);

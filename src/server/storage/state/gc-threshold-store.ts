@@ -1,3 +1,4 @@
+import { assert } from '../../../base/assert.ts';
 import { asBuffer, encodeText } from '../../../base/bytes.ts';
 import type { Token } from '../../../model/partitioner.ts';
 import { laterClock } from '../../../model/version.ts';
@@ -10,8 +11,8 @@ import type { Tables } from '../tables/tables.ts';
  *
  * - The closed timestamp: the replica rejects older versions that it does not already have.
  * - The GC threshold: older tombstones may have been purged, so an absent key reports the
- *   threshold as its version. TombstoneGc ensures that it never decreases and never exceeds the
- *   closed timestamp of any replica of the token.
+ *   threshold as its version. TombstoneGc ensures that it never exceeds the closed timestamp of any
+ *   replica of the token. It never decreases while the node holds the token.
  *
  * Changes are written in call order, after all earlier record writes. A closed timestamp applies
  * immediately, since rejecting too much is safe. A threshold applies only once it is durable.
@@ -65,7 +66,11 @@ export class GcThresholdStore {
    * @throws StorageError.
    */
   setClosedTimestamps(tokens: Iterable<Token>, clockOf: (token: Token) => bigint): Promise<void> {
-    this.#closedTimestamps = this.#closedTimestamps.with(tokens, clockOf);
+    this.#closedTimestamps = this.#closedTimestamps.with(tokens, (token) => {
+      const clock = clockOf(token);
+      assert(clock >= this.#newest.of(token), 'a closed timestamp is never below the GC threshold');
+      return clock;
+    });
     return this.#write();
   }
 

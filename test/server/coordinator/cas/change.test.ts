@@ -43,8 +43,8 @@ describe('a write with a condition', () => {
       return outcome.kind === 'write' ? outcome.keyAbsentSince : undefined;
     };
     assert.equal(keyAbsentSince(nothing), 0n);
-    const floor = { clock: 77n, node: '!' };
-    assert.equal(keyAbsentSince({ ...nothing, version: floor }), 77n);
+    const threshold = { clock: 77n, node: '!' };
+    assert.equal(keyAbsentSince({ ...nothing, version: threshold }), 77n);
     assert.equal(keyAbsentSince(baseOf({ version, value: undefined })), version.clock);
     assert.equal(keyAbsentSince(holding('old', 'text', nowMs - 1)), clockAtMs(nowMs - 1));
     // An imported record may expire beyond the largest hybrid clock, which no message can encode.

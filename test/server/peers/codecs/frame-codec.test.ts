@@ -454,7 +454,7 @@ describe('the frame codec', () => {
     );
     assert.deepEqual(frame, { $case: 'refusal', value: { reason: 5, message: 'another' } });
     const status = { servesReads: true, takesWrites: false };
-    const debt = { node: 'a', dirtyTokens: 3 };
+    const backlog = { node: 'a', dirtyTokens: 3 };
     const health = {
       failing: [{ kind: 'ttl', code: 'CLOCK_SKEW' }],
       uptimeMs: 4,
@@ -472,7 +472,7 @@ describe('the frame codec', () => {
           entries: 7,
           health,
           versionTimeMsMin: 8,
-          backlogs: [{ ...debt, count: 2, sinceMs: 9 }],
+          backlogs: [{ ...backlog, count: 2, sinceMs: 9 }],
           activity: [],
           loads: Uint8Array.of(7),
         },
@@ -483,13 +483,13 @@ describe('the frame codec', () => {
       value: {
         id: 3,
         clockMs: 1_767_225_600_123n,
-        status: { ...status, takesOnlyDeletes: undefined },
+        standing: { ...status, takesOnlyDeletes: undefined },
         mark: 5n,
-        heartbeatStats: {
+        news: {
           entries: 7n,
           health: { ...health, storageProblem: undefined },
           versionTimeMsMin: 8n,
-          hints: [{ ...debt, count: 2n, sinceMs: 9n }],
+          hints: [{ ...backlog, count: 2n, sinceMs: 9n }],
           activity: [],
           loads: Buffer.of(7),
         },
