@@ -97,11 +97,14 @@ describe('KeyAcceptor', () => {
   it('fails a batch, with no unhandled rejection, if its promises cannot be flushed', async () => {
     tables.write = () => Promise.reject(new StorageError('FAILED'));
     const keys = [1, 2, 3].map((number) => Uint8Array.of(7, number));
-    // The last ballot is beyond the ceiling that the first one starts to write.
-    const replies = [at(0), at(400)].map((ballot) =>
-      ask({ operation: 'prepare-batch', ballot, keys }),
+    // The second ballot is beyond the ceiling that the first one starts to write.
+    const requests = [at(-5_000), at(0)].map(
+      (ballot) => ({ operation: 'prepare-batch', ballot, keys }) as const,
     );
-    for (const reply of await Promise.all(replies)) assert.equal(reply.outcome, 'unknown');
+    const outcomes: string[] = [];
+    replica.handle(requests, (_index, reply) => outcomes.push(reply.outcome));
+    await time.advance(10);
+    assert.deepEqual(outcomes, ['unknown', 'unknown']);
   });
 
   it('votes on but refuses to read a key that may be stale after a restart', async () => {

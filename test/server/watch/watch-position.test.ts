@@ -10,8 +10,8 @@ const range = rangeOfPrefix(encodeText('config:'));
 describe('the position of a watch', () => {
   it('survives an encoding round trip', () => {
     const places = new Map([
-      ['replica0', { memory: (1n << 64n) - 1n, number: 0 }],
-      ['eu-west_1.example', { memory: 0n, number: 123_456_789_012 }],
+      ['replica0', { runId: (1n << 64n) - 1n, number: 0 }],
+      ['eu-west_1.example', { runId: 0n, number: 123_456_789_012 }],
     ]);
     for (const position of [{ places, timeMs: 1_767_225_600_000 }, nowhere]) {
       assert.deepEqual(decodePosition(range, encodePosition(range, position)), position);

@@ -30,7 +30,7 @@ export type PeerOperation = Exclude<ReplicaRequest['operation'], 'unreadable'>;
 export type RequestOf<Name extends PeerOperation> = ReplicaRequest & { readonly operation: Name };
 
 /** A received request. The fields of frequent operations are decoded by hand, without copying. */
-export interface ReceivedFields {
+interface ReceivedFields {
   readonly epoch: number | undefined;
   readonly key: Uint8Array;
   readonly record: VersionedValue | undefined;
