@@ -706,8 +706,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/coordinator/cas/acceptance.js',
-        find: 'this.#hasOwn && this.#decides(node);',
-        replace: 'this.#decides(node);',
+        find: 'this.#hasAcceptedLocally && this.#completesMajority(node);',
+        replace: 'this.#completesMajority(node);',
       },
     ],
     test: [

@@ -95,7 +95,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'nodes.includes(node), 1);',
       },
     ],
-    test: [restarts, 'receives a write that a running feed has settled without this replica'],
+    test: [restarts, 'receives a write that a running feed resolved without this replica'],
   },
   {
     name: 'advances a watch position past undelivered changes',
@@ -170,7 +170,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
   {
     name: 'resumes from one change log without comparing that replica',
     edits: [{ file: missed, find: '!holdsNewest(nodes, key)', replace: 'false' }],
-    test: [restarts, 'receives a write that a running feed has settled without this replica'],
+    test: [restarts, 'receives a write that a running feed resolved without this replica'],
   },
   {
     name: 'leaves tombstones out of the digest of a slice',

@@ -100,7 +100,7 @@ describe('a watch whose position is in the log of only one replica', () => {
     assert.equal(await resumeAfter((cluster) => cluster.delete('replica0', key)), undefined);
   });
 
-  it('receives a write that a running feed has settled without this replica', async () => {
+  it('receives a write that a running feed resolved without this replica', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, mode: 'NONE' });
     const { network, time } = cluster;
     const watcher = new ReturningWatcher('s');

@@ -74,7 +74,7 @@ const leaderTimeoutMs = 3_000;
  *
  * From closing its timestamp until the round ends, a replica must reject writes that it
  * would accept before and after. This normally lasts milliseconds, and those writes may wait. If
- * the leader times out in this window, the replica leaves the round and GcRecovery resolves it. A
+ * the leader times out in this window, the replica forgets the round and GcRecovery resolves it. A
  * round that includes a 0.1.0 node has no vote: the replica commits if another follower has
  * committed, and aborts once all followers have left.
  */
@@ -102,7 +102,8 @@ export class GcParticipant {
   async handle(request: GcRequest): Promise<ReplicaReply> {
     try {
       if (request.operation === 'gc-list') return await this.#list(request.round, request.key);
-      if ('clock' in request && request.operation !== 'gc-join') return await this.#vote(request);
+      const isVote = 'clock' in request && request.operation !== 'gc-join';
+      if (isVote) return await this.#vote(request);
       const isDone = await this.#step(request);
       if (!isDone) return refused('not-now');
       return { outcome: 'thresholds', thresholds: this.#context.gcThresholds.newest.toBytes() };
@@ -283,7 +284,7 @@ export class GcParticipant {
     let cursor = Number(decodeText(from) ?? 0);
     const end = round.trackedKeys.length;
     // Writes in the same batch as this request are submitted only after the batch is processed, so
-    // yield first. The empty write then acts as a durability barrier.
+    // yield before the barrier.
     await Promise.resolve();
     await gcThresholds.flushBarrier();
     const keys: KeyedVersion[] = [];
@@ -304,6 +305,7 @@ export class GcParticipant {
   /** Copies the keys that the other replicas have tracked so far. */
   async #settle(round: Round): Promise<boolean> {
     const { gcThresholds, streamer } = this.#context;
+    // Set on a full disk, to copy only the records that the round needs.
     const gc = round.copy && { threshold: round.clock };
     // A record that a full replica skipped may shadow an older one that has arrived since.
     const rechecks = gc !== undefined && round.state === 'closed';

@@ -88,7 +88,7 @@ export class PaxosRepair {
     const others = due.filter((key) => !isCreate.has(key));
     const finished =
       (await this.#finishAll(others, concurrency)) +
-      (await this.#finishAll(this.#fromOwnShare(creates), createConcurrency));
+      (await this.#finishAll(this.#rotated(creates), createConcurrency));
     if (finished === 0) return;
     logger.info('unfinished conditional writes resolved', {
       writes: finished,
@@ -119,7 +119,7 @@ export class PaxosRepair {
   }
 
   /** Each node starts at a different key, so that the nodes rarely preempt each other. */
-  #fromOwnShare(keys: readonly Uint8Array[]): readonly Uint8Array[] {
+  #rotated(keys: readonly Uint8Array[]): readonly Uint8Array[] {
     const { nodes } = this.#context.ring.current;
     const start = Math.floor((keys.length * nodes.indexOf(this.#context.node)) / nodes.length);
     return [...keys.slice(start), ...keys.slice(0, start)];
@@ -153,6 +153,7 @@ export class PaxosRepair {
       // No coordinator stores a hint for a write that this replica acknowledged before it crashed.
       const isBehind = storage.proposals.isDoubted(key) && compareVersions(held, newest) < 0;
       if (isBehind) await backlog.dirty.mark(node, TokenSet.of([token]));
+      // A majority holds the outcome now, so a stale local record is safe to serve, as on any replica.
       storage.proposals.trust(key);
       // The record was withheld from watches while it was in doubt.
       const stored = storage.versionOf(key);
@@ -164,7 +165,7 @@ export class PaxosRepair {
       }
       return true;
     } catch {
-      // CorruptionRepair handles corrupt records, and the storage layer reports disk failures.
+      // The next step retries, as after a missing quorum. Corruption and disk failures are reported elsewhere.
       return false;
     }
   }

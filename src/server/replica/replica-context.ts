@@ -10,7 +10,7 @@ import type { SpaceAlarm } from '../storage/tables/disk-reserve.ts';
 import type { KeyAcceptorContext } from './key-acceptor.ts';
 import type { RecentChanges } from './recent-changes.ts';
 import type { ReplicaReadsContext } from './replica-reads.ts';
-import type { WatchedRounds } from './write-admission.ts';
+import type { WriteTracker } from './write-admission.ts';
 
 /** The dependencies of a replica. */
 export interface ReplicaContext extends ReplicaReadsContext, KeyAcceptorContext {
@@ -36,7 +36,7 @@ interface RingAcceptor {
 }
 
 /** This node's part in tombstone GC rounds; see GcParticipant. */
-export interface GcRounds extends WatchedRounds {
+export interface GcRounds extends WriteTracker {
   handle(request: GcRequest): Promise<ReplicaReply>;
   /** Resolves when the round that has closed the token ends; `undefined` if there is none. */
   untilReopened(token: Token): Promise<void> | undefined;

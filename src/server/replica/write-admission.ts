@@ -11,28 +11,28 @@ export interface AdmissionContext {
   readonly storage: RecordStore;
   readonly gcThresholds: GcThresholdStore;
   readonly outcomes: OutcomeCache;
-  readonly gcRounds: WatchedRounds;
+  readonly gcRounds: WriteTracker;
 }
 
-/** The tombstone GC rounds in progress. */
-export interface WatchedRounds {
-  /** New writes to a token below this clock have to be reported; 0 if there is no such clock. */
+/** Tracks writes for the tombstone GC rounds in progress. */
+export interface WriteTracker {
+  /** New writes to a token below this clock must be tracked; 0 if there is no such clock. */
   trackedBelow(token: Token): bigint;
   trackWrite(token: Token, key: Uint8Array): void;
 }
 
 /**
  * Keeps late writes from resurrecting keys whose tombstones were collected. Below a token's closed
- * timestamp, a replica refuses records that it does not already hold. During a GC round it also
- * reports writes below the round's target.
+ * timestamp, a replica refuses records that it does not already hold, unless their source is
+ * trusted. During a GC round it also tracks writes below the round's target.
  *
  * The GC threshold is the clock below which tombstones may have been purged. It never exceeds the
  * closed timestamp, so late writes are refused before the tombstones that would hide them are gone.
  *
  * A chain is a run of conditional writes to one key, whose versions differ only in their number.
  * A conditional version carries the clock of the write that started its chain, which may be years
- * old. Such a record counts as old only if its write time is below the limit, or if the replica
- * does not hold its chain and so cannot distinguish it from a collected one.
+ * old. Such a record is frozen at a clock only if its write time is below that clock, or if the
+ * replica holds no record of its chain that was live then, and so cannot tell it from a collected one.
  */
 export class WriteAdmission {
   readonly #context: AdmissionContext;
@@ -42,30 +42,30 @@ export class WriteAdmission {
   }
 
   /**
-   * Whether a record may be stored now.
+   * Whether a record may be stored now. Also tracks its key if an open round must settle it.
    *
    * @param isTrusted whether its source has lost nothing below this replica's closed timestamp.
    */
   admits(token: Token, key: Uint8Array, record: VersionedValue, isTrusted: boolean): boolean {
     const { gcThresholds, gcRounds } = this.#context;
     const closedTimestamp = gcThresholds.closedTimestampOf(token);
-    const watched = gcRounds.trackedBelow(token);
+    const roundTarget = gcRounds.trackedBelow(token);
     // Set if the write required the key to be absent: the clock since which it had been absent.
     const keyAbsentSince = record.origin?.keyAbsentSince;
     const reliesOnClosedAbsence = keyAbsentSince !== undefined && keyAbsentSince < closedTimestamp;
-    if (record.version.clock >= laterClock(closedTimestamp, watched) && !reliesOnClosedAbsence)
+    if (record.version.clock >= laterClock(closedTimestamp, roundTarget) && !reliesOnClosedAbsence)
       return true;
     const held = this.#held(token, key);
-    // A record that this replica already has does no harm.
+    // Only a record that is newer than the local one can change history.
     if (held === undefined || isOlder(held, record)) {
       if (!isTrusted && isFrozen(record, held, closedTimestamp)) return false;
-      if (isFrozen(record, held, watched)) gcRounds.trackWrite(token, key);
+      if (isFrozen(record, held, roundTarget)) gcRounds.trackWrite(token, key);
     }
     return isTrusted || !reliesOnClosedAbsence || this.#wasSeenBeforeGc(key, record, held);
   }
 
   /**
-   * Whether this replica must store a record before the token's GC threshold rises to `threshold`.
+   * Whether a full replica must store a record before the token's GC threshold rises to `threshold`.
    * A newer record is unaffected by the round, and a collectable one matters only if it shadows a
    * local value that would otherwise survive.
    */
@@ -76,7 +76,10 @@ export class WriteAdmission {
     return held !== undefined && !isAbsentBefore(held, threshold);
   }
 
-  /** Whether a proposal could be stored. Unlike {@link admits}, reports nothing to GC rounds. */
+  /**
+   * Whether a proposal is not frozen. Unlike {@link admits}, this tracks nothing and demands no
+   * evidence for the key's absence: both apply when the record is committed.
+   */
   wouldAdmit(token: Token, key: Uint8Array, record: VersionedValue): boolean {
     const closedTimestamp = this.#context.gcThresholds.closedTimestampOf(token);
     if (record.version.clock >= closedTimestamp) return true;

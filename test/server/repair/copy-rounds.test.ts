@@ -104,7 +104,7 @@ describe('CopyRounds', () => {
     assert.notEqual(antiEntropy.lastMs, undefined);
   });
 
-  it('deliver all earlier writes to every node, however many compare at once', async () => {
+  it('deliver all earlier writes to every node, also when they overlap', async () => {
     const random = new SeededRandom(7);
     const below = (limit: number) => Math.floor(random.fraction() * limit);
     const nodeAt = (index: number) => cluster.engine(replicas[index] ?? assert.fail());

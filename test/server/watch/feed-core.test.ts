@@ -112,7 +112,7 @@ describe('FeedCore', () => {
     }
   });
 
-  it('reads again for a watcher that joined meanwhile, since it may know something newer', () => {
+  it('reads again for a watcher that joined meanwhile, because that watcher may have seen a newer version', () => {
     hear('a', v1);
     hear('b', v1);
     const reading = takeOne();

@@ -28,8 +28,8 @@ type AnyHandler = (request: never, context: StreamContext) => unknown;
  * Authenticates and authorizes calls. It wraps the handlers that all protocols share, so a new
  * protocol cannot bypass the check. A call without caller information is denied.
  *
- * The user is looked up for every call and every streamed message, so removing a user from the
- * file also terminates those streams.
+ * The user is looked up for every call, and again for each list page, watch event and lock grant,
+ * so removing a user from the file also terminates those streams.
  */
 export class Authorizer {
   readonly #components: AuthorizerComponents;
@@ -191,7 +191,8 @@ function requireRequest(
 ): void {
   const { kind, key } = request;
   if (kind !== 'get') requireKey(user, 'write', key);
-  // Every other write reveals something about the current value.
+  // Every write but a plain put or delete reveals something about the current value. `change`
+  // marks a conditional write.
   const isBlindWrite = (kind === 'put' || kind === 'delete') && !('change' in request);
   if (!isBlindWrite) requireKey(user, 'read', key);
 }

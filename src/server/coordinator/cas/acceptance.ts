@@ -17,13 +17,16 @@ export interface AcceptanceOptions {
   /** How long to wait for a single replica before asking all of them. */
   readonly hedgeAfterMs: number;
   readonly proposer: Proposer<Proposal>;
-  /** Whether the key appears uncontended. Otherwise another write may soon supersede the record. */
+  /**
+   * Whether the ballot is cached and the key appears uncontended. Otherwise another write may soon
+   * supersede the record.
+   */
   readonly isUncontended: boolean;
   /** The earlier ballots under which this record was proposed. */
   readonly ballots: OwnBallots;
   /** Whether the reply aborts this phase because the key's replicas have changed. */
   readonly isOver: (reply: ReplicaReply) => boolean;
-  /** Whether a majority that completes after the next phase has started still matters. */
+  /** Whether the request is still bound to this record, so that a late majority completes it. */
   readonly isLateMajorityRelevant: () => boolean;
   /** Called with `true` when a decisive request is sent, and with `false` when one is refused. */
   readonly onDecisive: (mayStore: boolean) => void;
@@ -44,7 +47,7 @@ type AcceptRequest = Extract<VoteRequest, { readonly operation: 'accept' }>;
  * makes a majority, only the nearest other replica is asked, and its request is marked decisive:
  * its acceptance chooses the record, so it stores the record without waiting for a commit. The
  * remaining replicas receive only the commit. If this fast path is unavailable, fails or is slow,
- * all replicas are asked.
+ * all replicas are asked, and each request that would complete a majority is decisive.
  */
 export class Acceptance {
   readonly #request: AcceptRequest;
@@ -55,8 +58,8 @@ export class Acceptance {
   #unasked: readonly string[];
   /** The replicas that were sent a decisive request. */
   readonly #decisive: NodeSet;
-  #hasOwn = false;
-  #hasReply = false;
+  #hasAcceptedLocally = false;
+  #hasReplySinceAsking = false;
 
   constructor(request: AcceptRequest, options: AcceptanceOptions) {
     this.#request = request;
@@ -71,20 +74,21 @@ export class Acceptance {
     const { ballots, isUncontended, own, acceptors } = this.#options;
     ballots.add(this.#acceptances);
     const mayDecide =
-      acceptors.nodes.includes(own) && acceptors.nodes.some((node) => this.#decides(node));
+      acceptors.nodes.includes(own) &&
+      acceptors.nodes.some((node) => this.#completesMajority(node));
     this.#ask(isUncontended && mayDecide ? [own] : acceptors.nodes);
   }
 
   /** Whether `node` and the local replica form a majority. */
-  #decides(node: string): boolean {
+  #completesMajority(node: string): boolean {
     const { own, plan } = this.#options;
     return node !== own && isMet(plan.quorums, (each) => each === node || each === own);
   }
 
   #ask(nodes: readonly string[]): void {
     this.#unasked = this.#unasked.filter((node) => !nodes.includes(node));
-    this.#hasReply = false;
-    const isDecisive = (node: string) => this.#hasOwn && this.#decides(node);
+    this.#hasReplySinceAsking = false;
+    const isDecisive = (node: string) => this.#hasAcceptedLocally && this.#completesMajority(node);
     this.#options.acceptors.ask(
       nodes,
       (node) => {
@@ -94,7 +98,7 @@ export class Acceptance {
         return { isDecisive: true, ...this.#request };
       },
       (node, reply) => this.#onReply(node, reply),
-      () => this.#decide(),
+      () => this.#nextStep(),
       (node, reply) => this.#onLateReply(node, reply),
     );
   }
@@ -102,7 +106,7 @@ export class Acceptance {
   #onReply(node: string, reply: ReplicaReply): void {
     const { proposer, isOver } = this.#options;
     this.#count(node, reply);
-    this.#hasReply = true;
+    this.#hasReplySinceAsking = true;
     if (reply.outcome !== 'ok') proposer.addRejection(node, promisedIn(reply));
     // The remaining replicas will never be asked under this ballot.
     if (isOver(reply)) for (const other of this.#unasked) this.#acceptances.fail(other);
@@ -113,7 +117,7 @@ export class Acceptance {
     const isDecided = !isLateMajorityRelevant() || ballots.fate() === 'chosen';
     this.#count(node, reply);
     if (!isDecided && ballots.fate() === 'chosen') {
-      // The ring may have changed since that phase, so its store acknowledgements are not reused.
+      // The ring may have changed since the requests were sent, so their store acknowledgements are not reused.
       onOutcome('reached', new NodeMap(this.#options.plan.replicas));
     }
   }
@@ -124,16 +128,20 @@ export class Acceptance {
     if (isRefused && this.#decisive.has(node)) onDecisive(false);
     ballots.count(this.#acceptances, node, reply);
     if (reply.outcome !== 'ok') return;
-    if (node === own) this.#hasOwn = true;
+    if (node === own) this.#hasAcceptedLocally = true;
     if (reply.version !== undefined) this.#stored.set(node, reply);
   }
 
-  #decide(): void {
+  /** Runs after each batch of requests and after each reply. */
+  #nextStep(): void {
     const { hedgeAfterMs, proposer, acceptors, onOutcome } = this.#options;
     const outcome = proposer.acceptanceOutcome();
-    const next = this.#hasOwn ? this.#unasked.find((node) => this.#decides(node)) : undefined;
+    const next = this.#hasAcceptedLocally
+      ? this.#unasked.find((node) => this.#completesMajority(node))
+      : undefined;
     if (outcome !== 'pending' || this.#unasked.length === 0) onOutcome(outcome, this.#stored);
-    else if (!this.#hasReply) acceptors.wakeIn(hedgeAfterMs, () => this.#ask(this.#unasked));
+    else if (!this.#hasReplySinceAsking)
+      acceptors.wakeIn(hedgeAfterMs, () => this.#ask(this.#unasked));
     else this.#ask(next === undefined ? this.#unasked : [next]);
   }
 }
