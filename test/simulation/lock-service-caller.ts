@@ -1,4 +1,5 @@
 import type { AcquireResponse, Lease_Kind } from '../../generated/quorate/v1/lock.ts';
+import { timeoutMsDefault } from '../../src/base/limits.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { checkOnRead } from '../../src/client/recipes/check-on-read.ts';
 import type { HeldLock } from '../../src/client/recipes/lease.ts';
@@ -97,7 +98,9 @@ export class LockServiceCaller {
 
   async #renew(held: HeldLease): Promise<void> {
     const sentMs = this.#cluster.time.nowMs;
-    const response = await this.#call((connection) => connection.renew(held.lease, 500));
+    // A renewal takes up to three round trips, so the short deadline never suffices on a slow network.
+    const timeoutMs = this.isErratic ? 500 : timeoutMsDefault;
+    const response = await this.#call((connection) => connection.renew(held.lease, timeoutMs));
     if (response === undefined) return;
     held.validUntilMs = sentMs + (durationToMs(response.validFor) ?? 0);
     held.hasEnded ||= !response.held;
