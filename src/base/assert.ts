@@ -1,12 +1,16 @@
-/** A violated invariant; see {@link assert}. */
-export class AssertionFailure extends Error {}
+class AssertionFailure extends Error {}
 
 /**
  * Checks an invariant that only a bug in Quorate can violate. Assertions stay enabled in
  * production, so that a node with inconsistent state stops before replicating it.
  *
- * @throws AssertionFailure, which callers are not meant to catch.
+ * @throws Error that callers are not meant to catch.
  */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionFailure(`assertion failed: ${message}`);
+}
+
+/** Rethrows a failed assertion or a TypeError, so that a handler for faults does not hide a bug. */
+export function rethrowIfBug(error: unknown): void {
+  if (error instanceof AssertionFailure || error instanceof TypeError) throw error;
 }

@@ -174,14 +174,18 @@ export class SimulatedDisk {
 
   /** Flips bits in a byte of a key. @returns the key that the record is under now. */
   flipKey(key: Uint8Array, at: number): Uint8Array {
-    const value = this.#record(key);
     const flipped = Uint8Array.from(key);
     flipped[at] = (flipped[at] ?? 0) ^ 0x40;
-    this.#rows?.writeNow([
-      { table: 'data', key, value: undefined },
-      { table: 'data', key: flipped, value },
-    ]);
+    this.replaceKey(key, flipped);
     return flipped;
+  }
+
+  /** Moves a row to another key, under which it fails its checksum. */
+  replaceKey(key: Uint8Array, other: Uint8Array): void {
+    this.#rows?.writeNow([
+      { table: 'data', key: other, value: this.#record(key) },
+      { table: 'data', key, value: undefined },
+    ]);
   }
 
   /** Flips one bit in the key or value of a `meta` row. @returns whether a node would refuse to start. */

@@ -1,3 +1,4 @@
+import { rethrowIfBug } from '../../base/assert.ts';
 import { bytesToMapKey, decodeText, encodeText, mapKeyToBytes } from '../../base/bytes.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
@@ -107,7 +108,8 @@ export class GcParticipant {
       const isDone = await this.#step(request);
       if (!isDone) return refused('not-now');
       return { outcome: 'thresholds', thresholds: this.#context.gcThresholds.newest.toBytes() };
-    } catch {
+    } catch (error: unknown) {
+      rethrowIfBug(error);
       // The disk is full or has failed, which is reported elsewhere.
       return refused('not-now');
     }
@@ -403,7 +405,8 @@ export class GcParticipant {
         await this.#abort(round);
         return;
       }
-    } catch {
+    } catch (error: unknown) {
+      rethrowIfBug(error);
       // The disk is full or has failed, which is reported elsewhere.
     }
     clock.schedule(leaderTimeoutMs, () => void this.#resolveWithoutLeader(round));

@@ -1,4 +1,4 @@
-import { AssertionFailure } from '../../base/assert.ts';
+import { rethrowIfBug } from '../../base/assert.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 
@@ -103,7 +103,7 @@ export class BackgroundTask {
       await this.#job.step();
       this.#lastFailure = undefined;
     } catch (error: unknown) {
-      if (error instanceof AssertionFailure || error instanceof TypeError) throw error;
+      rethrowIfBug(error);
       const reason = error instanceof Error ? error.message : String(error);
       if (reason !== this.#lastFailure)
         this.#logger.warn(`${this.#job.name} failed; retrying`, { reason });

@@ -1,3 +1,4 @@
+import { rethrowIfBug } from '../../base/assert.ts';
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { TokenSet } from '../../model/token-set.ts';
@@ -112,7 +113,8 @@ export class PaxosRepair {
       return (
         record?.origin?.keyAbsentSince !== undefined && recordBytes(key, record) <= smallBytesMax
       );
-    } catch {
+    } catch (error: unknown) {
+      rethrowIfBug(error);
       // CorruptionRepair handles corrupt proposals.
       return false;
     }
@@ -164,8 +166,9 @@ export class PaxosRepair {
         await storage.dropProposal(key, proposal);
       }
       return true;
-    } catch {
-      // The next step retries, as after a missing quorum. Corruption and disk failures are reported elsewhere.
+    } catch (error: unknown) {
+      rethrowIfBug(error);
+      // The next step retries. Corruption and disk failures are reported elsewhere.
       return false;
     }
   }

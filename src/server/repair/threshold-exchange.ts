@@ -1,3 +1,4 @@
+import { rethrowIfBug } from '../../base/assert.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { laterClock } from '../../model/version.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
@@ -52,7 +53,8 @@ export class ThresholdExchange {
     const theirs = GcThresholds.fromBytes(reply.thresholds);
     try {
       await this.#checkOrAdopt(peer, theirs);
-    } catch {
+    } catch (error: unknown) {
+      rethrowIfBug(error);
       // The disk is full or has failed, which is reported elsewhere.
       return undefined;
     }

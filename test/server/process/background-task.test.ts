@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { AssertionFailure } from '../../../src/base/assert.ts';
+import { assert as invariant } from '../../../src/base/assert.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { BackgroundTask } from '../../../src/server/process/background-task.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
@@ -93,11 +93,15 @@ describe('BackgroundTask', () => {
     ]);
   });
 
-  for (const bug of [new AssertionFailure('invariant'), new TypeError('undefined')]) {
-    it(`does not catch a ${bug.constructor.name}`, async () => {
-      const { task, warnings } = taskOf(() => Promise.reject(bug));
+  const bugs = {
+    'failed assertion': () => invariant(false, 'broken'),
+    TypeError: () => JSON.stringify(1n),
+  };
+  for (const [name, bug] of Object.entries(bugs)) {
+    it(`does not catch a ${name}`, async () => {
+      const { task, warnings } = taskOf(() => void bug());
       task.start(0);
-      await assert.rejects(task.stop(), bug);
+      await assert.rejects(task.stop());
       assert.deepEqual(warnings, []);
     });
   }

@@ -117,7 +117,7 @@ export class Acceptance {
     const isDecided = !isLateMajorityRelevant() || ballots.fate() === 'chosen';
     this.#count(node, reply);
     if (!isDecided && ballots.fate() === 'chosen') {
-      // The ring may have changed since the requests were sent, so their store acknowledgements are not reused.
+      // The ring may have changed since the requests were sent, so their replies are not reused.
       onOutcome('reached', new NodeMap(this.#options.plan.replicas));
     }
   }

@@ -1,4 +1,5 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { tableKeyBytesMax } from '../tables/tables.ts';
 
 /**
  * Validates the structure of an LMDB file without LMDB, which crashes on a missing or malformed
@@ -174,6 +175,8 @@ class StructureCheck {
 
   /** Returns the validated offsets of a page's entries. */
   #nodesOf(number: number, page: Buffer): readonly number[] {
+    // The first entry of a branch page has no key.
+    const isLeaf = (page.readUInt16LE(18) & kindLeaf) !== 0;
     const lower = page.readUInt16LE(20);
     const upper = page.readUInt16LE(22);
     if (lower > upper || pageHeaderBytes + upper > page.length || lower % 2 !== 0) {
@@ -184,7 +187,11 @@ class StructureCheck {
       if (node < pageHeaderBytes + upper || node + entryHeaderBytes > page.length) {
         throw corruptPage(number, 'an entry lies outside of it');
       }
-      const keyEnd = node + entryHeaderBytes + page.readUInt16LE(node + 6);
+      const keyBytes = page.readUInt16LE(node + 6);
+      // LMDB can neither look up nor delete such a key, so corruption repair could not remove it.
+      if ((keyBytes === 0 && isLeaf) || keyBytes > tableKeyBytesMax)
+        throw corruptPage(number, 'a key has an invalid length');
+      const keyEnd = node + entryHeaderBytes + keyBytes;
       if (keyEnd > page.length) throw corruptPage(number, 'a key extends past its end');
       return node;
     });

@@ -78,7 +78,7 @@ export const tableNames = ['data', 'damaged', 'proposals', 'hints', 'meta'] as c
 export type TableName = (typeof tableNames)[number];
 
 /** LMDB's key size limit. */
-const tableKeyBytesMax = 1_978;
+export const tableKeyBytesMax = 1_978;
 
 /** Writes are accepted only while `open`; see {@link Tables}. */
 export type TablesState = 'open' | 'read-only' | 'failed';

@@ -110,6 +110,18 @@ describe('the LMDB structure check', () => {
     }
   });
 
+  it('rejects a key that is empty or too long for LMDB', () => {
+    const lengthsAt = [...good.toString('latin1').matchAll(/..key 1\d\d\d/gs)].map(
+      ({ index }) => index,
+    );
+    for (const length of [0, 1_979]) {
+      const bytes = changed((file) => {
+        for (const at of lengthsAt) file.writeUInt16LE(length, at);
+      });
+      assert.match(check(bytes).fault ?? '', /a key has an invalid length$/);
+    }
+  });
+
   it('never throws, whichever byte of a page is corrupt', () => {
     check(good);
     const root = Number(good.readBigUInt64LE(136)) * pageBytes;
