@@ -21,8 +21,8 @@ export type Pause = Pick<BackgroundTask, 'sleep' | 'isStopped'>;
  * Runs the steps of a job one at a time, until the job has no work or the task is stopped.
  *
  * Every task has the same error policy. A failed assertion or a TypeError is a bug, and is left
- * uncaught so that the process exits. Any other error, such as a full disk or an unreadable page, is
- * logged and the job continues on its schedule. Consecutive identical errors are logged once.
+ * uncaught so that the process exits. Any other error, such as a full disk, is logged and the job
+ * continues on its schedule. Consecutive identical errors are logged once.
  */
 export class BackgroundTask {
   readonly #clock: Clock;
