@@ -241,6 +241,12 @@ export const mutants: readonly Mutant[] = [
         find: 'known.flight?.version ?? this.#versionToExceed(key, known, record.version)',
         replace: 'this.#versionToExceed(key, known, record.version)',
       },
+      {
+        // The assertion would otherwise reject the older write.
+        file: 'src/server/storage/records/record-writer.js',
+        find: 'compareVersions(known.flight?.version, record.version) < 0',
+        replace: 'true',
+      },
     ],
     profile: { ...busy, flushMsMax: 25, clients: 24 },
   },

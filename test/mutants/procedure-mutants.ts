@@ -118,6 +118,6 @@ export const importMutants: readonly ScenarioPlant[] = [
         replace: 'this.#replicate(proposals)',
       },
     ],
-    test: [bulkImport, 'creates a key once if a client tries to before accept-batch'],
+    test: [bulkImport, 'creates a key once if a client also creates it before accept-batch'],
   },
 ];
