@@ -4,6 +4,12 @@ const mebibyte = 1024 * 1024;
 
 /** An LMDB key may have 1,978 bytes. */
 export const keyBytesMax = 1_024;
+
+/** Whether a key of this length is valid. */
+export function isKeyLength(bytes: number): boolean {
+  return bytes >= 1 && bytes <= keyBytesMax;
+}
+
 /** JSON is measured as JSON text. */
 export const valueBytesMax = mebibyte;
 /** Ten years of 365 days. */

@@ -27,6 +27,7 @@ export const rarePaths = [
   'lock: retry takes over a ticket',
   'rebuild: skips a lost source',
   'rebuild: starts without waiting',
+  'repair: key is corrupt',
   'restore: node has no snapshot',
   'restore: snapshot is converted',
   'ring: bootstrap clears stale data',

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts';
-import { keyBytesMax } from '../base/limits.ts';
+import { isKeyLength } from '../base/limits.ts';
 import {
   expireTimeIn,
   isLasting,
@@ -119,7 +119,7 @@ export class PackedRecords {
       const keyStart = at + headerBytes;
       const start = keyStart + bytes.readUInt16BE(at);
       const end = start + bytes.readUInt32BE(at + 2);
-      const isKey = start > keyStart && start - keyStart <= keyBytesMax;
+      const isKey = isKeyLength(start - keyStart);
       if (!isKey || end > bytes.length || !isRecord(bytes, start, end)) return undefined;
       entries.push(new PackedRecord(bytes, keyStart, start, end));
       at = end;

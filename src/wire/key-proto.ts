@@ -1,5 +1,5 @@
 import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
-import { keyBytesMax } from '../base/limits.ts';
+import { isKeyLength, keyBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 
 /** The `key_form` oneof of the generated types. */
@@ -83,7 +83,7 @@ export function outgoingKey(spelling: WireKeySpelling): PlainKey {
   const key = plainKey(spelling);
   // A UTF-16 code unit takes at most three bytes in UTF-8.
   const bytesMax = typeof key === 'string' ? key.length * 3 : key.length;
-  if (bytesMax === 0 || bytesMax > keyBytesMax) {
+  if (!isKeyLength(bytesMax)) {
     checkKeyLength('key', typeof key === 'string' ? encodeText(key) : key);
   }
   return key;
@@ -92,11 +92,6 @@ export function outgoingKey(spelling: WireKeySpelling): PlainKey {
 /** Converts the oneof to text or bytes. */
 export function plainKeyFromWire(form: KeyForm | undefined): PlainKey {
   return form?.$case === 'key' ? String(form.value) : (form?.value ?? new Uint8Array());
-}
-
-/** Whether a key of this length is valid. */
-export function isKeyLength(bytes: number): boolean {
-  return bytes >= 1 && bytes <= keyBytesMax;
 }
 
 /** Returns `key`. @throws QuorateError INVALID_KEY naming the field if it is empty or too long. */

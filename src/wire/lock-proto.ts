@@ -8,13 +8,13 @@ import {
   RenewResponse,
 } from '../../generated/quorate/v1/lock.ts';
 import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
+import { isKeyLength } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import { leaderTtlMsDefault, leaseMsMin, lockTtlMsDefault } from '../locks/grant.ts';
 import { isLeaseKey, leaseMsMax } from '../model/lease.ts';
 import type { AcquireQuery, AcquireResult, LeaseHandle, Validity } from '../model/lock-request.ts';
 import { waitersSuffix } from '../model/queue-state.ts';
 import { parseVersion } from '../model/version.ts';
-import { isKeyLength } from './key-proto.ts';
 import { requestShapes } from './message-shapes.ts';
 import { decodeStrictly } from './protobuf.ts';
 import { durationToMs, durationToWire } from './version-proto.ts';

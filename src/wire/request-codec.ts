@@ -14,7 +14,7 @@ import {
   PutRequest,
 } from '../../generated/quorate/v1/key_value.ts';
 import { encodeText } from '../base/bytes.ts';
-import { valueBytesMax } from '../base/limits.ts';
+import { isKeyLength, valueBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { KeyRequest, WriteRequest } from '../model/request.ts';
 import { expiringValue, type Value } from '../model/versioned-value.ts';
@@ -24,7 +24,7 @@ import {
   conditionFromWire,
   identityFromWire,
 } from './conditional-proto.ts';
-import { isKeyLength, keyFromWire } from './key-proto.ts';
+import { keyFromWire } from './key-proto.ts';
 import { levelFromWire } from './level-proto.ts';
 import { requestShapes } from './message-shapes.ts';
 import { bytes, decodeStrictly, strictReader, varint } from './protobuf.ts';

@@ -1,3 +1,4 @@
+import { keyBytesMax } from '../../src/base/limits.ts';
 import { evenOwners, type Ring } from '../../src/model/ring.ts';
 import { abortChange, isRollback } from '../../src/server/ring/ring-change.ts';
 import { planJoin } from '../../src/server/ring/ring-plan.ts';
@@ -335,7 +336,13 @@ export class Faults {
     const disk = this.#cluster.disk(node);
     const key = this.#keys[Math.floor(detail * this.#keys.length)];
     if (key === undefined) return;
-    if (disk.hasRecord(key)) disk.flipRecord(key, 1);
+    if (disk.hasRecord(key)) {
+      // Half of the faults also leave a copy of the row under a key that no client wrote.
+      const suffixBytes = [1, keyBytesMax][Math.floor(detail * 2 ** 16) % 4];
+      if (suffixBytes !== undefined)
+        disk.copyRecord(key, Buffer.concat([key, Buffer.alloc(suffixBytes)]));
+      disk.flipRecord(key, 1);
+    }
     // Under load, the journal usually holds a newer record that hides the one in the database.
     disk.flipNextRecord(key);
   }

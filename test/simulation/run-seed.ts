@@ -168,6 +168,8 @@ export async function quieten(
     await cluster.time.until(isRunning, 30_000, 200);
     // Read every record to expose latent corruption, which the scrub would take a day to find.
     differences(cluster, keys);
+    const all = { start: new Uint8Array(), limit: 2 ** 20, bytesMax: 2 ** 30 };
+    for (const node of cluster.names) cluster.engine(node).parts.storage.range(all);
     await cluster.time.until(isQuiet, quietMsMax, 200);
   } catch {
     const waits = cluster.names.filter((node) => !isBootstrapped(cluster, node));

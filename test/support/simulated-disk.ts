@@ -180,12 +180,15 @@ export class SimulatedDisk {
     return flipped;
   }
 
+  /** Copies a row to another key, under which it fails its checksum. */
+  copyRecord(key: Uint8Array, other: Uint8Array): void {
+    this.#rows?.writeNow([{ table: 'data', key: other, value: this.#record(key) }]);
+  }
+
   /** Moves a row to another key, under which it fails its checksum. */
   replaceKey(key: Uint8Array, other: Uint8Array): void {
-    this.#rows?.writeNow([
-      { table: 'data', key: other, value: this.#record(key) },
-      { table: 'data', key, value: undefined },
-    ]);
+    this.copyRecord(key, other);
+    this.#rows?.writeNow([{ table: 'data', key, value: undefined }]);
   }
 
   /** Flips one bit in the key or value of a `meta` row. @returns whether a node would refuse to start. */

@@ -165,10 +165,7 @@ export class GcRecovery {
 
   #isClosed(token: Token): boolean {
     const { bootstrap, gcThresholds } = this.#context;
-    return (
-      gcThresholds.closedTimestampOf(token) > gcThresholds.gcThresholdOf(token) &&
-      bootstrap.isBootstrapped(token)
-    );
+    return gcThresholds.isRoundPending(token) && bootstrap.isBootstrapped(token);
   }
 
   #held(): readonly Token[] {

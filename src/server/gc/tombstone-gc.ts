@@ -127,9 +127,7 @@ export class TombstoneGc {
   #findInterrupted(): void {
     const { gcThresholds, node, ring } = this.#context;
     const held = ring.current.tokensHeld(node).tokens();
-    const isInDoubt = (token: Token) =>
-      gcThresholds.closedTimestampOf(token) > gcThresholds.gcThresholdOf(token);
-    this.#interrupted = TokenSet.of(held.filter(isInDoubt));
+    this.#interrupted = TokenSet.of(held.filter((token) => gcThresholds.isRoundPending(token)));
   }
 
   /** Waits for the current scan or round, and for recovery. */

@@ -1,7 +1,8 @@
 import { rethrowIfBug } from '../../base/assert.ts';
 import { bytesToMapKey, compareBytes, formatHex, mapKeyToBytes } from '../../base/bytes.ts';
-import { keyBytesMax, requestLifeMsMax } from '../../base/limits.ts';
+import { isKeyLength, requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import { isSucceededBy } from '../paxos/acceptor.ts';
@@ -125,7 +126,7 @@ export class CorruptionRepair {
     const ring = this.#context.ring.current;
     const token = ring.partitioner.tokenOf(key);
     // A bootstrapping replica has acknowledged writes too. The old replicas hold all of them.
-    const isHeld = ring.holds(own, token) && key.length <= keyBytesMax;
+    const isHeld = ring.holds(own, token) && isKeyLength(key.length);
     const others = isHeld ? ring.preferenceList(token).filter((node) => node !== own) : [];
     if (isHeld && others.length === 0) return false;
     // Read proposals before records, or a proposal applied between the two reads would be missed.
@@ -165,6 +166,7 @@ export class CorruptionRepair {
 
   async #markOwnTokens(): Promise<void> {
     const { backlog, logger, node, ring } = this.#context;
+    reached('repair: key is corrupt');
     logger.error('corrupt key: an unknown key is missing, so all local tokens will be repaired');
     await backlog.dirty.mark(node, ring.current.tokensHeld(node));
   }

@@ -159,16 +159,10 @@ export class ReplicaWrites {
     return this.#admission.admits(token, key, record, isTrusted) ? undefined : this.#tooOld(token);
   }
 
-  /**
-   * A closed timestamp above the GC threshold may still be revoked, so that refusal is temporary.
-   */
+  /** A pending GC round may still abort, so a refusal that it causes is temporary. */
   #tooOld(token: Token): ReplicaReply {
-    const gcThresholds = this.#context.gcThresholds;
-    return refused(
-      gcThresholds.closedTimestampOf(token) > gcThresholds.gcThresholdOf(token)
-        ? 'not-now'
-        : 'below-gc-threshold',
-    );
+    const isPending = this.#context.gcThresholds.isRoundPending(token);
+    return refused(isPending ? 'not-now' : 'below-gc-threshold');
   }
 
   #heldVersion(key: Uint8Array): Version | undefined {

@@ -18,7 +18,13 @@ import type { ReplicaRequest } from '../../protocol/replica-messages.ts';
 import { batchRequestOf, writeBatch } from './batch-codec.ts';
 import { requestTags as tags } from './field-tags.ts';
 import { type VoteParts, writeVote } from './paxos-codec.ts';
-import { check, validKey, writeKeyedVersion, writeRecord } from './peer-record-codec.ts';
+import {
+  check,
+  checkBounds,
+  validKey,
+  writeKeyedVersion,
+  writeRecord,
+} from './peer-record-codec.ts';
 import { ringVoteFromWire, writeRingVote } from './ring-codec.ts';
 import { sliceRequestFromWire, writeSliceRequest } from './slice-codec.ts';
 import { watchedFromWire, writeWatched } from './watch-codec.ts';
@@ -151,8 +157,7 @@ const scan: Format<'list' | 'list-proposals' | 'digest'> = {
   },
   read(operation, { epoch, key, decodeAll }) {
     const { tokens, endKey, round, partKeys, firstNumber, coversValues } = decodeAll();
-    // A bound can be the successor of a key, which is one byte longer.
-    check(Math.max(key.length, endKey.length) <= keyBytesMax + 1, 'a range bound that is too long');
+    checkBounds(key, endKey);
     const from = { epoch, key, tokens: validTokens(tokens) };
     if (operation === 'list-proposals') return { operation, ...from };
     const end = endKey.length === 0 ? undefined : endKey;

@@ -2,7 +2,7 @@
 
 import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Record_Kind } from '../../../../generated/quorate/internal/v1/peer.ts';
-import { keyBytesMax, valueBytesMax } from '../../../base/limits.ts';
+import { isKeyLength, keyBytesMax, valueBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { isRequestId } from '../../../model/attempt.ts';
 import { nodeNameAt } from '../../../model/node-names.ts';
@@ -276,8 +276,14 @@ export function check(condition: boolean, problem: string): asserts condition {
 }
 
 export function validKey(key: Uint8Array): Uint8Array {
-  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of invalid length');
+  check(isKeyLength(key.length), 'a key of invalid length');
   return key;
+}
+
+/** Validates the bounds of a range. A bound can be a key's successor, which is one byte longer. */
+export function checkBounds(...bounds: readonly Uint8Array[]): void {
+  for (const { length } of bounds)
+    check(length <= keyBytesMax + 1, 'a range bound that is too long');
 }
 
 /** Inverts a name-to-number map into an array indexed by number. */

@@ -6,13 +6,12 @@ import {
   SliceRequest as WireSliceRequest,
 } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { asBuffer } from '../../../base/bytes.ts';
-import { keyBytesMax } from '../../../base/limits.ts';
 import { PackedRecords } from '../../../model/packed-records.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
 import type { RangeDigest } from '../../protocol/repair-messages.ts';
 import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
 import { replyTags, sliceTags } from './field-tags.ts';
-import { check, endOf, noBytes, type PeerReader } from './peer-record-codec.ts';
+import { check, checkBounds, endOf, noBytes, type PeerReader } from './peer-record-codec.ts';
 
 /** A request without its operation and tokens. */
 type SliceParts = Omit<SliceRequest, 'operation' | 'tokens'>;
@@ -28,9 +27,7 @@ export function writeSliceRequest(writer: BinaryWriter, request: SliceParts): vo
 
 export function sliceRequestFromWire(wire: WireSliceRequest): SliceParts {
   const { start, end, expiredByMs, ...others } = wire;
-  // A bound can be the successor of a key, which is one byte longer.
-  const isRange = Math.max(start.length, end.length) <= keyBytesMax + 1;
-  check(isRange, 'a range bound that is too long');
+  checkBounds(start, end);
   const areTokens = [others.sent, ...others.groups].every(({ length }) => length === tokenSetBytes);
   check(areTokens, 'tokens of invalid length');
   const expiry = expiredByMs === undefined ? {} : { expiredByMs: Number(expiredByMs) };

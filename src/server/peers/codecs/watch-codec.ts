@@ -6,9 +6,8 @@ import {
   Watched,
   type ChangePosition as WirePosition,
 } from '../../../../generated/quorate/internal/v1/peer.ts';
-import { keyBytesMax } from '../../../base/limits.ts';
 import type { ChangePosition, ChangesReply, WatchPoll } from '../../protocol/watch-messages.ts';
-import { check, noBytes, type PeerReader } from './peer-record-codec.ts';
+import { check, checkBounds, noBytes, type PeerReader } from './peer-record-codec.ts';
 
 /** The fields of a watch poll, apart from its operation and start key. */
 type WatchedParts = Omit<WatchPoll, 'operation' | 'key'>;
@@ -26,8 +25,7 @@ export function writeWatched(writer: BinaryWriter, { end, since, isLongPoll }: W
 }
 
 export function watchedFromWire({ end, since, isPatient: isLongPoll }: Watched): WatchedParts {
-  // A bound can be the successor of a key, which is one byte longer.
-  check(end.length <= keyBytesMax + 1, 'the end of a range that is too long');
+  checkBounds(end);
   return {
     end: end.length === 0 ? undefined : end,
     since: since && positionFromWire(since),

@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { tableKeyBytesMax } from '../tables/tables.ts';
+import { isTableKeyLength } from '../tables/tables.ts';
 
 /**
  * Validates the structure of an LMDB file without LMDB, which crashes on a missing or malformed
@@ -188,8 +188,8 @@ class StructureCheck {
         throw corruptPage(number, 'an entry lies outside of it');
       }
       const keyBytes = page.readUInt16LE(node + 6);
-      // LMDB can neither look up nor delete such a key, so corruption repair could not remove it.
-      if ((keyBytes === 0 && isLeaf) || keyBytes > tableKeyBytesMax)
+      // Corruption repair could not delete such a key.
+      if (!isTableKeyLength(keyBytes) && (isLeaf || keyBytes > 0))
         throw corruptPage(number, 'a key has an invalid length');
       const keyEnd = node + entryHeaderBytes + keyBytes;
       if (keyEnd > page.length) throw corruptPage(number, 'a key extends past its end');

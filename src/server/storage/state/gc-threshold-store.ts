@@ -60,6 +60,11 @@ export class GcThresholdStore {
     return this.#closedTimestamps.of(token);
   }
 
+  /** Whether a GC round has closed a timestamp for the token and its outcome is not yet applied. */
+  isRoundPending(token: Token): boolean {
+    return this.closedTimestampOf(token) > this.gcThresholdOf(token);
+  }
+
   /**
    * Durably sets the closed timestamps of the given tokens.
    *

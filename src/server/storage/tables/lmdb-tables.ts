@@ -14,6 +14,7 @@ import {
   checkChanges,
   collectRange,
   type Entry,
+  isTableKeyLength,
   type RangeSlice,
   type StateListener,
   scanByVisits,
@@ -133,7 +134,7 @@ export class LmdbTables implements Tables {
     return found;
   }
 
-  /** Iterates over an LMDB cursor, verifying the key order. */
+  /** Iterates over an LMDB cursor, verifying the order and lengths of the keys. */
   #walk<Item>(
     items: Iterable<Item>,
     start: Uint8Array | undefined,
@@ -147,7 +148,8 @@ export class LmdbTables implements Tables {
       for (const item of items) {
         const key = keyOf(item);
         const order = before === undefined ? 1 : compareBytes(key, before) * (isReverse ? -1 : 1);
-        if (order < 0 || (order === 0 && !isFirst)) throw this.#commits.fail(keysOutOfOrder());
+        if (order < 0 || (order === 0 && !isFirst)) throw this.#corrupt('keys out of order');
+        if (!isTableKeyLength(key.length)) throw this.#corrupt('a key of invalid length');
         isFirst = false;
         before = key;
         if (!visit(item)) return;
@@ -254,6 +256,13 @@ export class LmdbTables implements Tables {
     }
   }
 
+  /** Fails the tables. Lookups in a malformed tree miss intact keys, so the whole file is unreliable. */
+  #corrupt(fault: string): unknown {
+    return this.#commits.fail(
+      new Error(`the data file has ${fault}, so it is corrupt: start this node with --rebuild`),
+    );
+  }
+
   /** An LMDB error fails the tables permanently. An error thrown by a visitor passes through. */
   #readFailed(thrown: unknown): unknown {
     return typeof codeOf(thrown) === 'number' ? this.#commits.fail(thrown) : thrown;
@@ -353,13 +362,6 @@ const options = { ...encodings, noSubdir: true, overlappingSync: false, eventTur
 const probeKey = encodeText('probe');
 const probeBytes = 256 * 1024;
 const spaceBytesMin = 1024 * 1024;
-
-/** Lookups in a misordered tree miss intact keys, so the whole file is unreliable. */
-function keysOutOfOrder(): Error {
-  return new Error(
-    'the keys of the data file are out of order, so it is corrupt: start this node with --rebuild',
-  );
-}
 
 /** Always passes an explicit start key, because lmdb's default skips keys with low first bytes. */
 function from(start: Uint8Array): Buffer {

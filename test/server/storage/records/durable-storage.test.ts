@@ -100,6 +100,16 @@ describe('DurableStorage on a reopened LMDB database', () => {
     assert.fail('the walk goes round');
   }
 
+  it('fails permanently when a corrupt key is too long for LMDB to delete', async () => {
+    // The byte before a key is the high byte of its length.
+    const opened = await openFlipped('length.mdb', 150, -1, 0x08);
+    const states: string[] = [];
+    opened.tables.onState((state, error) => states.push(`${state} ${error?.cause}`));
+    assert.throws(() => walk(opened.storage), { code: 'FAILED' });
+    assert.match(states.join(), /^failed .*invalid length.*--rebuild/);
+    await opened.tables.close();
+  });
+
   it('fails permanently when a corrupt key breaks the key order', async () => {
     for (const [index, flipped] of [8, 32, 64, 96, 160, 184].entries()) {
       const opened = await openFlipped(`order${index}.mdb`, flipped, 6, 0x40);
