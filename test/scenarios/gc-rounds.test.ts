@@ -84,6 +84,21 @@ describe('a GC round with concurrent creates', () => {
     }
   });
 
+  for (const slow of ['replica0', 'replica1']) {
+    it(`waits while the disk of ${slow} is slow, so that no create fails`, async () => {
+      const cluster = await startWithThresholds();
+      const before = cluster.gcThresholdOf('replica2', 7);
+      cluster.disk(slow).fileSystem.slownessMs = 1_500;
+      for (let group = 0; group < 60; group++) {
+        let left = 1;
+        assert.deepEqual((await createUntil(cluster, group, () => left-- === 0)).failures, []);
+        await cluster.time.advance(500);
+      }
+      cluster.disk(slow).fileSystem.slownessMs = 0;
+      await cluster.time.until(() => cluster.gcThresholdOf('replica2', 7) > before, 120_000, 100);
+    });
+  }
+
   for (const [victim, release] of [
     ['replica0'],
     ['replica1'],
@@ -103,7 +118,7 @@ describe('a GC round with concurrent creates', () => {
         await cluster.time.advance(6_000);
         let left = 20;
         const { failures } = await createUntil(cluster, 1, () => left-- === 0);
-        assert.deepEqual(failures, [], `killed ${delayMs} ms after the seal`);
+        assert.deepEqual(failures, [], `killed ${delayMs} ms after the close step`);
       }
       assert.ok(interrupted > 1, `${interrupted}`);
     });

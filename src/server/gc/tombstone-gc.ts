@@ -37,6 +37,8 @@ const copyPollIntervalMs = 1_000;
 const retryEveryMs = 5_000;
 /** A round gives up after this long, so that other tokens need not wait for it. */
 const copyMsMax = 60 * 60 * 1_000;
+/** The longest that a round trip and a flush may take for a round to proceed. */
+const stepMsMax = 700;
 /** How often a round may restart because of too many concurrent writes. */
 const attemptsMax = 3;
 /** How many times the raise request is sent to a replica. */
@@ -239,7 +241,7 @@ export class TombstoneGc {
       .reduce((left, right) => left.latest(right));
     if (tokens.tokens().every((token) => before.of(token) >= clock)) return 'raised';
     const open = { operation: 'gc-open', round, thresholds: before.toBytes() } as const;
-    if ((await this.#broadcast(replicas, open)) === undefined) return 'blocked';
+    if (!(await this.#open(replicas, open))) return 'blocked';
     if (!(await this.#copyAll(replicas, tokens, round))) return 'blocked';
     const settle = { operation: 'gc-settle', round } as const;
     if ((await this.#broadcast(replicas, settle)) === undefined) return 'blocked';
@@ -256,6 +258,20 @@ export class TombstoneGc {
       this.#interrupted = this.#interrupted.union(tokens);
     }
     return 'aborted';
+  }
+
+  /**
+   * Opens a round, and gives it up if a replica is slow: creates wait for several steps of this
+   * cost once the round has closed.
+   */
+  async #open(replicas: readonly string[], request: ReplicaRequest): Promise<boolean> {
+    const { clock, logger } = this.#context;
+    const beganMs = clock.monotonicMs();
+    if ((await this.#broadcast(replicas, request)) === undefined) return false;
+    const tookMs = Math.round(clock.monotonicMs() - beganMs);
+    if (tookMs <= stepMsMax) return true;
+    logger.warn('tombstone GC postponed: a replica is slow', { replicas: replicas.join(), tookMs });
+    return false;
   }
 
   /** A replica that misses the outcome learns it through GcRecovery. */
