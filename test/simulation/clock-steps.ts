@@ -39,6 +39,7 @@ export async function probeClockSteps(
   const lockers = new Lockers(cluster, seed, { clients: 2, ttlMs: 10_000, hasIntruder: true });
   const steps = 1 + random.below(3);
   const idleStep = random.below(steps);
+  let leadMsMax = 0;
   for (let step = 0; step < steps; step++) {
     if (step === idleStep) await expect('take a lease', () => takeIdle('first'));
     await time.advance(random.below(3_000));
@@ -46,6 +47,7 @@ export async function probeClockSteps(
     const restarted = nodes.filter(() => random.fraction() < share);
     for (const node of restarted) cluster.kill(node);
     time.wallOffsetMs += random.pick(stepsMs) * random.pick([1, 1, -1]);
+    leadMsMax = Math.max(leadMsMax, time.wallOffsetMs);
     for (const node of restarted) boot(node);
     await time.advance(4_000);
   }
@@ -60,5 +62,8 @@ export async function probeClockSteps(
     assert.deepEqual([applied, current?.value], [false, 'first'.repeat(20)]);
   });
   await expect('release a lease', () => client.delete('lock:idle'));
+  // These probe keys last a day. The manual tells operators to delete keys that expired too early.
+  const expiredEarly = leadMsMax < 23 * hourMs ? [] : ['claim:old/claim', 'once:old/runOnce'];
+  for (const key of expiredEarly) await expect(`delete ${key}`, () => client.delete(key));
   await time.settle(client.close());
 }
