@@ -201,21 +201,6 @@ describe('corrupt records', () => {
 });
 
 describe('corrupt keys', () => {
-  it('that are longer than any valid key are deleted, and the original keys are restored', async () => {
-    const { cluster, alarms } = await start({ scrubPassMs: 60_000 });
-    const keys = Array.from({ length: 20 }, (_, index) => keyOf(index));
-    await cluster.time.settle(Promise.all(keys.map((key) => put(cluster, key, 'value'))));
-    await cluster.time.advance(checkpointMs);
-    for (const key of keys) {
-      cluster.disk('replica0').replaceKey(key, Buffer.concat([key, Buffer.alloc(1_024)]));
-    }
-    const { storage } = cluster.engine('replica0').parts;
-    await cluster.time.until(() => alarms() === 20, 300_000, 100);
-    const isRestored = () => keys.every((key) => storage.get(key) !== undefined);
-    await cluster.time.until(() => corrupt(cluster) === 0 && isRestored(), 120_000, 100);
-    assert.equal(storage.entryCount(), 20);
-  });
-
   for (const at of [0, 1] as const) {
     const where = at === 0 ? 'that map to another token' : 'that keep their token';
     it(`${where} are found by the scrub, and the original keys are restored`, async () => {

@@ -1,4 +1,3 @@
-import { keyBytesMax } from '../../src/base/limits.ts';
 import { evenOwners, type Ring } from '../../src/model/ring.ts';
 import { abortChange, isRollback } from '../../src/server/ring/ring-change.ts';
 import { planJoin } from '../../src/server/ring/ring-plan.ts';
@@ -338,9 +337,7 @@ export class Faults {
     if (key === undefined) return;
     if (disk.hasRecord(key)) {
       // Half of the faults also leave a copy of the row under a key that no client wrote.
-      const suffixBytes = [1, keyBytesMax][Math.floor(detail * 2 ** 16) % 4];
-      if (suffixBytes !== undefined)
-        disk.copyRecord(key, Buffer.concat([key, Buffer.alloc(suffixBytes)]));
+      if (Math.floor(detail * 2 ** 16) % 4 < 2) disk.copyRecord(key, Uint8Array.of(...key, 0));
       disk.flipRecord(key, 1);
     }
     // Under load, the journal usually holds a newer record that hides the one in the database.

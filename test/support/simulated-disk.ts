@@ -176,19 +176,14 @@ export class SimulatedDisk {
   flipKey(key: Uint8Array, at: number): Uint8Array {
     const flipped = Uint8Array.from(key);
     flipped[at] = (flipped[at] ?? 0) ^ 0x40;
-    this.replaceKey(key, flipped);
+    this.copyRecord(key, flipped);
+    this.#rows?.writeNow([{ table: 'data', key, value: undefined }]);
     return flipped;
   }
 
   /** Copies a row to another key, under which it fails its checksum. */
   copyRecord(key: Uint8Array, other: Uint8Array): void {
     this.#rows?.writeNow([{ table: 'data', key: other, value: this.#record(key) }]);
-  }
-
-  /** Moves a row to another key, under which it fails its checksum. */
-  replaceKey(key: Uint8Array, other: Uint8Array): void {
-    this.copyRecord(key, other);
-    this.#rows?.writeNow([{ table: 'data', key, value: undefined }]);
   }
 
   /** Flips one bit in the key or value of a `meta` row. @returns whether a node would refuse to start. */

@@ -1,6 +1,6 @@
 import { rethrowIfBug } from '../../base/assert.ts';
 import { bytesToMapKey, compareBytes, formatHex, mapKeyToBytes } from '../../base/bytes.ts';
-import { isKeyLength, requestLifeMsMax } from '../../base/limits.ts';
+import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { TokenSet } from '../../model/token-set.ts';
@@ -37,9 +37,9 @@ const concurrency = 8;
  * s (the maximum request lifetime) after detection, because until then in-flight requests may count
  * an acknowledgement from this replica.
  *
- * If no other replica has the key, if it is longer than any valid key, or if this node does not
- * replicate its token, the key bytes themselves may be corrupt. Some unknown key is then missing
- * locally, so the node marks all of its own tokens dirty.
+ * If no other replica has the key, or this node does not replicate its token, the key bytes
+ * themselves may be corrupt. Some unknown key is then missing locally, so the node marks all of its
+ * own tokens dirty.
  *
  * A key with no other replica stays corrupt, because reporting it absent would be wrong. So does a
  * key that is also corrupt on a peer, since its newest version may be lost. Once an operator
@@ -126,7 +126,7 @@ export class CorruptionRepair {
     const ring = this.#context.ring.current;
     const token = ring.partitioner.tokenOf(key);
     // A bootstrapping replica has acknowledged writes too. The old replicas hold all of them.
-    const isHeld = ring.holds(own, token) && isKeyLength(key.length);
+    const isHeld = ring.holds(own, token);
     const others = isHeld ? ring.preferenceList(token).filter((node) => node !== own) : [];
     if (isHeld && others.length === 0) return false;
     // Read proposals before records, or a proposal applied between the two reads would be missed.

@@ -1,5 +1,4 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { isTableKeyLength } from '../tables/tables.ts';
 
 /**
  * Validates the structure of an LMDB file without LMDB, which crashes on a missing or malformed
@@ -161,22 +160,26 @@ class StructureCheck {
 
   #readLeaf(number: number, tables: Tree[]): void {
     const page = this.#readPage(number, kindLeaf);
-    for (const node of this.#nodesOf(number, page)) {
+    let previousEnd = 0;
+    for (const node of this.#nodesOf(number, page).sort((left, right) => left - right)) {
+      // A corrupt size hides its key, and deleting the entry would overwrite its neighbors.
+      if (node < previousEnd) throw corruptPage(number, 'its entries overlap');
       const flags = page.readUInt16LE(node + 4);
-      const value = node + 8 + page.readUInt16LE(node + 6);
+      const keyBytes = page.readUInt16LE(node + 6);
+      if (keyBytes === 0) throw corruptPage(number, 'a key is empty');
+      const value = node + entryHeaderBytes + keyBytes;
       const valueBytes = page.readUInt32LE(node);
       const isBig = (flags & flagBigValue) !== 0;
       const inside = isBig ? 24 : valueBytes;
-      if (value + inside > page.length) throw corruptPage(number, 'an entry extends past its end');
+      previousEnd = value + inside;
+      if (previousEnd > page.length) throw corruptPage(number, 'an entry extends past its end');
       if (isBig) this.#locateRun(page.readBigUInt64LE(value), page.readBigUInt64LE(value + 16));
       if ((flags & flagTable) !== 0 && valueBytes >= 48) tables.push(treeAt(page, value));
     }
   }
 
   /** Returns the validated offsets of a page's entries. */
-  #nodesOf(number: number, page: Buffer): readonly number[] {
-    // The first entry of a branch page has no key.
-    const isLeaf = (page.readUInt16LE(18) & kindLeaf) !== 0;
+  #nodesOf(number: number, page: Buffer): number[] {
     const lower = page.readUInt16LE(20);
     const upper = page.readUInt16LE(22);
     if (lower > upper || pageHeaderBytes + upper > page.length || lower % 2 !== 0) {
@@ -187,11 +190,7 @@ class StructureCheck {
       if (node < pageHeaderBytes + upper || node + entryHeaderBytes > page.length) {
         throw corruptPage(number, 'an entry lies outside of it');
       }
-      const keyBytes = page.readUInt16LE(node + 6);
-      // Corruption repair could not delete such a key.
-      if (!isTableKeyLength(keyBytes) && (isLeaf || keyBytes > 0))
-        throw corruptPage(number, 'a key has an invalid length');
-      const keyEnd = node + entryHeaderBytes + keyBytes;
+      const keyEnd = node + entryHeaderBytes + page.readUInt16LE(node + 6);
       if (keyEnd > page.length) throw corruptPage(number, 'a key extends past its end');
       return node;
     });

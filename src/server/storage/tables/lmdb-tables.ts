@@ -4,6 +4,7 @@ import { type Database, open, type RootDatabase } from 'lmdb';
 import { assert } from '../../../base/assert.ts';
 import { asBuffer, compareBytes, encodeText } from '../../../base/bytes.ts';
 import type { Latencies } from '../../../base/latencies.ts';
+import { keyBytesMax } from '../../../base/limits.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { DiskReserve, type PageUsage } from './disk-reserve.ts';
@@ -14,7 +15,6 @@ import {
   checkChanges,
   collectRange,
   type Entry,
-  isTableKeyLength,
   type RangeSlice,
   type StateListener,
   scanByVisits,
@@ -22,6 +22,7 @@ import {
   type TableName,
   type Tables,
   type TablesState,
+  tableKeyBytesMax,
   tableNames,
 } from './tables.ts';
 
@@ -122,7 +123,7 @@ export class LmdbTables implements Tables {
       ?.getRange(isReverse ? backwards(range) : forwards(range));
     const start = isReverse ? range.end : range.start;
     const visitEntry = ({ key, value }: Entry) => visit(key, value);
-    this.#walk(entries ?? [], start, ({ key }) => key, visitEntry, isReverse);
+    this.#walk(table, entries ?? [], start, ({ key }) => key, visitEntry, isReverse);
   }
 
   keys(table: TableName, range: KeyRange, limit: number, isReverse = false): readonly Uint8Array[] {
@@ -130,18 +131,20 @@ export class LmdbTables implements Tables {
     const bounds = isReverse ? backwards(range) : forwards(range);
     const keys = this.#table(table).getKeys({ ...bounds, limit });
     const keep = (key: Uint8Array) => found.push(key) < limit;
-    this.#walk(keys, isReverse ? range.end : range.start, (key) => key, keep, isReverse);
+    this.#walk(table, keys, isReverse ? range.end : range.start, (key) => key, keep, isReverse);
     return found;
   }
 
   /** Iterates over an LMDB cursor, verifying the order and lengths of the keys. */
   #walk<Item>(
+    table: TableName,
     items: Iterable<Item>,
     start: Uint8Array | undefined,
     keyOf: (item: Item) => Uint8Array,
     visit: (item: Item) => boolean,
     isReverse = false,
   ): void {
+    const bytesMax = keyBytesMaxOf(table);
     let before = start;
     let isFirst = true;
     try {
@@ -149,7 +152,8 @@ export class LmdbTables implements Tables {
         const key = keyOf(item);
         const order = before === undefined ? 1 : compareBytes(key, before) * (isReverse ? -1 : 1);
         if (order < 0 || (order === 0 && !isFirst)) throw this.#corrupt('keys out of order');
-        if (!isTableKeyLength(key.length)) throw this.#corrupt('a key of invalid length');
+        // Such a row cannot be repaired: deleting it would make LMDB overwrite its neighbors.
+        if (key.length > bytesMax) throw this.#corrupt('a key of invalid length');
         isFirst = false;
         before = key;
         if (!visit(item)) return;
@@ -362,6 +366,10 @@ const options = { ...encodings, noSubdir: true, overlappingSync: false, eventTur
 const probeKey = encodeText('probe');
 const probeBytes = 256 * 1024;
 const spaceBytesMin = 1024 * 1024;
+
+function keyBytesMaxOf(table: TableName): number {
+  return table === 'data' || table === 'proposals' ? keyBytesMax : tableKeyBytesMax;
+}
 
 /** Always passes an explicit start key, because lmdb's default skips keys with low first bytes. */
 function from(start: Uint8Array): Buffer {

@@ -78,12 +78,7 @@ export const tableNames = ['data', 'damaged', 'proposals', 'hints', 'meta'] as c
 export type TableName = (typeof tableNames)[number];
 
 /** LMDB's key size limit. */
-const tableKeyBytesMax = 1_978;
-
-/** Whether LMDB can look up, store and delete a key of this length. */
-export function isTableKeyLength(bytes: number): boolean {
-  return bytes >= 1 && bytes <= tableKeyBytesMax;
-}
+export const tableKeyBytesMax = 1_978;
 
 /** Writes are accepted only while `open`; see {@link Tables}. */
 export type TablesState = 'open' | 'read-only' | 'failed';
@@ -116,7 +111,8 @@ export interface RangeSlice {
 /** Asserts that every key has a valid length. */
 export function checkChanges(changes: readonly TableChange[]): void {
   for (const { key } of changes) {
-    assert(isTableKeyLength(key.length), 'the key of a table has 1 to 1,978 bytes');
+    const isKey = key.length > 0 && key.length <= tableKeyBytesMax;
+    assert(isKey, 'the key of a table has 1 to 1,978 bytes');
   }
 }
 

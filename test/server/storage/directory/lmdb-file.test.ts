@@ -110,15 +110,22 @@ describe('the LMDB structure check', () => {
     }
   });
 
-  it('rejects a key that is empty or too long for LMDB', () => {
-    const lengthsAt = [...good.toString('latin1').matchAll(/..key 1\d\d\d/gs)].map(
-      ({ index }) => index,
+  it('rejects an entry whose key is empty, or whose key or value has grown', () => {
+    const entries = [...good.toString('latin1').matchAll(/key 1\d\d\d/g)].map(
+      ({ index }) => index - 8,
     );
-    for (const length of [0, 1_979]) {
+    // The entries at the end of a page would extend past it, which is a different check.
+    const inner = entries.filter((at) => good[at] === 100 && at % pageBytes < pageBytes - 1_200);
+    for (const [field, size, fault] of [
+      [6, 0, /a key is empty$/],
+      [6, 8 + 2, /its entries overlap$/],
+      [6, 8 + 1_024, /its entries overlap$/],
+      [0, 100 + 16, /its entries overlap$/],
+    ] as const) {
       const bytes = changed((file) => {
-        for (const at of lengthsAt) file.writeUInt16LE(length, at);
+        for (const at of inner) file.writeUInt16LE(size, at + field);
       });
-      assert.match(check(bytes).fault ?? '', /a key has an invalid length$/);
+      assert.match(check(bytes).fault ?? '', fault);
     }
   });
 

@@ -100,9 +100,9 @@ describe('DurableStorage on a reopened LMDB database', () => {
     assert.fail('the walk goes round');
   }
 
-  it('fails permanently when a corrupt key is too long for LMDB to delete', async () => {
+  it('fails permanently when a corrupt key is longer than any valid key', async () => {
     // The byte before a key is the high byte of its length.
-    const opened = await openFlipped('length.mdb', 150, -1, 0x08);
+    const opened = await openFlipped('length.mdb', 150, -1, 0x04);
     const states: string[] = [];
     opened.tables.onState((state, error) => states.push(`${state} ${error?.cause}`));
     assert.throws(() => walk(opened.storage), { code: 'FAILED' });
