@@ -243,11 +243,11 @@ describe('a storage of unstorage', () => {
   });
 
   it('expires a value after its TTL', async () => {
-    const beforeMs = Date.now();
     await storage.setItem('short', 1, { ttl: 60 });
-    const afterMs = Date.now();
-    const { expireTimeMs = 0 } = await client.getEntry('storage:short');
-    assert.ok(expireTimeMs > beforeMs + 59_000 && expireTimeMs < afterMs + 61_000);
+    // Keyv's suite has advanced the cluster's clock, so `Date` is no reference.
+    const { expireTimeMs = 0, writeTimeMs = 0 } = await client.getEntry('storage:short');
+    const ttlMs = expireTimeMs - writeTimeMs;
+    assert.ok(ttlMs > 59_000 && ttlMs < 61_000, `${ttlMs}`);
   });
 
   it('reports changes', async () => {
