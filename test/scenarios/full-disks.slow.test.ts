@@ -202,6 +202,20 @@ describe('a cluster that expiring keys have filled', () => {
     });
   }
 
+  for (const [slownessMs, ...slow] of [
+    [1_500, 'replica0'],
+    [800, 'replica0', 'replica1', 'replica2'],
+  ] as const) {
+    it(`accepts writes again while flushes are slow on ${slow.join(', ')}`, async () => {
+      const cluster = await start([4, 4, 4]);
+      await fillWithExpiringKeys(cluster);
+      for (const node of slow) cluster.disk(node).fileSystem.slownessMs = slownessMs;
+      await cluster.time.advance(180_000);
+      await cluster.put('replica1', 7, 'resumed');
+      assert.equal(await cluster.get('replica2', 7), 'resumed');
+    });
+  }
+
   it('keeps its reserve if a replica cannot hold the live keys', async () => {
     const cluster = await start([4, 100, 100]);
     for (let from = 0; from < 3_000; from += 100) {

@@ -84,11 +84,16 @@ describe('a GC round with concurrent creates', () => {
     }
   });
 
-  for (const slow of ['replica0', 'replica1']) {
-    it(`waits while the disk of ${slow} is slow, so that no create fails`, async () => {
+  for (const [slow, state] of [
+    ['replica0', 'slow'],
+    ['replica1', 'slow'],
+    ['replica1', 'slow and full'],
+  ] as const) {
+    it(`waits while the disk of ${slow} is ${state}, so that no create fails`, async () => {
       const cluster = await startWithThresholds();
       const before = cluster.gcThresholdOf('replica2', 7);
       cluster.disk(slow).fileSystem.slownessMs = 1_500;
+      if (state === 'slow and full') cluster.disk(slow).fileSystem.spaceLevel = 'reserve-only';
       for (let group = 0; group < 60; group++) {
         let left = 1;
         assert.deepEqual((await createUntil(cluster, group, () => left-- === 0)).failures, []);

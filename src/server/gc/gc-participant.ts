@@ -3,6 +3,7 @@ import { bytesToMapKey, decodeText, encodeText, mapKeyToBytes } from '../../base
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
+import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
@@ -12,7 +13,7 @@ import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { GcRequest, GcVoteRequest } from '../protocol/gc-messages.ts';
 import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
-import type { Leases } from '../protocol/ports.ts';
+import type { Leases, ReplicaDirectory } from '../protocol/ports.ts';
 import {
   canStore,
   type ReplicaReply,
@@ -68,6 +69,8 @@ const trackedKeysMax = 250_000;
 const waitMsMax = 500;
 /** How long a replica waits for the leader after closing its timestamp. */
 const leaderTimeoutMs = 3_000;
+/** The same wait while full disks block writes. It lets slow disks finish the remaining steps. */
+const fullDiskLeaderTimeoutMs = 30_000;
 
 /**
  * A node's side of a tombstone GC round; TombstoneGc leads rounds and documents the protocol. Round
@@ -337,7 +340,8 @@ export class GcParticipant {
       };
     });
     clock.schedule(waitMsMax, () => round.endWait());
-    clock.schedule(leaderTimeoutMs, () =>
+    const isWritable = hasWritableQuorum(this.#context.replicas, this.#replicasOf(round));
+    clock.schedule(isWritable ? leaderTimeoutMs : fullDiskLeaderTimeoutMs, () =>
       hasVote ? this.#forget(round) : void this.#resolveWithoutLeader(round),
     );
     const tokens = round.tokens
@@ -425,6 +429,15 @@ export class GcParticipant {
   #replicasOf({ tokens }: Round): readonly string[] {
     return this.#context.ring.current.preferenceList(tokens.tokens()[0] ?? 0);
   }
+}
+
+/**
+ * Whether a majority of `nodes` has space for writes. If so, a slow GC round is abandoned, because it
+ * delays creates. If not, creates fail anyway, and the round must finish to free space.
+ */
+export function hasWritableQuorum(directory: ReplicaDirectory, nodes: readonly string[]): boolean {
+  const writable = nodes.filter((node) => directory.takesWrites(node));
+  return writable.length >= requiredAcks('QUORUM', nodes.length);
 }
 
 /**

@@ -10,7 +10,7 @@ import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
 import { proposeCommit } from './gc-consensus.ts';
-import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
+import { hasWritableQuorum, shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
 import type { GcRecovery } from './gc-recovery.ts';
 import { type GcScanContext, gcScan } from './gc-scan.ts';
 
@@ -269,7 +269,7 @@ export class TombstoneGc {
     const beganMs = clock.monotonicMs();
     if ((await this.#broadcast(replicas, request)) === undefined) return false;
     const tookMs = Math.round(clock.monotonicMs() - beganMs);
-    if (tookMs <= stepMsMax) return true;
+    if (tookMs <= stepMsMax || !hasWritableQuorum(this.#context.replicas, replicas)) return true;
     logger.warn('tombstone GC postponed: a replica is slow', { replicas: replicas.join(), tookMs });
     return false;
   }
