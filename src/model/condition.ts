@@ -7,7 +7,7 @@ export type Condition =
   | { readonly kind: 'absent' | 'present' }
   /** The record still has this version, even if it has expired. */
   | { readonly kind: 'version'; readonly version: Version }
-  /** The current record, if any, was created before this hybrid clock. Used by restore. */
+  /** The current record, if any, was created before this hybrid clock. Used by imports. */
   | { readonly kind: 'older'; readonly than: bigint };
 
 /**

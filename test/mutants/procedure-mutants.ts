@@ -120,4 +120,26 @@ export const importMutants: readonly ScenarioPlant[] = [
     ],
     test: [bulkImport, 'creates a key once if a client also creates it before accept-batch'],
   },
+  {
+    name: 'retries a batch proposal as an if_absent write',
+    edits: [
+      {
+        file: 'src/server/handlers/import-handler.js',
+        find: "kind: 'older'",
+        replace: "kind: 'absent'",
+      },
+    ],
+    test: [bulkImport, 'does not recreate a key that is deleted while replicate-batch stalls'],
+  },
+  {
+    name: 'mistakes a raised GC threshold for a delete of an imported key',
+    edits: [
+      {
+        file: 'src/server/handlers/import-handler.js',
+        find: 'isThresholdVersion(version)',
+        replace: 'false',
+      },
+    ],
+    test: [bulkImport, 'stores every key if the GC threshold rises'],
+  },
 ];

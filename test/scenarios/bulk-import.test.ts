@@ -173,6 +173,47 @@ describe('a bulk import', () => {
     assert.equal(await textAt('b'), 'client');
   });
 
+  for (const operation of ['accept-batch', 'replicate-batch'] as const) {
+    for (const versionBaseline of [0n, 1_000n]) {
+      it(`does not recreate a key that is deleted while ${operation} stalls, with baseline ${versionBaseline}`, async (context) => {
+        const { cluster, start, textAt } = await setUp({ versionBaseline });
+        await cluster.delete('replica1', 'c'.charCodeAt(0), 'ALL');
+        intercept(context, { operation, at: ['replica2'] }, never);
+        const importing = start(keys);
+        await cluster.time.advance(100);
+        // A failed create completes the batch's proposal.
+        const create = { kind: 'write', condition: absent, value: textValue('client') } as const;
+        assert.ok(!(await cluster.writeIf('replica1', 'b'.charCodeAt(0), create)).isApplied);
+        const consume = {
+          kind: 'write',
+          condition: { kind: 'present' },
+          value: undefined,
+        } as const;
+        assert.ok((await cluster.writeIf('replica1', 'b'.charCodeAt(0), consume)).isApplied);
+        const outcomes = await cluster.time.settle(importing);
+        assert.deepEqual(
+          [await textAt('a'), await textAt('b'), await textAt('c')],
+          ['imported 0', undefined, 'imported 2'],
+        );
+        assert.deepEqual(outcomes, [Outcome.STORED, Outcome.KEPT, Outcome.STORED]);
+      });
+    }
+  }
+
+  it('stores every key if the GC threshold rises while its proposals are lost', async (context) => {
+    const { cluster, start } = await setUp({ isDurable: true, tombstoneAgeMs: 1_000 });
+    intercept(context, { operation: 'accept-batch', at: nodes }, never);
+    await cluster.delete('replica0', 7);
+    // Overlapping imports ensure that one spans the GC round. The key's first byte is its token.
+    const imports = [];
+    while (cluster.gcThresholdOf('replica0', 7) === 0n) {
+      imports.push(start([`\x07${imports.length}`]));
+      await cluster.time.advance(500);
+    }
+    const outcomes = await cluster.time.settle(Promise.all(imports));
+    assert.deepEqual(outcomes.flat(), Array(imports.length).fill(Outcome.STORED));
+  });
+
   it('writes each overwrite exactly once, as a put', async (context) => {
     const { engine, run } = await setUp();
     const [puts, batches] = (['write', 'writeBatch'] as const).map(

@@ -4,7 +4,8 @@
  * The first node is the one that the user was told about, and its errors are the import's errors.
  * Additional nodes only add speed. They are probed in the background, used once they are known to
  * be equivalent to the first node, and dropped after their first failure. Their batch then goes to
- * the first node. Overwrites are not safe to repeat, so they use only the first node.
+ * the first node. New writes use only the first node, because repeating one could undo a later put
+ * or delete.
  */
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ImportMode, ImportOutcome, NodeClient } from '../../client/transport/node-client.ts';
@@ -31,10 +32,8 @@ interface Member {
 
 /** Few batches are in flight, so more connections would be idle. */
 const additionalNodesMax = 7;
-/** How long an idempotent batch waits for an additional node before it goes to the first node. */
+/** How long a batch waits for an additional node before it goes to the first node. */
 const responseMsMax = 2_000;
-const repeatWarning =
-  'a batch was retried after an error, so keys written by the first attempt are counted as "already there"';
 
 export class CoordinatorPool {
   readonly #components: PoolComponents;
@@ -60,9 +59,10 @@ export class CoordinatorPool {
     mode: ImportMode,
     onWarning?: (warning: string) => void,
   ): Promise<readonly ImportOutcome[]> {
+    if (mode.asNew && !mode.dryRun)
+      return this.#first.client.importEntries(entries, mode, onWarning);
     // An import of one batch needs no other node. A failed probe only leaves its node unused.
-    const mayRepeat = !mode.overwrite || mode.dryRun;
-    if (++this.#batches === 2 && this.#addresses.length > 0 && mayRepeat)
+    if (++this.#batches === 2 && this.#addresses.length > 0)
       this.#discover().catch(() => undefined);
     const send = async (member: Member): Promise<readonly ImportOutcome[]> => {
       member.batchesInFlight++;
@@ -74,13 +74,11 @@ export class CoordinatorPool {
     };
     const member = this.#choose();
     if (member === this.#first) return send(member);
-    const isIdempotent = !mode.asNew || mode.dryRun;
     try {
-      return await (isIdempotent ? this.#limitWait(send(member)) : send(member));
+      return await this.#limitWait(send(member));
     } catch (error: unknown) {
       this.#members.delete(member);
       if (this.#isClosed) throw error;
-      if (!isIdempotent && QuorateError.from(error).mayHaveApplied) onWarning?.(repeatWarning);
       return send(this.#first);
     }
   }

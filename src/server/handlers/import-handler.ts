@@ -18,7 +18,12 @@ import { reached } from '../../base/rare-paths.ts';
 import { Semaphore } from '../../base/semaphore.ts';
 import type { CallContext, ReadRequest } from '../../model/request.ts';
 import type { RingView } from '../../model/ring.ts';
-import { formatVersion, laterClock, thresholdVersion } from '../../model/version.ts';
+import {
+  formatVersion,
+  isThresholdVersion,
+  laterClock,
+  thresholdVersion,
+} from '../../model/version.ts';
 import {
   type KeyedRecord,
   madeAt,
@@ -29,7 +34,12 @@ import {
 import type { Clock } from '../../runtime/clock.ts';
 import { entryFromWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { formatKey } from '../config/key-spelling.ts';
-import type { BatchResult, BatchWriter, NewValue } from '../coordinator/batch/batch-writer.ts';
+import type {
+  BatchResult,
+  BatchWriter,
+  NewValue,
+  SentProposal,
+} from '../coordinator/batch/batch-writer.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { refusalDetails } from '../coordinator/quorum/write-core.ts';
 import type { GcThresholds } from '../protocol/gc-thresholds.ts';
@@ -59,8 +69,8 @@ interface PlannedRecord extends KeyedRecord {
 interface Progress {
   /** By position; unset until a record is done. */
   readonly outcomes: (Outcome | undefined)[];
-  /** By position, the request ID of a bulk write that may have created the key. */
-  readonly requestIds: (string | undefined)[];
+  /** By position, the proposal of a bulk write that may have created the key. */
+  readonly proposed: (SentProposal | undefined)[];
   mayHaveApplied: boolean;
 }
 
@@ -127,13 +137,15 @@ async function importAsNew(
       writer.create(part.map(newValueOf)),
     );
   }
-  return writeRemaining(pending, progress, (keyed) =>
-    writeAsNew(batch, newValueOf(keyed), progress.requestIds[keyed.index]),
-  );
+  return writeRemaining(pending, progress, (keyed) => {
+    const proposal = progress.proposed[keyed.index];
+    const created = newValueOf(keyed);
+    return proposal ? completeCreate(batch, created, proposal) : writeAsNew(batch, created);
+  });
 }
 
 function progressOf(outcomes: (Outcome | undefined)[]): Progress {
-  return { outcomes, requestIds: [], mayHaveApplied: false };
+  return { outcomes, proposed: [], mayHaveApplied: false };
 }
 
 function pendingOf(
@@ -171,7 +183,7 @@ async function writeInBulk(
     if (result.isStored.length > 0) reached('import: batch is stored');
     for (const [position, { index }] of part.entries()) {
       if (result.isStored[position]) progress.outcomes[index] = Outcome.STORED;
-      else progress.requestIds[index] = result.requestId;
+      else progress.proposed[index] = result.proposed?.[position];
     }
   }
 }
@@ -283,12 +295,7 @@ async function predict(batch: Batch, { key }: KeyedRecord): Promise<Outcome> {
   return record?.value === undefined ? Outcome.STORED : Outcome.KEPT;
 }
 
-/** @param bulkId the request ID of a bulk write that may already have created the key. */
-async function writeAsNew(
-  batch: Batch,
-  { key, value }: NewValue,
-  bulkId: string | undefined,
-): Promise<Outcome> {
+async function writeAsNew(batch: Batch, { key, value }: NewValue): Promise<Outcome> {
   const request = quorumRequest(batch, key);
   if (batch.request.overwrite) {
     await batch.coordinator.write({ value, ...request });
@@ -297,10 +304,27 @@ async function writeAsNew(
   const change = { kind: 'write', condition: { kind: 'absent' }, value } as const;
   const result = await batch.coordinator.writeIf({ change, ...request });
   if (result.isApplied) reached('import: record is stored as new');
-  const isWritten =
-    result.isApplied ||
-    (bulkId !== undefined && result.current.record?.origin?.requestId === bulkId);
-  return isWritten ? Outcome.STORED : Outcome.KEPT;
+  return result.isApplied ? Outcome.STORED : Outcome.KEPT;
+}
+
+/**
+ * Creates a key for which a bulk write has sent a proposal. A client may already have read and
+ * deleted that value, so the write requires that the key still has no record, not even a tombstone.
+ */
+async function completeCreate(
+  batch: Batch,
+  { key, value }: NewValue,
+  { requestId, threshold }: SentProposal,
+): Promise<Outcome> {
+  const condition = { kind: 'older', than: threshold + 1n } as const;
+  const change = { kind: 'write', condition, value } as const;
+  const result = await batch.coordinator.writeIf({ change, ...quorumRequest(batch, key) });
+  if (result.isApplied) return Outcome.STORED;
+  const { version, origin } = result.current.record ?? {};
+  // A GC round has raised the threshold. Tombstones outlive a request, so none was purged.
+  if (version !== undefined && isThresholdVersion(version))
+    return completeCreate(batch, { key, value }, { requestId, threshold: version.clock });
+  return origin?.requestId === requestId ? Outcome.STORED : Outcome.KEPT;
 }
 
 /** Waits for every write, so that an error can say whether any record may have been stored. */

@@ -23,10 +23,7 @@ function answerOf(node: string, changes: object = {}, member: object = {}): Desc
 }
 
 /** A pool of the nodes a, b and c whose probes have had time to finish. */
-async function openPool(
-  overrides: Readonly<Record<string, Partial<PoolClient>>> = {},
-  firstMode = restore,
-) {
+async function openPool(overrides: Readonly<Record<string, Partial<PoolClient>>> = {}) {
   const time = new SimulatedTime();
   const stored: string[] = [];
   const closed: string[] = [];
@@ -47,7 +44,7 @@ async function openPool(
     for (let batch = 0; batch < batches; batch++) await pool.importEntries([], mode);
     return stored.splice(0).sort().join('');
   };
-  await send(2, firstMode);
+  await send(2);
   await new Promise((resolve) => setImmediate(resolve));
   return { pool, send, closed, time };
 }
@@ -77,7 +74,7 @@ describe('the coordinators of an import', () => {
   };
   for (const [problem, b] of Object.entries(unusable)) {
     it(`exclude a node that ${problem}`, async () => {
-      assert.equal(await (await openPool({ b })).send(4, asNew), 'aacc');
+      assert.equal(await (await openPool({ b })).send(4), 'aacc');
     });
   }
 
@@ -92,26 +89,20 @@ describe('the coordinators of an import', () => {
 
   it('drop a node that refuses a batch, which the first node then stores', async () => {
     const { send } = await openPool({ b: { importEntries: fail(false) } });
-    assert.equal(await send(3, asNew), 'aac');
-    assert.equal(await send(4, asNew), 'aacc');
+    assert.equal(await send(3), 'aac');
+    assert.equal(await send(4), 'aacc');
   });
 
-  it('resend a batch that may have been applied, and warn if that affects the counts', async () => {
-    for (const [mode, warningCount] of [
-      [restore, 0],
-      [asNew, 1],
-    ] as const) {
-      const { pool, send } = await openPool({ b: { importEntries: fail(true) } });
-      const warnings: string[] = [];
-      for (let batch = 0; batch < 3; batch++)
-        await pool.importEntries([], mode, (warning) => warnings.push(warning));
-      assert.deepEqual([await send(0), warnings.length], ['aac', warningCount]);
+  it('resend exported records that may have been applied', async () => {
+    assert.equal(await (await openPool({ b: { importEntries: fail(true) } })).send(3), 'aac');
+  });
+
+  it('are limited to the first node for new writes, which cannot be retried', async () => {
+    const { send } = await openPool();
+    for (const overwrite of [false, true]) {
+      assert.equal(await send(3, { ...asNew, overwrite }), 'aaa');
+      assert.equal(await send(3, { ...asNew, overwrite, dryRun: true }), 'abc');
     }
-  });
-
-  it('are limited to the first node for overwrites, which cannot be retried', async () => {
-    const overwrite = { ...asNew, overwrite: true };
-    assert.equal(await (await openPool({}, overwrite)).send(4, overwrite), 'aaaa');
   });
 
   it('resend an idempotent batch to the first node if its node stops responding', async () => {
@@ -122,10 +113,10 @@ describe('the coordinators of an import', () => {
     assert.equal(await send(0), 'aac');
   });
 
-  it('avoid a node that is still busy, and wait for its new writes', async () => {
+  it('avoid a node that is still busy', async () => {
     const { pool, send, time } = await openPool({ b: { importEntries: hang } });
-    for (let batch = 0; batch < 3; batch++) void pool.importEntries([], asNew);
-    await time.advance(60_000);
-    assert.equal(await send(4, asNew), 'aaaccc');
+    for (let batch = 0; batch < 3; batch++) void pool.importEntries([], restore);
+    await time.advance(1_000);
+    assert.equal(await send(4), 'aaaccc');
   });
 });

@@ -25,8 +25,15 @@ export interface BatchResult {
   readonly isStored: readonly (true | undefined)[];
   /** Whether any record was sent. */
   readonly mayHaveApplied: boolean;
-  /** The request ID in the origin of every record that {@link BatchWriter.create} proposed. */
-  readonly requestId?: string;
+  /** For each input, the proposal that {@link BatchWriter.create} sent, if any. */
+  readonly proposed?: readonly (SentProposal | undefined)[];
+}
+
+/** A proposal to create a key that had no record on any replica. */
+export interface SentProposal {
+  readonly requestId: string;
+  /** The key's GC threshold at that time. */
+  readonly threshold: bigint;
 }
 
 /** An input, with its position in the batch. */
@@ -94,12 +101,16 @@ export class BatchWriter {
     if (absent.length === 0 || madeAt === undefined || !(await this.#cover(absent, clock)))
       return noResult;
     const requestId = context.random.uint64().toString(36);
-    const proposals = this.#proposalsOf(absent, highestThresholds(replies), madeAt, requestId);
+    const thresholds = highestThresholds(replies);
+    const proposals = this.#proposalsOf(absent, thresholds, madeAt, requestId);
     const { passed: chosen } = await this.#askAll(proposals, (records) => {
       return { operation: 'accept-batch', ballot, records };
     });
     if (chosen.length < proposals.length) reached('import: batch leaves a proposal unfinished');
-    return { isStored: await this.#replicate(chosen), mayHaveApplied: true, requestId };
+    const proposed: SentProposal[] = [];
+    for (const { index, token } of absent)
+      proposed[index] = { requestId, threshold: thresholds.of(token) };
+    return { isStored: await this.#replicate(chosen), mayHaveApplied: true, proposed };
   }
 
   /** The records that `if_absent` writes would propose, given the GC thresholds as their bases. */
