@@ -84,21 +84,25 @@ describe('a GC round with concurrent creates', () => {
     }
   });
 
-  for (const [slow, state] of [
-    ['replica0', 'slow'],
-    ['replica1', 'slow'],
-    ['replica1', 'slow and full'],
+  for (const [slow, slownessMs, state] of [
+    ['replica0', 200, 'slow'],
+    ['replica0', 300, 'slow'],
+    ['replica0', 1_500, 'slow'],
+    ['replica1', 300, 'slow'],
+    ['replica1', 600, 'slow'],
+    ['replica1', 1_500, 'slow and full'],
   ] as const) {
-    it(`waits while the disk of ${slow} is ${state}, so that no create fails`, async () => {
+    it(`waits while the disk of ${slow} is ${state} (${slownessMs} ms), so that no create fails`, async () => {
       const cluster = await startWithThresholds();
       const before = cluster.gcThresholdOf('replica2', 7);
-      cluster.disk(slow).fileSystem.slownessMs = 1_500;
+      cluster.disk(slow).fileSystem.slownessMs = slownessMs;
       if (state === 'slow and full') cluster.disk(slow).fileSystem.spaceLevel = 'reserve-only';
       for (let group = 0; group < 60; group++) {
         let left = 1;
         assert.deepEqual((await createUntil(cluster, group, () => left-- === 0)).failures, []);
         await cluster.time.advance(500);
       }
+      assert.equal(cluster.gcThresholdOf('replica2', 7), before);
       cluster.disk(slow).fileSystem.slownessMs = 0;
       await cluster.time.until(() => cluster.gcThresholdOf('replica2', 7) > before, 120_000, 100);
     });

@@ -30,7 +30,7 @@ export const permanentFaults = {
   },
   'on a hung disk': (cluster, node) => cluster.disk(node).fileSystem.stall(),
   'on a slow disk': (cluster, node) => {
-    cluster.disk(node).fileSystem.slownessMs = cluster.random.pick([1_500, 4_000]);
+    cluster.disk(node).fileSystem.slownessMs = cluster.random.pick([300, 600, 1_500, 4_000]);
   },
   'without its journal': (cluster, node) =>
     cluster.disk(node).fileSystem.volume.remove(`${dataPath}/journal`),

@@ -37,7 +37,9 @@ const copyPollIntervalMs = 1_000;
 const retryEveryMs = 5_000;
 /** A round gives up after this long, so that other tokens need not wait for it. */
 const copyMsMax = 60 * 60 * 1_000;
-/** The longest that a round trip and a flush may take for a round to proceed. */
+/** The slowest flush with which a round proceeds. Creates may wait for about ten flushes. */
+const flushMsMax = 150;
+/** The same limit for a flush and a round trip together. */
 const stepMsMax = 700;
 /** How often a round may restart because of too many concurrent writes. */
 const attemptsMax = 3;
@@ -241,7 +243,12 @@ export class TombstoneGc {
       .reduce((left, right) => left.latest(right));
     if (tokens.tokens().every((token) => before.of(token) >= clock)) return 'raised';
     const open = { operation: 'gc-open', round, thresholds: before.toBytes() } as const;
-    if (!(await this.#open(replicas, open))) return 'blocked';
+    const end = { operation: 'gc-end', round } as const;
+    if (!(await this.#open(replicas, open))) {
+      // Replicas would otherwise track written keys until the next round.
+      await this.#broadcast(replicas, end);
+      return 'blocked';
+    }
     if (!(await this.#copyAll(replicas, tokens, round))) return 'blocked';
     const settle = { operation: 'gc-settle', round } as const;
     if ((await this.#broadcast(replicas, settle)) === undefined) return 'blocked';
@@ -253,7 +260,6 @@ export class TombstoneGc {
         ? this.#commit(replicas, round)
         : this.#commitWithoutVote(replicas, tokens, round);
     }
-    const end = { operation: 'gc-end', round } as const;
     if ((await this.#broadcast(replicas, end)) === undefined) {
       this.#interrupted = this.#interrupted.union(tokens);
     }
@@ -265,11 +271,13 @@ export class TombstoneGc {
    * cost once the round has closed.
    */
   async #open(replicas: readonly string[], request: ReplicaRequest): Promise<boolean> {
-    const { clock, logger } = this.#context;
+    const { clock, logger, replicas: directory } = this.#context;
     const beganMs = clock.monotonicMs();
     if ((await this.#broadcast(replicas, request)) === undefined) return false;
     const tookMs = Math.round(clock.monotonicMs() - beganMs);
-    if (tookMs <= stepMsMax || !hasWritableQuorum(this.#context.replicas, replicas)) return true;
+    const roundTripMs = Math.max(...replicas.map((node) => directory.distanceMs(node)));
+    const isFast = tookMs <= Math.min(roundTripMs + flushMsMax, stepMsMax);
+    if (isFast || !hasWritableQuorum(directory, replicas)) return true;
     logger.warn('tombstone GC postponed: a replica is slow', { replicas: replicas.join(), tookMs });
     return false;
   }
