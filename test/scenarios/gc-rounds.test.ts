@@ -108,6 +108,32 @@ describe('a GC round with concurrent creates', () => {
     });
   }
 
+  it('runs for a full replica whose disk is moderately slow', async () => {
+    const cluster = await startWithThresholds();
+    const before = cluster.gcThresholdOf('replica1', 7);
+    const { fileSystem } = cluster.disk('replica1');
+    fileSystem.slownessMs = 200;
+    fileSystem.spaceLevel = 'reserve-only';
+    await cluster.time.advance(30_000);
+    assert.ok(cluster.gcThresholdOf('replica1', 7) > before);
+  });
+
+  it('stops waiting for a dead leader once full disks have space again', async () => {
+    const cluster = await startWithThresholds(10);
+    const disks = holders.map((node) => cluster.disk(node).fileSystem);
+    for (const disk of disks) disk.spaceLevel = 'reserve-only';
+    await cluster.time.advance(10_000);
+    const isClosed = (node: string) => cluster.engine(node).parts.gcThresholds.isRoundPending(7);
+    await cluster.time.until(() => holders.every(isClosed), 120_000, 1);
+    cluster.kill('replica0');
+    await cluster.time.advance(4_000);
+    assert.ok(isClosed('replica1'));
+    for (const disk of disks) disk.spaceLevel = 'ample';
+    await cluster.time.advance(7_000);
+    let left = 5;
+    assert.deepEqual((await createUntil(cluster, 1, () => left-- === 0)).failures, []);
+  });
+
   for (const [victim, release] of [
     ['replica0'],
     ['replica1'],

@@ -69,8 +69,8 @@ const trackedKeysMax = 250_000;
 const waitMsMax = 500;
 /** How long a replica waits for the leader after closing its timestamp. */
 const leaderTimeoutMs = 3_000;
-/** The same wait while full disks block writes. It lets slow disks finish the remaining steps. */
-const fullDiskLeaderTimeoutMs = 30_000;
+/** The wait repeats while full disks block writes, so that slow disks can finish the round. */
+const leaderWaitsMax = 10;
 
 /**
  * A node's side of a tombstone GC round; TombstoneGc leads rounds and documents the protocol. Round
@@ -340,10 +340,7 @@ export class GcParticipant {
       };
     });
     clock.schedule(waitMsMax, () => round.endWait());
-    const isWritable = hasWritableQuorum(this.#context.replicas, this.#replicasOf(round));
-    clock.schedule(isWritable ? leaderTimeoutMs : fullDiskLeaderTimeoutMs, () =>
-      hasVote ? this.#forget(round) : void this.#resolveWithoutLeader(round),
-    );
+    this.#awaitLeader(round, hasVote, leaderWaitsMax);
     const tokens = round.tokens
       .tokens()
       .filter((token) => gcThresholds.closedTimestampOf(token) < round.clock);
@@ -359,6 +356,16 @@ export class GcParticipant {
     this.recovery.wake();
     await Promise.all([voted, closed]);
     return this.#rounds.get(round.id) === round;
+  }
+
+  #awaitLeader(round: Round, hasVote: boolean, waitsLeft: number): void {
+    const { clock, replicas } = this.#context;
+    clock.schedule(leaderTimeoutMs, () => {
+      if (waitsLeft > 1 && !hasWritableQuorum(replicas, this.#replicasOf(round)))
+        this.#awaitLeader(round, hasVote, waitsLeft - 1);
+      else if (hasVote) this.#forget(round);
+      else void this.#resolveWithoutLeader(round);
+    });
   }
 
   async #raise(round: Round): Promise<boolean> {
@@ -432,8 +439,8 @@ export class GcParticipant {
 }
 
 /**
- * Whether a majority of `nodes` has space for writes. If so, a slow GC round is abandoned, because it
- * delays creates. If not, creates fail anyway, and the round must finish to free space.
+ * Whether a majority of `nodes` is reachable and has disk space. If so, a slow GC round is abandoned,
+ * because it delays creates. Otherwise creates fail anyway, and the round may free the needed space.
  */
 export function hasWritableQuorum(directory: ReplicaDirectory, nodes: readonly string[]): boolean {
   const writable = nodes.filter((node) => directory.takesWrites(node));

@@ -37,9 +37,9 @@ const copyPollIntervalMs = 1_000;
 const retryEveryMs = 5_000;
 /** A round gives up after this long, so that other tokens need not wait for it. */
 const copyMsMax = 60 * 60 * 1_000;
-/** The slowest flush with which a round proceeds. Creates may wait for about ten flushes. */
-const flushMsMax = 150;
-/** The same limit for a flush and a round trip together. */
+/** The disk time that opening a round may take. It covers one or two fsyncs; creates wait for up to ten. */
+const diskMsMax = 150;
+/** The total time that opening a round may take, including the round trip. */
 const stepMsMax = 700;
 /** How often a round may restart because of too many concurrent writes. */
 const attemptsMax = 3;
@@ -268,7 +268,7 @@ export class TombstoneGc {
 
   /**
    * Opens a round, and gives it up if a replica is slow: creates wait for several steps of this
-   * cost once the round has closed.
+   * cost once the round has closed. Full disks relax the limits, because they need GC to recover.
    */
   async #open(replicas: readonly string[], request: ReplicaRequest): Promise<boolean> {
     const { clock, logger, replicas: directory } = this.#context;
@@ -276,8 +276,9 @@ export class TombstoneGc {
     if ((await this.#broadcast(replicas, request)) === undefined) return false;
     const tookMs = Math.round(clock.monotonicMs() - beganMs);
     const roundTripMs = Math.max(...replicas.map((node) => directory.distanceMs(node)));
-    const isFast = tookMs <= Math.min(roundTripMs + flushMsMax, stepMsMax);
-    if (isFast || !hasWritableQuorum(directory, replicas)) return true;
+    const isAnyFull = replicas.some((node) => !directory.takesWrites(node));
+    const limitMs = isAnyFull ? stepMsMax : Math.min(roundTripMs + diskMsMax, stepMsMax);
+    if (tookMs <= limitMs || !hasWritableQuorum(directory, replicas)) return true;
     logger.warn('tombstone GC postponed: a replica is slow', { replicas: replicas.join(), tookMs });
     return false;
   }
