@@ -52,7 +52,7 @@ export class SingleReplicaEngine implements EngineService {
         throw new QuorateError('DISK_FULL');
       },
     };
-    return { get: answer, put: answer, delete: answer, ...others } as Handlers;
+    return { get: answer, put: answer, delete: answer, expire: answer, ...others } as Handlers;
   }
 
   onHealth(): void {}
@@ -89,7 +89,12 @@ export class SingleReplicaEngine implements EngineService {
     if (request.kind === 'get') {
       return { record: this.records.get(at), expireTimeMs: undefined, explanation };
     }
-    if (request.kind === 'expire') throw new Error('this engine has no TTLs');
+    if (request.kind === 'expire') {
+      // This engine stores no TTLs, so it only reports whether the key exists.
+      const record = this.records.get(at);
+      if (record?.value !== undefined) return { isApplied: true, record, explanation };
+      return { isApplied: false, current: { record, expireTimeMs: undefined, explanation } };
+    }
     const version = { clock: ++this.#writes, node: this.node };
     if (!('change' in request)) {
       this.records.set(at, { version, value: request.value });

@@ -86,7 +86,11 @@ it('no request causes an internal error', async () => {
     some: ['Content-Type: application/connect+proto'],
     body: '\0\0\0\0\u0002{}',
   };
-  await fc.assert(property, { numRuns: 300, examples: [[malformedReflection]] });
+  const routes = methods.flatMap((method) =>
+    paths.map((path) => ({ method, path, some: [], body: '' })),
+  );
+  const examples = [malformedReflection, ...routes].map((example): [typeof example] => [example]);
+  await fc.assert(property, { numRuns: examples.length + 300, examples });
 });
 
 it('an incomplete request does not block other clients', async () => {
