@@ -23,6 +23,7 @@ export const rarePaths = [
   'import: batch leaves a proposal unfinished',
   'import: record is stored',
   'import: record is stored as new',
+  'import: version is raised to the GC threshold',
   'lock: handed to the next waiter',
   'lock: retry takes over a ticket',
   'rebuild: skips a lost source',

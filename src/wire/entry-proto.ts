@@ -49,7 +49,7 @@ function keyedBytes({
   return recordBytes(key, record) * (record?.value?.kind === 'json' ? jsonGrowth : 1);
 }
 
-export function entryToWire({ key, record }: KeyedRecord, ring: Ring): Entry {
+export function entryToWire({ key, record }: KeyedRecord, ring: Ring, clusterId?: string): Entry {
   const isTombstone = record.value === undefined || record.value.isDropped === true;
   return {
     keyForm: keyToWire(key),
@@ -59,6 +59,7 @@ export function entryToWire({ key, record }: KeyedRecord, ring: Ring): Entry {
     writeTime: writeTimeToWire(record),
     expireTime: timestampToWire(record.value?.expireTimeMs),
     token: ring.partitioner.tokenOf(key),
+    clusterId,
   };
 }
 

@@ -447,7 +447,15 @@ export interface NodeHealth {
     | NodeHealth_DiskUse
     | undefined;
   /** Why the node's storage is unhealthy: "stalled", "slow" or "replaced". Unset if it is healthy. */
-  storageProblem?: string | undefined;
+  storageProblem?:
+    | string
+    | undefined;
+  /** How many milliseconds tombstone GC has been blocked on this node; unset unless it is overdue. */
+  gcOverdueMs?:
+    | number
+    | undefined;
+  /** The cause of overdue GC, and the remedy. */
+  gcProblem?: string | undefined;
 }
 
 /** A kind of request that is failing. */
@@ -562,7 +570,14 @@ export interface Entry {
    * Expiry time, by the clock of the write's coordinator; unset if the value has no TTL. Some time
    * after expiry a node discards the value, and later the rest of the record.
    */
-  expireTime: Timestamp | undefined;
+  expireTime:
+    | Timestamp
+    | undefined;
+  /**
+   * In an export, the ID of the exporting cluster. An import stores another cluster's record even if
+   * it is older than the tombstone GC threshold, and then raises its version to that threshold.
+   */
+  clusterId?: string | undefined;
 }
 
 /** Takes no parameters. */
@@ -651,7 +666,7 @@ export interface ExportEntriesResponse {
 export interface ImportEntriesRequest {
   /**
    * The records, up to about 4 MiB in total. The import uses each record's key, version, expiry
-   * time, and value or tombstone flag, and derives the other fields.
+   * time, cluster ID, and value or tombstone flag, and derives the other fields.
    */
   entries: Entry[];
   /**
@@ -664,13 +679,18 @@ export interface ImportEntriesRequest {
   overwrite: boolean;
   /** With `as_new`, reports each record's outcome without storing anything. */
   dryRun: boolean;
+  /** Treats every record as another cluster's, whatever its `cluster_id`. */
+  foreign?: boolean | undefined;
 }
 
 /** The result of an import. */
 export interface ImportEntriesResponse {
   /** One for each record, in the order of the request. */
   outcomes: ImportEntriesResponse_Outcome[];
-  /** Set if the import cannot make this cluster's fencing tokens exceed those of the exporting one. */
+  /**
+   * Set if the import cannot make this cluster's fencing tokens exceed those of the exporting one,
+   * or has stored records from before the GC threshold. Each warning is one line.
+   */
   warning?: string | undefined;
 }
 
@@ -683,8 +703,8 @@ export const ImportEntriesResponse_Outcome = {
   /** AHEAD_OF_CLOCK - Rejected: the record's version is more than 500 ms ahead of the node's clock. */
   AHEAD_OF_CLOCK: 2,
   /**
-   * BELOW_FLOOR - Rejected: the record is older than the tombstone GC threshold ("floor"), so storing it could
-   * resurrect a deleted key.
+   * BELOW_FLOOR - Rejected: the record is older than the tombstone GC threshold ("floor") and may be from this
+   * cluster, so storing it could resurrect a deleted key.
    */
   BELOW_FLOOR: 3,
   /** KEPT - Skipped: the key has a newer value or tombstone or, with `as_new`, any value. */
@@ -2318,7 +2338,15 @@ export const NodeDescription: MessageFns<NodeDescription> = {
 };
 
 function createBaseNodeHealth(): NodeHealth {
-  return { failing: [], uptimeMs: 0, versionLeadMs: 0, disk: undefined, storageProblem: undefined };
+  return {
+    failing: [],
+    uptimeMs: 0,
+    versionLeadMs: 0,
+    disk: undefined,
+    storageProblem: undefined,
+    gcOverdueMs: undefined,
+    gcProblem: undefined,
+  };
 }
 
 export const NodeHealth: MessageFns<NodeHealth> = {
@@ -2337,6 +2365,12 @@ export const NodeHealth: MessageFns<NodeHealth> = {
     }
     if (message.storageProblem !== undefined) {
       writer.uint32(42).string(message.storageProblem);
+    }
+    if (message.gcOverdueMs !== undefined) {
+      writer.uint32(49).double(message.gcOverdueMs);
+    }
+    if (message.gcProblem !== undefined) {
+      writer.uint32(58).string(message.gcProblem);
     }
     return writer;
   },
@@ -2394,6 +2428,22 @@ export const NodeHealth: MessageFns<NodeHealth> = {
             message.storageProblem = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.gcOverdueMs = reader.double();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.gcProblem = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2418,6 +2468,8 @@ export const NodeHealth: MessageFns<NodeHealth> = {
       ? NodeHealth_DiskUse.fromPartial(object.disk)
       : undefined;
     message.storageProblem = object.storageProblem ?? undefined;
+    message.gcOverdueMs = object.gcOverdueMs ?? undefined;
+    message.gcProblem = object.gcProblem ?? undefined;
     return message;
   },
 };
@@ -2900,6 +2952,7 @@ function createBaseEntry(): Entry {
     writeTime: undefined,
     token: undefined,
     expireTime: undefined,
+    clusterId: undefined,
   };
 }
 
@@ -2944,6 +2997,9 @@ export const Entry: MessageFns<Entry> = {
     }
     if (message.expireTime !== undefined) {
       Timestamp.encode(message.expireTime, writer.uint32(90).fork()).join();
+    }
+    if (message.clusterId !== undefined) {
+      writer.uint32(106).string(message.clusterId);
     }
     return writer;
   },
@@ -3057,6 +3113,14 @@ export const Entry: MessageFns<Entry> = {
             message.expireTime = Timestamp.decode(reader, reader.uint32());
             continue;
           }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3129,6 +3193,7 @@ export const Entry: MessageFns<Entry> = {
     message.expireTime = (object.expireTime !== undefined && object.expireTime !== null)
       ? Timestamp.fromPartial(object.expireTime)
       : undefined;
+    message.clusterId = object.clusterId ?? undefined;
     return message;
   },
 };
@@ -3763,7 +3828,7 @@ export const ExportEntriesResponse: MessageFns<ExportEntriesResponse> = {
 };
 
 function createBaseImportEntriesRequest(): ImportEntriesRequest {
-  return { entries: [], asNew: false, overwrite: false, dryRun: false };
+  return { entries: [], asNew: false, overwrite: false, dryRun: false, foreign: undefined };
 }
 
 export const ImportEntriesRequest: MessageFns<ImportEntriesRequest> = {
@@ -3779,6 +3844,9 @@ export const ImportEntriesRequest: MessageFns<ImportEntriesRequest> = {
     }
     if (message.dryRun !== false) {
       writer.uint32(32).bool(message.dryRun);
+    }
+    if (message.foreign !== undefined) {
+      writer.uint32(40).bool(message.foreign);
     }
     return writer;
   },
@@ -3828,6 +3896,14 @@ export const ImportEntriesRequest: MessageFns<ImportEntriesRequest> = {
             message.dryRun = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.foreign = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3849,6 +3925,7 @@ export const ImportEntriesRequest: MessageFns<ImportEntriesRequest> = {
     message.asNew = object.asNew ?? false;
     message.overwrite = object.overwrite ?? false;
     message.dryRun = object.dryRun ?? false;
+    message.foreign = object.foreign ?? undefined;
     return message;
   },
 };

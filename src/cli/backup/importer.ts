@@ -52,7 +52,7 @@ export class Importer {
   #failure: QuorateError | undefined;
   /** The line of the latest item. More records may follow on the same line. */
   #line = 1;
-  #hasWarned = false;
+  readonly #warnings = new Set<string>();
 
   constructor(components: ImporterComponents, mode: ImportMode) {
     this.#components = components;
@@ -163,7 +163,7 @@ export class Importer {
 
   async #store(records: readonly ImportRecord[], asNew: boolean): Promise<void> {
     const { client, clock, report } = this.#components;
-    const { overwrite, dryRun } = this.#mode;
+    const { overwrite, dryRun, foreign } = this.#mode;
     const entries = records.map(({ entry }) => entry);
     const endMs = clock.monotonicMs() + retryMsMax;
     for (;;) {
@@ -171,7 +171,7 @@ export class Importer {
       try {
         const outcomes = await client.importEntries(
           entries,
-          { asNew, overwrite, dryRun },
+          { asNew, overwrite, dryRun, ...(foreign && { foreign }) },
           (warning) => this.#warnOnce(warning),
         );
         this.#batchSize.addSuccess(records.length, clock.monotonicMs() - startMs);
@@ -190,8 +190,8 @@ export class Importer {
   }
 
   #warnOnce(warning: string): void {
-    if (!this.#hasWarned) this.#components.say(`warning: ${warning}`);
-    this.#hasWarned = true;
+    if (!this.#warnings.has(warning)) this.#components.say(`warning: ${warning}`);
+    this.#warnings.add(warning);
   }
 
   /** A node rejects a whole batch for one invalid record: finds that record and stores the others. */

@@ -26,6 +26,9 @@ export const importCommand = defineCommand({
     asNew: toggle("ignore an export's versions, to restore deleted keys or load edited records"),
     overwrite: toggle('for new writes: also replace existing values'),
     dryRun: toggle('for new writes: only count, without writing anything'),
+    foreign: toggle(
+      'the export is from another cluster; needed only for files from 0.3.0 or earlier',
+    ),
     verify: toggle('only check the file; needs no cluster'),
     ...inputFlags,
   },
@@ -72,6 +75,7 @@ export const importCommand = defineCommand({
         isNew ? report.writtenRows(args.dryRun) : report.restoredRows(),
       );
       if (!args.asNew && report.counts.kept > 0) say(isNew ? existingKept : newerKept);
+      if (report.counts['older-than-deletes'] > 0) say(possiblyDeleted);
       return importer.problem ?? report.exitCode;
     });
   },
@@ -80,6 +84,9 @@ export const importCommand = defineCommand({
 const existingKept = 'quorate: some keys already have a value; --overwrite replaces it';
 const newerKept =
   'quorate: some keys have a newer value or tombstone, which was kept; --as-new brings back deleted values';
+
+const possiblyDeleted =
+  'quorate: this cluster may have deleted the skipped keys; --as-new brings them back, and --foreign imports a file that is from another cluster';
 
 interface Job {
   readonly clock: Clock;

@@ -81,6 +81,8 @@ export interface ImportMode {
   readonly overwrite: boolean;
   /** With `asNew`: only reports what would happen. */
   readonly dryRun: boolean;
+  /** Treats every record as another cluster's, so that it is stored even below the GC threshold. */
+  readonly foreign?: boolean | undefined;
 }
 
 const listTimeoutMsDefault = 30_000;
@@ -317,7 +319,7 @@ export class NodeClient {
   ): Promise<readonly ImportOutcome[]> {
     const request = { ...mode, entries: entries.map(importedEntry) };
     const { outcomes, warning } = await this.#call(methods.importEntries, request, importTimeoutMs);
-    if (warning !== undefined) onWarning?.(warning);
+    for (const line of warning?.split('\n') ?? []) onWarning?.(line);
     return outcomes.map((outcome) => importOutcomes[outcome] ?? 'ahead-of-clock');
   }
 

@@ -143,16 +143,19 @@ export function toListedResult(
 /** A stored record and its key. A tombstone has no value. */
 export interface EntryResult extends ListedResult {
   readonly token: number;
+  /** In an export, the ID of the exporting cluster. */
+  readonly clusterId?: string | undefined;
 }
 
 export function toEntryResult(entry: Entry): EntryResult {
-  return { ...toListedResult(entry), token: entry.token ?? 0 };
+  const { token = 0, clusterId } = entry;
+  return { ...toListedResult(entry), token, ...(clusterId && { clusterId }) };
 }
 
 /** A record to import. A tombstone has no value. */
 export type ImportedEntry = Pick<
   EntryResult,
-  'key' | 'value' | 'version' | 'writeTimeMs' | 'expireTimeMs'
+  'key' | 'value' | 'version' | 'writeTimeMs' | 'expireTimeMs' | 'clusterId'
 >;
 
 export function importedEntry(entry: ImportedEntry): Entry {
@@ -165,6 +168,7 @@ export function importedEntry(entry: ImportedEntry): Entry {
     writeTime: timestampToWire(writeTimeMs),
     expireTime: timestampToWire(expireTimeMs),
     token: undefined,
+    clusterId: entry.clusterId,
   };
 }
 

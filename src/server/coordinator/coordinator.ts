@@ -25,6 +25,7 @@ import { raiseAttempt } from '../protocol/version-baseline.ts';
 import { AdmissionControl } from './admission-control.ts';
 import { type BatchResult, BatchWriter, noResult } from './batch/batch-writer.ts';
 import { probeEmptyRange } from './batch/probe-empty-range.ts';
+import { readGcThresholds } from './batch/read-gc-thresholds.ts';
 import { acceptorsOf } from './cas/acceptor-group.ts';
 import { CasScheduler } from './cas/cas-scheduler.ts';
 import { expire } from './cas/expire.ts';
@@ -169,6 +170,11 @@ export class Coordinator {
   /** See {@link probeEmptyRange}. */
   probeEmptyRange(range: KeyRange, timeoutMs: number): Promise<GcThresholds | undefined> {
     return probeEmptyRange(this.#context, range, timeoutMs);
+  }
+
+  /** See {@link readGcThresholds}. */
+  readGcThresholds(timeoutMs: number): Promise<GcThresholds> {
+    return readGcThresholds(this.#context, timeoutMs);
   }
 
   /** Writes part of an import; see {@link BatchWriter}. Does nothing if the cluster is degraded. */

@@ -42,7 +42,8 @@ import type { AddressBook } from './address-book.ts';
 import { knownBacklog } from './backlogs.ts';
 import { exportEntries } from './export-handler.ts';
 import type { HealthMonitor } from './health-monitor.ts';
-import { type ImportComponents, importEntries } from './import-handler.ts';
+import type { ImportComponents } from './import-batch.ts';
+import { importEntries } from './import-handler.ts';
 import { ImportQuota } from './import-quota.ts';
 import { RecordScans, withLazyEntries } from './record-scans.ts';
 import { blockingNodes, type RingComponents, ringHandlers } from './ring-handlers.ts';
@@ -94,9 +95,9 @@ export function clusterHandlers(
     listEntries: (request) => scans.run(listEntries(components, request)),
     listHints: () => listHints(components),
     dropHints: (request) => dropHints(components, request),
-    exportEntries: (request) => scans.run(exportEntries(components, request)),
+    exportEntries: (request) => scans.run(exportEntries(components, request, options.clusterId())),
     importEntries: (request, context) =>
-      imports.run(request, () => importEntries(components, request, context)),
+      imports.run(request, () => importEntries(components, request, context, options.clusterId())),
     snapshot: (request) => snapshot(components, request),
     ...ringHandlers(components, options),
   };

@@ -18,12 +18,15 @@ interface ExportComponents {
 export async function* exportEntries(
   { ring, coordinator }: ExportComponents,
   { keyForm }: ExportEntriesRequest,
+  clusterId?: string,
 ): AsyncIterable<ExportEntriesResponse> {
   const start = keyForm === undefined ? new Uint8Array() : keyAfter(keyFromWire(keyForm));
   for await (const records of coordinator.records({ start, end: undefined })) {
     for (let remaining = records; remaining.length > 0; ) {
       const sent = firstMessageOf(remaining);
-      yield withLazyEntries({}, () => sent.map((keyed) => entryToWire(keyed, ring.current)));
+      yield withLazyEntries({}, () =>
+        sent.map((keyed) => entryToWire(keyed, ring.current, clusterId)),
+      );
       remaining = remaining.slice(sent.length);
     }
   }

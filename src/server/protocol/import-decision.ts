@@ -2,8 +2,18 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { murmur3 } from '../../model/murmur3.ts';
 import { importedPrefix } from '../../model/node-names.ts';
-import { clockToMs, compareVersions, isThresholdVersion, laterClock } from '../../model/version.ts';
+import {
+  clockToMs,
+  compareVersions,
+  isThresholdVersion,
+  laterClock,
+  type Version,
+} from '../../model/version.ts';
 import { madeAt, type Value, type VersionedValue } from '../../model/versioned-value.ts';
+
+const raisedPrefix = `${importedPrefix}at.`;
+const raisedNode = /^imported\.at\.([0-9a-f]{16})\.(.+)$/;
+const nodeLengthMax = 63;
 
 export type ImportDecision =
   /** The record is newer than anything that the cluster holds for the key. */
@@ -27,10 +37,13 @@ export function decideImport(
     return exported.origin === undefined ? 'present' : 'superseded';
   }
   const { version } = asPlainRecord(exported);
-  const order = compareVersions(version, current.version);
-  if (order === 0) return 'present';
+  const order = compareOriginals(version, current.version);
+  if (order === 0) {
+    const isEdited = exported.origin === undefined && !isSameValue(exported.value, current.value);
+    return isEdited ? 'conflict' : 'present';
+  }
   // A conditional version has the clock of the start of its chain, so its write time decides.
-  if (order > 0 && (current.origin === undefined || version.clock > madeAt(current)))
+  if (order > 0 && (current.origin === undefined || originalOf(version).clock > madeAt(current)))
     return 'write';
   return isThresholdVersion(current.version) ? 'collected' : 'superseded';
 }
@@ -48,6 +61,46 @@ export function asPlainRecord(record: VersionedValue): VersionedValue {
   const hash = (murmur3(Buffer.from(content ?? '')) >>> 0).toString(16);
   const node = `${importedPrefix}${position.length.toString(16)}${position}.${hash}`;
   return { version: { clock: laterClock(madeAt(record), version.clock + 1n), node }, value };
+}
+
+/**
+ * Gives a plain record the lowest version that replaces `current` and is not below the GC threshold.
+ * Every put since the threshold therefore still wins. The node name holds the original version, as in
+ * `imported.at.01a28332561d0000.db1`, so that repeated imports and several exports keep their order.
+ */
+export function withStorableVersion(
+  record: VersionedValue,
+  current: Version | undefined,
+  threshold: bigint,
+): VersionedValue {
+  if (record.version.clock >= threshold && compareVersions(record.version, current) > 0)
+    return record;
+  const node = raisedNodeOf(record.version);
+  const clock = laterClock(threshold, current?.clock ?? 0n);
+  const isNewer = compareVersions({ clock, node }, current) > 0;
+  return { version: { clock: isNewer ? clock : clock + 1n, node }, value: record.value };
+}
+
+function raisedNodeOf(version: Version): string {
+  const { clock, node } = originalOf(version);
+  const name = `${raisedPrefix}${clock.toString(16).padStart(16, '0')}.${node}`;
+  if (name.length <= nodeLengthMax) return name;
+  const hash = (murmur3(Buffer.from(node)) >>> 0).toString(16);
+  return name.slice(0, nodeLengthMax - hash.length) + hash;
+}
+
+/** The version that a record had before {@link withStorableVersion}. */
+function originalOf(version: Version): Version {
+  const [, clock, node] = (version.number === undefined && raisedNode.exec(version.node)) || [];
+  return node === undefined ? version : { clock: BigInt(`0x${clock}`), node };
+}
+
+function compareOriginals(left: Version, right: Version): number {
+  if (isThresholdVersion(right)) return compareVersions(left, right);
+  const [first, second] = [originalOf(left), originalOf(right)];
+  // A long node name is shortened when its version is raised.
+  const isSameRoot = first.clock === second.clock && raisedNodeOf(left) === raisedNodeOf(right);
+  return isSameRoot && right.number === undefined ? 0 : compareVersions(first, second);
 }
 
 /** Whether two values are equal. An expired value whose bytes were dropped matches any bytes. */

@@ -5,9 +5,13 @@
  * number of records and the sum of their checksums. There is no header or trailer line, so earlier
  * releases can import the file, and it stays valid when sorted or concatenated with another export.
  * The export of an empty cluster is one line with only `format` and `total`.
+ *
+ * `cluster` is the exporting cluster's ID, a dot and a hash of that ID. It has its own hash because
+ * releases up to 0.3.0 verify `checksum` without it.
  */
 import { hash } from 'node:crypto';
 import type { EntryResult } from '../../../client/transport/responses.ts';
+import { murmur3 } from '../../../model/murmur3.ts';
 import { entryFields, type Fields } from '../../framework/entry-line.ts';
 import { countOf } from '../../framework/progress-line.ts';
 
@@ -36,12 +40,24 @@ export function hasChecksum(fields: Fields): boolean {
 
 /** Whether a record differs from what was exported. */
 export function isEdited(fields: Fields): boolean {
+  if (hasChecksum(fields) && 'cluster' in fields && clusterIdOf(fields) === undefined) return true;
   try {
     return hasChecksum(fields) && fields['checksum'] !== checksumOf(fields);
   } catch {
     // A field is nested too deeply to serialize.
     return true;
   }
+}
+
+/** The ID of the cluster that exported a record; `undefined` if it is missing or corrupt. */
+export function clusterIdOf({ cluster }: Fields): string | undefined {
+  if (typeof cluster !== 'string') return undefined;
+  const [clusterId = ''] = cluster.split('.');
+  return formatCluster(clusterId) === cluster ? clusterId : undefined;
+}
+
+function formatCluster(clusterId: string): string {
+  return `${clusterId}.${(murmur3(Buffer.from(clusterId)) >>> 0).toString(16)}`;
 }
 
 function checksumOf(fields: Fields): string {
@@ -88,7 +104,8 @@ export class ExportTotals {
 
   /** Formats and counts a record. */
   formatLine(entry: EntryResult): string {
-    const unsigned = { ...entryFields(entry), format: exportFormat };
+    const cluster = entry.clusterId ? formatCluster(entry.clusterId) : undefined;
+    const unsigned = { ...entryFields(entry), cluster, format: exportFormat };
     const fields = { ...unsigned, checksum: checksumOf(unsigned) };
     this.add(fields);
     return JSON.stringify(fields);

@@ -6,7 +6,13 @@ import type { ImportedEntry, PlainValue } from '../../../client/transport/respon
 import { hasTooManyElements } from '../../../model/json-weight.ts';
 import { entryFromFields, type Fields } from '../../framework/entry-line.ts';
 import { expiryFields, normalizeName, readExpiry } from './expiry.ts';
-import { coveredFields, exportFormat, hasChecksum, isEdited } from './export-format.ts';
+import {
+  clusterIdOf,
+  coveredFields,
+  exportFormat,
+  hasChecksum,
+  isEdited,
+} from './export-format.ts';
 import {
   newEntry,
   notUtf8,
@@ -26,6 +32,7 @@ export const quorateFields: readonly string[] = [
   ...coveredFields,
   'checksum',
   'total',
+  'cluster',
   'found',
   'explanation',
 ];
@@ -137,7 +144,7 @@ function readExported(
   if (!hasChecksum(fields) && version !== noVersion) {
     context.warn('records without checksums cannot be checked for edits or truncation');
   }
-  if (!isEdited(fields)) return entry;
+  if (!isEdited(fields)) return withClusterId(entry, clusterIdOf(fields));
   if (!context.acceptsEdits) {
     return 'its checksum does not match (import edited records with --as-new --overwrite)';
   }
@@ -146,6 +153,10 @@ function readExported(
     'edits',
   );
   return entry;
+}
+
+function withClusterId(entry: ImportedEntry, clusterId: string | undefined): ImportedEntry {
+  return clusterId === undefined ? entry : { clusterId, ...entry };
 }
 
 function readPair(fields: Fields, source: JsonText, context: ReadContext): ImportedEntry | string {

@@ -1,0 +1,138 @@
+/** Writes the records of one import request, in bulk where possible, and tracks their outcomes. */
+
+import {
+  type ImportEntriesRequest,
+  ImportEntriesResponse_Outcome as Outcome,
+} from '../../../generated/quorate/v1/cluster.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
+import { Semaphore } from '../../base/semaphore.ts';
+import type { ReadRequest } from '../../model/request.ts';
+import type { RingView } from '../../model/ring.ts';
+import { type KeyedRecord, recordBytes } from '../../model/versioned-value.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { firstMessageOf } from '../../wire/entry-proto.ts';
+import type { BatchResult, BatchWriter, SentProposal } from '../coordinator/batch/batch-writer.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { HybridClock } from '../protocol/hybrid-clock.ts';
+
+export interface ImportComponents {
+  readonly clock: Clock;
+  readonly hybridClock: Pick<HybridClock, 'timeAt'>;
+  readonly coordinator: Pick<
+    Coordinator,
+    'get' | 'probeEmptyRange' | 'readGcThresholds' | 'write' | 'writeBatch' | 'writeIf'
+  >;
+  readonly ring: RingView;
+}
+
+export interface Batch extends ImportComponents {
+  readonly request: ImportEntriesRequest;
+  readonly deadlineMs: number;
+}
+
+/** The progress of a batch. */
+interface Progress {
+  /** By position; unset until a record is done. */
+  readonly outcomes: (Outcome | undefined)[];
+  /** By position, the proposal of a bulk write that may have created the key. */
+  readonly proposed: (SentProposal | undefined)[];
+  mayHaveApplied: boolean;
+}
+
+/** A record that is to be written, with its position in the batch. */
+interface Pending extends KeyedRecord {
+  readonly index: number;
+}
+
+/** Starting thousands of operations at once would block the event loop and delay heartbeats. */
+const recordsInFlightMax = 256;
+const bulkRecordsMax = 1_024;
+
+export function progressOf(outcomes: (Outcome | undefined)[]): Progress {
+  return { outcomes, proposed: [], mayHaveApplied: false };
+}
+
+export function pendingOf(
+  records: readonly KeyedRecord[],
+  { outcomes }: Progress,
+): readonly Pending[] {
+  const pending: Pending[] = [];
+  for (const [index, { key, record }] of records.entries()) {
+    if (outcomes[index] === undefined) pending.push({ index, key, record });
+  }
+  return pending;
+}
+
+export async function writeInBulk(
+  batch: Batch,
+  pending: readonly Pending[],
+  progress: Progress,
+  write: (writer: BatchWriter, part: readonly Pending[]) => Promise<BatchResult>,
+): Promise<void> {
+  // Most of the time must remain for the records that are written one by one.
+  const endMs = batch.clock.monotonicMs() + timeLeftMs(batch) / 3;
+  for (let start = 0; start < pending.length && batch.clock.monotonicMs() < endMs; ) {
+    const part = firstMessageOf(pending.slice(start, start + bulkRecordsMax));
+    start += part.length;
+    const bytes = part.reduce((sum, { key, record }) => sum + recordBytes(key, record), 0);
+    const limits = { bytes, timeoutMs: endMs - batch.clock.monotonicMs() };
+    const result = await batch.coordinator.writeBatch(limits, (writer) => write(writer, part));
+    progress.mayHaveApplied ||= result.mayHaveApplied;
+    if (result.isStored.length > 0) reached('import: batch is stored');
+    for (const [position, { index }] of part.entries()) {
+      if (result.isStored[position]) progress.outcomes[index] = Outcome.STORED;
+      else progress.proposed[index] = result.proposed?.[position];
+    }
+  }
+}
+
+/** Runs a task for each record, a window at a time. After a failure, no further task starts. */
+export function windowed<Item, Result>(
+  records: readonly Item[],
+  task: (record: Item) => Promise<Result>,
+): readonly Promise<Result>[] {
+  const window = new Semaphore(recordsInFlightMax);
+  let failure: QuorateError | undefined;
+  const run = async (record: Item): Promise<Result> => {
+    if (failure !== undefined) throw failure;
+    try {
+      return await task(record);
+    } catch (error: unknown) {
+      failure ??= QuorateError.from(error);
+      throw error;
+    }
+  };
+  return records.map((record) => window.run(() => run(record)));
+}
+
+/** Waits for every write, so that an error can say whether any record may have been stored. */
+export async function writeRemaining(
+  pending: readonly Pending[],
+  progress: Progress,
+  write: (keyed: Pending) => Promise<Outcome>,
+): Promise<Outcome[]> {
+  const { outcomes } = progress;
+  const remaining = pending.filter(({ index }) => outcomes[index] === undefined);
+  const writes = windowed(remaining, async (keyed) => {
+    outcomes[keyed.index] = await write(keyed);
+  });
+  const errors = (await Promise.allSettled(writes)).flatMap((result) =>
+    result.status === 'rejected' ? QuorateError.from(result.reason) : [],
+  );
+  const [first] = errors;
+  if (first === undefined) return outcomes.map((outcome) => outcome ?? Outcome.UNSPECIFIED);
+  const mayHaveApplied =
+    progress.mayHaveApplied ||
+    outcomes.includes(Outcome.STORED) ||
+    errors.some((error) => error.mayHaveApplied);
+  throw new QuorateError(first.code, { ...first.details, mayHaveApplied }, first.message);
+}
+
+export function quorumRequest(batch: Batch, key: Uint8Array): ReadRequest {
+  return { key, level: 'QUORUM', isExplained: false, timeoutMs: timeLeftMs(batch) };
+}
+
+export function timeLeftMs({ clock, deadlineMs }: Batch): number {
+  return Math.max(1, deadlineMs - clock.monotonicMs());
+}

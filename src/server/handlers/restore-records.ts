@@ -1,0 +1,202 @@
+/**
+ * Imports records under their own versions. A batch is compared with the cluster before any of it is
+ * written, so an edited record cannot attach a second value to an existing version.
+ *
+ * Replicas refuse versions below the GC threshold. Such a record is skipped if it may be from this
+ * cluster, whose purged tombstones may have deleted it. Another cluster's record is stored at the
+ * threshold instead, so that GC cannot make a restore incomplete.
+ */
+
+import {
+  type ImportEntriesResponse,
+  ImportEntriesResponse_Outcome as Outcome,
+} from '../../../generated/quorate/v1/cluster.ts';
+import { bytesToMapKey, compareBytes, keyAfter } from '../../base/bytes.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
+import { formatVersion, laterClock, thresholdVersion } from '../../model/version.ts';
+import {
+  type KeyedRecord,
+  madeAt,
+  thresholdTombstone,
+  type VersionedValue,
+} from '../../model/versioned-value.ts';
+import { formatKey } from '../config/key-spelling.ts';
+import { refusalDetails } from '../coordinator/quorum/write-core.ts';
+import { type GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
+import { isTooFarAhead } from '../protocol/hybrid-clock.ts';
+import {
+  asPlainRecord,
+  decideImport,
+  type ImportDecision,
+  withStorableVersion,
+} from '../protocol/import-decision.ts';
+import {
+  type Batch,
+  pendingOf,
+  progressOf,
+  quorumRequest,
+  timeLeftMs,
+  windowed,
+  writeInBulk,
+  writeRemaining,
+} from './import-batch.ts';
+
+interface ExportedRecord extends KeyedRecord {
+  /** Whether another cluster exported the record. */
+  readonly isForeign: boolean;
+}
+
+interface PlannedRecord extends KeyedRecord {
+  readonly decision: ImportDecision | 'ahead';
+  /** The record in the form in which it is written. */
+  readonly stored: VersionedValue;
+  readonly isRaised: boolean;
+}
+
+const outcomesByDecision: Partial<Record<PlannedRecord['decision'], Outcome>> = {
+  ahead: Outcome.AHEAD_OF_CLOCK,
+  collected: Outcome.BELOW_FLOOR,
+  superseded: Outcome.KEPT,
+  present: Outcome.STORED,
+};
+
+const lowTokensWarning =
+  'some records are newer than this cluster, so its fencing tokens may be lower than those of the exporting one; to raise them before admitting clients, run `quorate snapshot` on every node and start the snapshots with --restore (see "Promote a standby" in docs/backup.md)';
+const raisedWarning =
+  "some records of the other cluster are older than this cluster's GC threshold and were stored under newer versions; if this cluster had deleted such a key before that threshold, the key exists again";
+
+/** @param hasRepeats whether a key occurs more than once. */
+export async function restoreRecords(
+  batch: Batch,
+  records: readonly ExportedRecord[],
+  hasRepeats: boolean,
+): Promise<ImportEntriesResponse> {
+  const warnings = new Set<string>();
+  const store = async (thresholds: GcThresholds): Promise<Outcome[]> => {
+    const planned = await plan(batch, records, thresholds);
+    rejectConflicts(
+      hasRepeats ? planned : planned.filter(({ decision }) => decision === 'conflict'),
+    );
+    for (const { decision, isRaised, record } of planned) {
+      if (decision !== 'write') continue;
+      if (madeAt(record) > batch.ring.current.versionBaseline) warnings.add(lowTokensWarning);
+      if (isRaised) warnings.add(raisedWarning);
+    }
+    return write(batch, planned);
+  };
+  const isRefused = (outcome: Outcome, index: number): boolean =>
+    outcome === Outcome.BELOW_FLOOR && records[index]?.isForeign === true;
+  let outcomes = await store(noThresholds);
+  try {
+    // Reading a key that has a record does not reveal the threshold, and a GC round may have raised it.
+    while (outcomes.some(isRefused)) {
+      if (batch.clock.monotonicMs() >= batch.deadlineMs) throw new QuorateError('WRITE_TIMEOUT');
+      outcomes = await store(await batch.coordinator.readGcThresholds(timeLeftMs(batch) / 8));
+    }
+  } catch (error: unknown) {
+    const { code, details, message } = QuorateError.from(error);
+    throw new QuorateError(code, { ...details, mayHaveApplied: true }, message);
+  }
+  return warnings.size === 0 ? { outcomes } : { outcomes, warning: [...warnings].join('\n') };
+}
+
+async function write(batch: Batch, planned: readonly PlannedRecord[]): Promise<Outcome[]> {
+  const progress = progressOf(planned.map(({ decision }) => outcomesByDecision[decision]));
+  const pending = pendingOf(
+    planned.map(({ key, stored }) => ({ key, record: stored })),
+    progress,
+  );
+  await writeInBulk(batch, pending, progress, (writer, part) => writer.store(part));
+  return writeRemaining(pending, progress, (keyed) => restore(batch, keyed));
+}
+
+/** @param known lower bounds on the GC thresholds, from before any key is read. */
+async function plan(
+  batch: Batch,
+  records: readonly ExportedRecord[],
+  known: GcThresholds,
+): Promise<readonly PlannedRecord[]> {
+  const thresholds = await thresholdsIfEmpty(batch, records);
+  const { partitioner } = batch.ring.current;
+  const timeMs = batch.hybridClock.timeAt(batch.clock.realtimeMs());
+  const decide = (
+    { key, record, isForeign }: ExportedRecord,
+    current: VersionedValue | undefined,
+  ): PlannedRecord => {
+    // Such a version would block writes to the key until the clocks catch up.
+    const isAhead = isTooFarAhead(laterClock(madeAt(record), record.version.clock), timeMs);
+    const found = isAhead ? 'ahead' : decideImport(record, current);
+    const decision = found === 'collected' && isForeign ? 'write' : found;
+    if (decision !== 'write') return { key, record, decision, stored: record, isRaised: false };
+    const plain = asPlainRecord(record);
+    const threshold = isForeign ? known.of(partitioner.tokenOf(key)) : 0n;
+    const stored = withStorableVersion(plain, current?.version, threshold);
+    if (stored !== plain) reached('import: version is raised to the GC threshold');
+    return { key, record, decision, stored, isRaised: stored !== plain };
+  };
+  if (thresholds !== undefined) {
+    const absenceOf = (key: Uint8Array) =>
+      thresholdTombstone(thresholdVersion(thresholds.of(partitioner.tokenOf(key))));
+    return records.map((keyed) => decide(keyed, absenceOf(keyed.key)));
+  }
+  const allDeadlineMs = batch.clock.monotonicMs() + timeLeftMs(batch) / 4;
+  return Promise.all(
+    windowed(records, async (keyed) =>
+      decide(keyed, await readCurrent(batch, keyed.key, allDeadlineMs)),
+    ),
+  );
+}
+
+/** An export is sorted, so each batch of a restore usually covers a range that is still empty. */
+async function thresholdsIfEmpty(
+  batch: Batch,
+  records: readonly KeyedRecord[],
+): Promise<GcThresholds | undefined> {
+  const keys = records.map(({ key }) => key).sort(compareBytes);
+  const [start, last] = [keys[0], keys.at(-1)];
+  if (start === undefined || last === undefined) return undefined;
+  // Most of the time must remain for reading and writing single keys.
+  return batch.coordinator.probeEmptyRange({ start, end: keyAfter(last) }, timeLeftMs(batch) / 8);
+}
+
+/** Reads at ALL when possible, because a version may exist on a single replica. */
+async function readCurrent(
+  batch: Batch,
+  key: Uint8Array,
+  allDeadlineMs: number,
+): Promise<VersionedValue | undefined> {
+  const timeoutMs = Math.max(1, allDeadlineMs - batch.clock.monotonicMs());
+  const { record } = await batch.coordinator
+    .get({ key, isRaw: true, level: 'ALL', isExplained: false, timeoutMs })
+    .catch(() => batch.coordinator.get({ isRaw: true, ...quorumRequest(batch, key) }));
+  return record;
+}
+
+function rejectConflicts(planned: readonly PlannedRecord[]): void {
+  const seen = new Map<string, VersionedValue>();
+  for (const { key, record, decision } of planned) {
+    const version = formatVersion(record.version);
+    const id = `${version} ${bytesToMapKey(key)}`;
+    if (decision === 'conflict' || decideImport(record, seen.get(id)) === 'conflict') {
+      const message = `version ${version} of ${formatKey(key)} already has a different value (import edited records with --as-new --overwrite)`;
+      throw QuorateError.invalid('version', message, 'INVALID_VALUE');
+    }
+    seen.set(id, record);
+  }
+}
+
+async function restore(batch: Batch, { key, record }: KeyedRecord): Promise<Outcome> {
+  try {
+    const { version, value } = record;
+    const request = { version, value, ...quorumRequest(batch, key), isExplained: true };
+    const { explanation } = await batch.coordinator.write(request);
+    reached('import: record is stored');
+    return explanation?.isSuperseded === true ? Outcome.KEPT : Outcome.STORED;
+  } catch (error: unknown) {
+    const { reason } = QuorateError.from(error).details;
+    if (reason === refusalDetails['below-gc-threshold']) return Outcome.BELOW_FLOOR;
+    if (reason === refusalDetails['clock-ahead']) return Outcome.AHEAD_OF_CLOCK;
+    throw error;
+  }
+}
