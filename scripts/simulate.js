@@ -42,7 +42,7 @@ const keptFaults = values.faults
 if (!(await prepare())) process.exit(1);
 
 const startMs = performance.now();
-const totals = { seeds: 0, operations: 0, failed: 0 };
+const totals = { seeds: 0, operations: 0, failed: 0, withGcRound: 0 };
 const busyMs = [];
 const { rarePaths } = await import(
   pathToFileURL(join(root, 'dist', 'src', 'base', 'rare-paths.js'))
@@ -109,6 +109,7 @@ function runJob(job) {
 function add({ seed, operations, problems, paths, faults, keptFaults: kept }) {
   for (const [path, count] of Object.entries(paths)) pathCounts[path] += count;
   totals.seeds++;
+  if (paths['gc: round commits'] > 0) totals.withGcRound++;
   totals.operations += operations;
   showProgress();
   if (problems.length === 0) return;
@@ -151,7 +152,7 @@ function tell() {
   }
   const { operations, failed, seconds } = figures;
   process.stdout.write(
-    `${totals.seeds} seed${totals.seeds === 1 ? '' : 's'}, ${operations} operations, ${failed} failed, in ${seconds} s; ` +
+    `${totals.seeds} seed${totals.seeds === 1 ? '' : 's'}, ${operations} operations, ${failed} failed, in ${seconds} s; ${totals.withGcRound} with a GC round; ` +
       `${figures.seedsPerSecond} seeds and ${figures.operationsPerSecond} operations a second` +
       `${values.once ? '' : ' (second runs not counted)'}\n`,
   );

@@ -101,6 +101,14 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full: the node serves reads and deletes but rejects other writes."
           action: Free disk space or delete keys; writes resume without a restart.
 
+      - alert: QuorateTombstoneGcOverdue
+        expr: quorate_tombstone_gc_overdue_seconds > 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "Tombstone GC on {{ $labels.instance }} has been blocked for over an hour, so deleted and expired keys accumulate."
+          action: Run `quorate status`, which names the cause and the remedy. Usually a replica is down or has a slow disk.
+
       - alert: QuorateDiskFillsUp
         expr: |
           quorate_disk_free_bytes < 0.15 * quorate_disk_size_bytes

@@ -3,7 +3,7 @@
  *
  * A lease is a conditional put with a TTL under one of the reserved prefixes. It is recognized by its
  * content because 0.1.0 and 0.2.0 clients send no flag. Other records must not be included: after a
- * restart, an expired lease delays `if_absent` and garbage collection by up to one TTL.
+ * crash, an expired lease can delay `if_absent` and garbage collection by up to one TTL.
  */
 import { asBuffer, startsWith } from '../base/bytes.ts';
 import { waitersSuffix } from './queue-state.ts';
@@ -24,7 +24,7 @@ export function isLeaseKey(key: Uint8Array): boolean {
   return !asBuffer(key).toString('latin1').endsWith(waitersSuffix);
 }
 
-/** A lease is timed for at most this long, which bounds the delay that a restart causes. */
+/** A lease is timed for at most this long, which bounds the delay that a crash causes. */
 export const leaseMsMax = 60 * 60 * 1_000;
 
 /**
@@ -38,6 +38,11 @@ const durationsMs = [
   ...Array.from({ length: 480 }, (_, index) => 125 * (index + 1)),
   ...Array.from({ length: 354 }, (_, index) => 70_000 + 10_000 * index),
 ];
+
+/** From here on the steps are too coarse, and the expiry time minus the write time refines them. */
+const coarseMsMin = 60_000;
+/** Added to that difference, because the write time may come from a clock that is slightly ahead. */
+const estimateMarginMs = 250;
 
 /** The duration for which replicas time a lease. */
 export interface LeaseDuration {
@@ -59,12 +64,25 @@ export function leaseDurationOf(
   const storedMs = durationsMs[Number(origin.madeAt & durationBits) - durationMarker];
   // Earlier releases store no duration. This estimate is too short while the version clock leads.
   const estimateMs = value.expireTimeMs - clockToMs(origin.madeAt);
-  const ms = Math.max(storedMs ?? 0, estimateMs);
+  const ms = durationOf(storedMs ?? 0, estimateMs);
   return { ms: Math.min(ms, leaseMsMax), isExact: storedMs !== undefined && ms < leaseMsMax };
 }
 
-/** The earliest write time from `clock` on that encodes a TTL, rounded up. */
-export function leaseWriteTime(clock: bigint, ttlMs: number): bigint {
-  const index = durationsMs.findIndex((ms) => ms >= Math.min(ttlMs, leaseMsMax));
-  return clock + ((BigInt(durationMarker + index) - clock) & durationBits);
+/**
+ * The earliest write time from `clock` on that gives a lease a duration of at least `ttlMs`. A long TTL
+ * is rounded down if the record's expiry time makes up the difference, as it does unless clocks step.
+ */
+export function leaseWriteTime(clock: bigint, ttlMs: number, expireTimeMs = 0): bigint {
+  const above = durationsMs.findIndex((ms) => ms >= Math.min(ttlMs, leaseMsMax));
+  const belowMs = durationsMs[above - 1] ?? 0;
+  // The write time may fall into the next millisecond.
+  const estimateMs = expireTimeMs - clockToMs(clock) - 1;
+  const roundsDown = belowMs >= coarseMsMin && durationOf(belowMs, estimateMs) >= ttlMs;
+  return (
+    clock + ((BigInt(durationMarker + (roundsDown ? above - 1 : above)) - clock) & durationBits)
+  );
+}
+
+function durationOf(storedMs: number, estimateMs: number): number {
+  return Math.max(storedMs, estimateMs + (storedMs >= coarseMsMin ? estimateMarginMs : 0));
 }

@@ -9,6 +9,10 @@ export interface NodeHealth {
   readonly disk: DiskUse | undefined;
   /** A {@link StorageProblem}; newer releases may add others. */
   readonly storageProblem?: string | undefined;
+  /** How long tombstone GC has been blocked; `undefined` unless it is overdue. */
+  readonly gcOverdueMs?: number | undefined;
+  /** The cause of overdue GC, and the remedy. */
+  readonly gcProblem?: string | undefined;
 }
 
 /**

@@ -10,11 +10,19 @@ export interface Timer {
   cancel(): void;
 }
 
+/** A monotonic time that processes on one machine can compare, until the machine reboots. */
+export interface Uptime {
+  readonly bootId: string;
+  readonly ms: number;
+}
+
 export interface Clock {
   /** Milliseconds since some start; never goes back. For deadlines and durations. */
   monotonicMs(): number;
   /** Milliseconds since 1970; may step either way. For versions and display. */
   realtimeMs(): number;
+  /** `undefined` if the platform does not identify its boots. */
+  uptime?(): Uptime | undefined;
   /** Calls back once after `delayMs`; 0 means once the current turn of the event loop is over. */
   schedule(delayMs: number, callback: () => void): Timer;
 }

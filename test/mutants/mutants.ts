@@ -831,9 +831,9 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'purges tombstones before all replicas are repaired',
     edits: [
       {
-        file: 'src/server/gc/tombstone-gc.js',
-        find: 'if (!(await this.#copyAll(replicas, tokens, round)))',
-        replace: 'if (replicas.length === 0)',
+        file: 'src/server/gc/gc-round.js',
+        find: 'if (!(await this.#copyAll()))',
+        replace: 'if (false)',
       },
     ],
     test: ['test/scenarios/tombstones.test.js', 'kept while a replica has a corrupt record'],
@@ -1050,9 +1050,9 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'raises GC thresholds before replicating all writes below the closed timestamp',
     edits: [
       {
-        file: 'src/server/gc/tombstone-gc.js',
-        find: 'if (isClosed && (await this.#broadcast(replicas, settle)) !== undefined)',
-        replace: 'if (isClosed)',
+        file: 'src/server/gc/gc-round.js',
+        find: "isClosed && (await this.#step('gc-settle'))",
+        replace: 'isClosed',
       },
     ],
     test: ['test/scenarios/gc-rounds.test.js', 'loses none of them'],
@@ -1094,9 +1094,9 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'blocks creates until a crashed GC participant returns',
     edits: [
       {
-        file: 'src/server/gc/tombstone-gc.js',
-        find: "const end = { operation: 'gc-end', round };",
-        replace: "const end = { operation: 'read-gc-thresholds' };",
+        file: 'src/server/gc/gc-round.js',
+        find: "const isEnded = await this.#step('gc-end');",
+        replace: 'const isEnded = false;',
       },
     ],
     test: ['test/scenarios/gc-rounds.test.js', 'when replica1 dies'],

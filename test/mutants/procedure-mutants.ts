@@ -20,8 +20,21 @@ export const procedureMutants: readonly Mutant[] = [
       },
       {
         file: 'src/server/handlers/import-handler.js',
-        find: 'import { formatKey }',
-        replace: "import { withBaseline } from '../ring/ring-change.js';\nimport { formatKey }",
+        find: 'import { restoreRecords }',
+        replace:
+          "import { withBaseline } from '../ring/ring-change.js';\nimport { restoreRecords }",
+      },
+    ],
+  },
+  {
+    ...procedures,
+    name: 'rejects the rest of a restore after a GC round',
+    firstSeed: 0,
+    edits: [
+      {
+        file: 'src/server/handlers/import-handler.js',
+        find: 'source !== clusterId',
+        replace: 'false',
       },
     ],
   },

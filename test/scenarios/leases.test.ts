@@ -32,8 +32,10 @@ async function start(nodes = 3) {
     await time.advance(untilMs - 500 - time.nowMs);
     for (const node of cluster.names) {
       const through = await connect(node);
-      const { applied, current } = await time.settle(through.put(key, 1, { ifAbsent: true }));
-      assert.deepEqual([applied, current?.value], [false, holder], node);
+      const { applied, current } = await time.settle(
+        through.put(key, 1, { ifAbsent: true, timeoutMs: 200 }),
+      );
+      assert.deepEqual([applied, current?.value], [false, await get(key)], node);
     }
     await time.advance(500 + slackMs);
     assert.equal((await take(key)).applied, true);

@@ -128,11 +128,11 @@ describe('old tombstones', () => {
     assert.equal(await cluster.get('replica1', 6, 'ALL'), 'stays');
   });
 
-  it('are kept while a non-replica has marked their token dirty', async () => {
+  it('are kept while a replica has marked their token dirty', async () => {
     const cluster = await start();
     await cluster.delete('replica3', 7);
     for (let seconds = 0; seconds < 60; seconds++) {
-      const { backlog } = cluster.engine('replica3').parts;
+      const { backlog } = cluster.engine('replica1').parts;
       await cluster.time.settle(backlog.dirty.mark('replica2', TokenSet.of([7])));
       await cluster.time.advance(1_000);
     }
@@ -140,10 +140,10 @@ describe('old tombstones', () => {
     await cluster.time.until(() => areGone(cluster), anyTime);
   });
 
-  it('are kept while a non-replica holds an older hint', async () => {
+  it('are kept while a replica holds an older hint', async () => {
     const cluster = await start();
     await cluster.delete('replica3', 7);
-    const { backlog } = cluster.engine('replica3').parts;
+    const { backlog } = cluster.engine('replica1').parts;
     const asked = new Set<boolean>();
     backlog.isClear = (tokens) => {
       asked.add(tokens.has(7));

@@ -75,6 +75,20 @@ describe('Expire', () => {
       assert.equal(cluster.engine(node).parts.storage.proposals.count, 0);
   });
 
+  it('with an unknown outcome cannot revive a key after an unconditional delete', async () => {
+    const { cluster, time, client, run, expireAround } = await start();
+    const other = await run(connectClient(cluster, { coordinator: 'replica1' }));
+    await run(client.put('k', 'session', { ttlMs: 1_000, ifAbsent: true }));
+    const isolated = expireAround(async () => cluster.network.isolate(by), 500);
+    await assert.rejects(isolated, { mayHaveApplied: true });
+    await time.advance(3_000);
+    assert.equal(await run(other.exists('k')), false);
+    await run(other.delete('k'));
+    cluster.network.heal();
+    await time.until(() => cluster.engine(by).parts.storage.proposals.count === 0, 60_000, 500);
+    assert.equal(await run(other.exists('k')), false);
+  });
+
   it('applies to a concurrent put, and respects a concurrent delete', async () => {
     const { client, run, expireAround } = await start();
     await run(client.put('k', 'old'));

@@ -45,7 +45,12 @@ export async function probeClockSteps(
     await time.advance(random.below(3_000));
     const share = random.pick([0, 0.5, 1]);
     const restarted = nodes.filter(() => random.fraction() < share);
-    for (const node of restarted) cluster.kill(node);
+    const isGraceful = (seed + step) % 2 === 0;
+    const running = isGraceful ? restarted.filter((node) => cluster.isUp(node)) : [];
+    // A supervisor kills the nodes that do not stop in time.
+    const stopped = Promise.all(running.map((node) => cluster.stopNode(node)));
+    await time.settle(Promise.race([stopped, time.sleep(5_000)]));
+    for (const node of restarted) if (!cluster.host(node).isDead) cluster.kill(node);
     time.wallOffsetMs += random.pick(stepsMs) * random.pick([1, 1, -1]);
     leadMsMax = Math.max(leadMsMax, time.wallOffsetMs);
     for (const node of restarted) boot(node);

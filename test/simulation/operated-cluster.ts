@@ -12,6 +12,7 @@ import {
   joinRequestOf,
 } from '../../src/server/node/joining.ts';
 import { type NodeResources, openNodeResources } from '../../src/server/node/node-resources.ts';
+import { lineageOf } from '../../src/server/protocol/cluster-lineage.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
 import {
   addressOf,
@@ -84,7 +85,8 @@ export class OperatedCluster extends SimulatedCluster {
     return this.#onNode(node, async () => {
       const engine = this.engine(node);
       const { addresses, disk } = this.#resourcesOf(node);
-      const cluster = { clusterName: simulatedClusterName, clusterId: () => '', addresses };
+      const clusterId = () => lineageOf(disk.ownData.clusterId);
+      const cluster = { clusterName: simulatedClusterName, clusterId, addresses };
       const handlers = clusterHandlers(
         { ...engine.context, ...engine.parts, snapshots: disk.snapshots },
         {

@@ -19,7 +19,7 @@ import { Operator } from './operator.ts';
 import { type Profile, profileOf } from './profile.ts';
 import {
   fencingToken,
-  importExport,
+  importSlowly,
   missingWrites,
   placeSnapshots,
   unrebuiltWrites,
@@ -34,6 +34,7 @@ import {
 import { TraceHash } from './trace-hash.ts';
 
 const superviseEveryMs = 8_000;
+const exportAgeMs = 8 * 60 * 60 * 1_000;
 const lifeMsMax = 60 * 60 * 1_000;
 
 export async function runProceduresSeed(options: RunOptions): Promise<RunOutcome> {
@@ -61,6 +62,7 @@ function proceduresProfileOf(seed: number, wanted: Partial<Profile> = {}): Profi
     faultKinds: kinds.length > 0 ? kinds : ['kill'],
     lockers: random.pick([0, 0, 0, 3]),
     listers: random.pick([0, 0, 0, 1]),
+    ...(seed % 6 === 3 && { gcAgeMs: 3_000 }),
     ...wanted,
   };
 }
@@ -126,23 +128,22 @@ class ProceduresRun {
     };
   }
 
-  #newCluster(profile: Profile): OperatedCluster {
-    const { seed } = this.#options;
+  #newCluster(profile: Profile, seed = this.#options.seed): OperatedCluster {
     const options = clusterOptionsOf(seed, profile, this.#random);
     const { replicationFactor } = profile;
     // The shortest retention makes tombstone GC rounds overlap the procedures.
     return new OperatedCluster({
       ...options,
       replicationFactor,
-      ...(seed % 3 === 0 && { tombstoneAgeMs: 31_000 }),
+      ...(seed % 6 === 0 && profile.gcAgeMs === undefined && { tombstoneAgeMs: 31_000 }),
     });
   }
 
   /** Starts every node, after the last write of any earlier cluster. */
-  #start(cluster: OperatedCluster, profile: Profile): Site {
+  #start(cluster: OperatedCluster, profile: Profile, delayMs = 1_000): Site {
     const random = this.#random;
     const faults = new Faults(cluster, []);
-    cluster.time.skip(1_000 + (this.#sites.at(-1)?.cluster.time.nowMs ?? 0));
+    cluster.time.skip(delayMs + (this.#sites.at(-1)?.cluster.time.nowMs ?? 0));
     cluster.network.delayMs = (from, to) =>
       latencyMs(random, profile.delayMsMax, profile.slowFrames / 4, 1_500) +
       faults.slownessMs(from, to);
@@ -242,9 +243,15 @@ class ProceduresRun {
       () => backups.lastExport,
       () => backups.export(),
     );
-    const profile = { ...this.#restoredProfile(), nodes: this.#choices.pick([1, 3, 4]) };
-    const site = this.#start(this.#newCluster(profile), profile);
-    await site.cluster.time.settle(importExport(site.cluster, backup), lifeMsMax);
+    const profile = {
+      ...this.#restoredProfile(),
+      nodes: this.#choices.pick([1, 3, 4]),
+      gcAgeMs: 3_000,
+    };
+    // Another seed gives the new cluster another ID.
+    const cluster = this.#newCluster(profile, this.#options.seed + 1);
+    const site = this.#start(cluster, profile, exportAgeMs);
+    await cluster.time.settle(importSlowly(cluster, backup), lifeMsMax);
     await this.#checkRestored(old, site, backup.acknowledged);
     return site;
   }

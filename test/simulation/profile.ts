@@ -62,6 +62,10 @@ export interface Profile {
   readonly faultMsMax: number;
   /** How long faults may continue after the workload ends. */
   readonly lingerMs: number;
+  /** A tombstone age so short that GC rounds run during the faults. */
+  readonly gcAgeMs?: number;
+  /** How long a node is absent with hints and requests that GC rounds then overtake. */
+  readonly absenceMs?: number;
 }
 
 const allKeys = [7, 8, 70, 130, 200, 255, 0];
@@ -122,6 +126,24 @@ export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile 
   const hasTtls = (wanted.expiring ?? profile.expiring) > 0;
   const expirers = hasTtls && !streaming ? new SeededRandom(seed * 2 + 23).pick([0, 0, 3, 6]) : 0;
   return { ...profile, expirers, ...streaming, ...wanted };
+}
+
+/** In a third of the seeds, a workload that leaves keys absent long enough for GC to collect them. */
+export function withGcRounds(seed: number, profile: Profile): Profile {
+  const random = new SeededRandom(seed * 2 + 31);
+  if (random.fraction() >= 0.36 || profile.bulkKeys > 0) return profile;
+  return {
+    ...profile,
+    gcAgeMs: random.pick([700, 700, 1_500]),
+    keys: [7, 8, 9, 10, 11, 12, 70, 130],
+    clients: random.pick([6, 12]),
+    durationMs: 10_000,
+    restMsMax: 900,
+    deletes: 0.5,
+    faults: Math.max(2, profile.faults),
+    faultMsMax: random.pick([1_500, 4_000, 8_000]),
+    ...(random.fraction() < 0.5 && { absenceMs: 4_500, faults: Math.min(2, profile.faults) }),
+  };
 }
 
 function olderReleasesOf(random: SeededRandom, { hasZones }: Partial<Profile>): OlderVersion[] {

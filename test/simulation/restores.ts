@@ -1,7 +1,11 @@
 /** Restores a backup into a new simulated cluster, and checks what the documentation promises of it. */
 import { encodeText } from '../../src/base/bytes.ts';
-import { formatVersion } from '../../src/model/version.ts';
+import { tokenCount } from '../../src/model/partitioner.ts';
+import { clockAtMs, formatVersion } from '../../src/model/version.ts';
+import { entryToWire } from '../../src/wire/entry-proto.ts';
 import { CallRecorder } from '../support/call-recorder.ts';
+import { textValue } from '../support/simulated-cluster.ts';
+import { realtimeStartMs } from '../support/simulated-time.ts';
 import { type ExportBackup, rethrowUnlessFailedRequest, type SnapshotBackup } from './backups.ts';
 import type { Acknowledged } from './cold-keys.ts';
 import type { OperatedCluster } from './operated-cluster.ts';
@@ -18,6 +22,24 @@ export function placeSnapshots(
   for (const [node, snapshot] of snapshots) {
     cluster.add(node);
     cluster.restore(node, node === missing ? undefined : snapshot);
+  }
+}
+
+/**
+ * Imports an export in parts, with pauses in which GC rounds run. The first part has an expired key on
+ * every token, and one part is sent twice, as after an interruption.
+ */
+export async function importSlowly(cluster: OperatedCluster, backup: ExportBackup): Promise<void> {
+  const { entries } = backup;
+  const version = { clock: clockAtMs(realtimeStartMs), node: 'replica0' };
+  const record = { version, value: { ...textValue('cached'), expireTimeMs: realtimeStartMs + 1 } };
+  const expired = Array.from({ length: tokenCount }, (_, token) =>
+    entryToWire({ key: encodeText(`${token}`), record }, cluster.ring, entries[0]?.clusterId),
+  );
+  const partOf = (part: number) => entries.filter((_, index) => index % 3 === part);
+  for (const part of [expired, ...[0, 1, 1, 2].map(partOf)]) {
+    await importExport(cluster, { ...backup, entries: part });
+    await cluster.time.sleep(cluster.random.below(4_000));
   }
 }
 

@@ -2,6 +2,7 @@ import { formatHex } from '../../src/base/bytes.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../src/model/partitioner.ts';
 import { keepsHints } from '../../src/model/repair-mode.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
+import { isAbsentBefore } from '../../src/model/versioned-value.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
 import {
@@ -16,7 +17,7 @@ import { Expirers } from './expirers.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { Listers } from './listers.ts';
 import { Lockers } from './lockers.ts';
-import { type Profile, profileOf } from './profile.ts';
+import { type Profile, profileOf, withGcRounds } from './profile.ts';
 import { Releases } from './releases.ts';
 import { TraceHash } from './trace-hash.ts';
 import { UnreliableMembership } from './unreliable-membership.ts';
@@ -49,7 +50,9 @@ export interface RunOutcome {
 const quietMsMax = 300_000;
 
 export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutcome> {
-  const profile = profileOf(seed, options.profile);
+  const drawn = profileOf(seed, options.profile);
+  const hasOwnWorkload = Object.keys(options.profile ?? {}).some((name) => name !== 'hasZones');
+  const profile = hasOwnWorkload ? drawn : withGcRounds(seed, drawn);
   const random = new SeededRandom(seed);
   const trace = new TraceHash();
   const cluster = clusterOf(seed, profile, random);
@@ -126,6 +129,10 @@ export function clusterOptionsOf(
     seed: seed ^ 0x5eed,
     isDurable: true,
     hintLimits: profile.hintLimits,
+    ...(profile.gcAgeMs !== undefined && {
+      tombstoneAgeMs: profile.gcAgeMs,
+      gcTiming: { ageMsMin: profile.gcAgeMs, pollMs: 150 },
+    }),
     flushMs: () => 1 + latencyMs(random, profile.flushMsMax - 1, profile.slowFlushes, 300),
     ...(profile.isMembershipUnreliable && {
       membershipOf: (ring, clock) => new UnreliableMembership(ring, { clock, random }),
@@ -203,6 +210,11 @@ function heldBy(cluster: SimulatedCluster, node: string, key: Uint8Array): strin
   try {
     const record = cluster.engine(node).parts.storage.get(key);
     if (record === undefined) return '';
+    // Replicas learn of a threshold, and delete the records below it, at different times.
+    const token = cluster.ring.partitioner.tokenOf(key);
+    const isCollectedBy = (replica: string) =>
+      cluster.isUp(replica) && isAbsentBefore(record, cluster.gcThresholdOf(replica, token));
+    if (cluster.replicasOf(key).some(isCollectedBy)) return '';
     const { version, value } = record;
     return `${formatVersion(version)} ${value === undefined ? 'deleted' : textOf(value)}`;
   } catch {

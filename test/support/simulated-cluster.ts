@@ -16,6 +16,7 @@ import type { Value, VersionedValue } from '../../src/model/versioned-value.ts';
 import { zonesOf } from '../../src/model/zones.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import { type Logger, silentLogger } from '../../src/runtime/logger.ts';
+import type { GcTiming } from '../../src/server/gc/gc-timing.ts';
 import { defaultHintLimits, type HintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
 import { type Membership, StaticMembership } from '../../src/server/membership/membership.ts';
 import { type Disk, openDisk } from '../../src/server/node/disk.ts';
@@ -63,6 +64,7 @@ export interface SimulatedClusterOptions {
   /** The memory that scales each node's quotas; unlimited by default. */
   readonly memoryBytes?: number;
   readonly tombstoneAgeMs?: number;
+  readonly gcTiming?: GcTiming;
   readonly onOutdated?: (node: string) => void;
   /** Whether a node accepts the loss of records that several replicas have lost. */
   readonly acceptsLoss?: (node: string) => boolean;
@@ -210,6 +212,7 @@ export class SimulatedCluster {
         ...(this.#options.tombstoneAgeMs !== undefined && {
           tombstoneAgeMs: this.#options.tombstoneAgeMs,
         }),
+        gcTiming: this.#options.gcTiming,
         onOutdated: () => this.#options.onOutdated?.(node),
         acceptsLoss: this.#options.acceptsLoss?.(node) ?? false,
         ...(this.#options.scrubPassMs !== undefined && { scrubPassMs: this.#options.scrubPassMs }),

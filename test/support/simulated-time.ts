@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../src/runtime/clock.ts';
+import type { Clock, Timer, Uptime } from '../../src/runtime/clock.ts';
 import type { Random } from '../../src/runtime/random.ts';
 
 /**
@@ -8,6 +8,8 @@ import type { Random } from '../../src/runtime/random.ts';
 export class SimulatedTime {
   /** Added to every wall clock, to step them all at once. */
   wallOffsetMs = 0;
+  /** Changing this makes every restart look like a reboot of the machine. */
+  bootId = 'first';
   /** A binary heap. */
   readonly #events: SimulatedEvent[] = [];
   #nowMs = 1_000;
@@ -199,6 +201,10 @@ export class SimulatedHost implements Clock {
 
   monotonicMs(): number {
     return this.#time.nowMs;
+  }
+
+  uptime(): Uptime {
+    return { bootId: this.#time.bootId, ms: this.#time.nowMs };
   }
 
   realtimeMs(): number {

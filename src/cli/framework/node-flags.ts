@@ -31,7 +31,7 @@ export const nodeFlags = {
     (text) => readWholeNumber(text, '--hint-limit', 1, 100_000_000),
   ),
   tombstoneAge: optional(
-    'minimum age of a tombstone before it can be garbage-collected [default: 10d, or 5m where tombstones outnumber live keys]',
+    'age at which tombstones are garbage-collected; 5m on tokens with expired keys, released locks or a full disk [default: 10d, or 5m where tombstones outnumber live keys]',
     parseDuration,
   ),
   startupWindow: preset(

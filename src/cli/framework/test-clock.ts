@@ -6,14 +6,15 @@
  */
 import { readFileSync } from 'node:fs';
 import type { Logger } from '../../runtime/logger.ts';
+import { MachineClock } from '../../runtime/machine-clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 
 const rereadMs = 20;
 
 /** The clock of this process, with an offset if a test asks for one. */
-export function nodeClock(logger: Logger): SystemClock {
+export function nodeClock(logger: Logger): MachineClock {
   const path = process.env['QUORATE_TEST_CLOCK_OFFSET_FILE'];
-  if (path === undefined || path === '') return new SystemClock();
+  if (path === undefined || path === '') return new MachineClock();
   logger.warn(
     'QUORATE_TEST_CLOCK_OFFSET_FILE shifts the clock of this node; unset it in production',
     { path },
@@ -21,7 +22,7 @@ export function nodeClock(logger: Logger): SystemClock {
   const stopwatch = new SystemClock();
   let offsetMs = 0;
   let readAtMs = Number.NEGATIVE_INFINITY;
-  return new SystemClock(() => {
+  return new MachineClock(() => {
     const nowMs = stopwatch.monotonicMs();
     if (nowMs - readAtMs >= rereadMs) {
       readAtMs = nowMs;

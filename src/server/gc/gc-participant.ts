@@ -1,12 +1,11 @@
 import { rethrowIfBug } from '../../base/assert.ts';
 import { bytesToMapKey, decodeText, encodeText, mapKeyToBytes } from '../../base/bytes.ts';
-import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { TokenSet } from '../../model/token-set.ts';
-import { clockAtMs, laterClock } from '../../model/version.ts';
+import { laterClock } from '../../model/version.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
@@ -25,6 +24,7 @@ import type { Storage } from '../storage/records/storage.ts';
 import { copyOnFullDisk, type FullDiskCopyContext } from './full-disk-copy.ts';
 import { castVote, isDecisiveCommit } from './gc-consensus.ts';
 import { GcRecovery, type GcRecoveryContext } from './gc-recovery.ts';
+import { type GcTiming, shortLivedAgeMs, thresholdClock } from './gc-timing.ts';
 
 /** Dependencies of {@link GcParticipant}. */
 export interface GcParticipantContext extends GcRecoveryContext, FullDiskCopyContext {
@@ -41,6 +41,7 @@ export interface GcParticipantContext extends GcRecoveryContext, FullDiskCopyCon
   /** Compares the local GC thresholds with those of all reachable peers. */
   readonly compareThresholds: () => Promise<void>;
   readonly tombstoneAgeMs: number;
+  readonly gcTiming: GcTiming;
   /** Whether GC thresholds survive a restart. If not, the replica refuses to join rounds. */
   readonly isDurable: boolean;
 }
@@ -62,6 +63,9 @@ interface Round {
   wait: Promise<void> | undefined;
   endWait: () => void;
 }
+
+export const ringChangeProblem =
+  'a ring change is in progress; let it finish, or run `quorate ring abort`';
 
 /** About 30 MiB. A round that tracks more keys must restart. */
 const trackedKeysMax = 250_000;
@@ -179,6 +183,31 @@ export class GcParticipant {
     return true;
   }
 
+  /** Why this node would refuse a round, with the remedy; `undefined` if it would join. */
+  joinProblem(tokens: TokenSet, target: bigint = this.#highestTarget()): string | undefined {
+    const { backlog, isDurable, node, replica, replicas, ring, storage } = this.#context;
+    if (ring.current.change !== undefined) return ringChangeProblem;
+    // Leaders up to 0.3.0 also ask the nodes that are not replicas.
+    if (tokens.tokens().some((token) => ring.current.holds(node, token))) {
+      if (!isDurable || !replica.status.servesReads || !canStore(replica.status, true))
+        return `${node} cannot store a GC threshold; check its disk`;
+      if (storage.proposals.doubtedCount > 0)
+        return `${node} has unfinished conditional writes; keep their replicas up until they complete`;
+    }
+    if (this.#wouldCollectLease(tokens, target))
+      return 'an expired lock may still have a holder; wait up to an hour, or delete its key';
+    // The backlog of a full node cannot drain before GC has freed space.
+    const targets = ring.current.nodes.filter((other) => replicas.takesWrites(other));
+    if (backlog.isClear(tokens, target, targets)) return undefined;
+    return `${node} has hints or dirty tokens to repair first; see \`quorate hints\``;
+  }
+
+  #highestTarget(): bigint {
+    const { clock, gcTiming, tombstoneAgeMs } = this.#context;
+    const latestMs = clock.realtimeMs() + clockDriftMsMax;
+    return thresholdClock(gcTiming, latestMs, shortLivedAgeMs(tombstoneAgeMs));
+  }
+
   async #vote(request: GcVoteRequest): Promise<ReplicaReply> {
     const { gcVotes, node } = this.#context;
     const reply = await castVote(gcVotes, request);
@@ -214,22 +243,12 @@ export class GcParticipant {
   }
 
   #join(id: bigint, tokens: TokenSet, clock: bigint): boolean {
-    const { clock: time, backlog, node, replica, replicas, ring } = this.#context;
     if (this.recovery.isVoting(tokens)) return false;
     for (const round of this.#rounds.values()) {
       if (!round.tokens.common(tokens).isEmpty) this.#forget(round);
     }
-    const ageMs = shortLivedAgeMs(this.#context.tombstoneAgeMs);
-    if (clock > thresholdClock(time.realtimeMs() + clockDriftMsMax, ageMs)) return false;
-    const isReplica = tokens.tokens().some((token) => ring.current.holds(node, token));
-    const { status } = replica;
-    const hasNoKeysInDoubt = this.#context.storage.proposals.doubtedCount === 0;
-    const canParticipate =
-      this.#context.isDurable && status.servesReads && canStore(status, true) && hasNoKeysInDoubt;
-    if (ring.current.change !== undefined || this.#wouldCollectLease(tokens, clock)) return false;
-    // The backlog of a full node cannot drain before GC has freed space.
-    const targets = ring.current.nodes.filter((target) => replicas.takesWrites(target));
-    if ((isReplica && !canParticipate) || !backlog.isClear(tokens, clock, targets)) return false;
+    if (clock > this.#highestTarget() || this.joinProblem(tokens, clock) !== undefined)
+      return false;
     this.#rounds.set(id, {
       id,
       tokens,
@@ -445,17 +464,4 @@ export class GcParticipant {
 export function hasWritableQuorum(directory: ReplicaDirectory, nodes: readonly string[]): boolean {
   const writable = nodes.filter((node) => directory.takesWrites(node));
   return writable.length >= requiredAcks('QUORUM', nodes.length);
-}
-
-/**
- * The minimum age of a GC threshold raised for short-lived data. Locks and sessions would fill the
- * disk if they were retained as long as other tombstones.
- */
-export function shortLivedAgeMs(tombstoneAgeMs: number): number {
-  return Math.min(tombstoneAgeMs, 5 * 60 * 1_000);
-}
-
-/** The highest GC threshold allowed at the given time. */
-export function thresholdClock(realtimeMs: number, ageMs: number): bigint {
-  return clockAtMs(Math.max(0, realtimeMs - Math.max(requestLifeMsMax, ageMs)));
 }

@@ -7,6 +7,7 @@ import { TokenSet } from '../../model/token-set.ts';
 import {
   isAbsentBefore,
   type KeyedRecord,
+  madeAt,
   type VersionedValue,
 } from '../../model/versioned-value.ts';
 import { readClock } from '../../runtime/clock.ts';
@@ -18,7 +19,7 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import type { Leases } from '../protocol/ports.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
-import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
+import { type GcTiming, shortLivedAgeMs, thresholdClock } from './gc-timing.ts';
 
 /** Dependencies of {@link gcScan}. */
 export interface GcScanContext extends NodeContext {
@@ -27,6 +28,7 @@ export interface GcScanContext extends NodeContext {
   readonly storage: RecordStore;
   readonly leases: Pick<Leases, 'isRunning'>;
   readonly tombstoneAgeMs: number;
+  readonly gcTiming: GcTiming;
   /** Whether tombstones are collected early in key ranges where they outnumber live keys. */
   readonly collectsDenseTombstones: boolean;
 }
@@ -134,21 +136,33 @@ class DueTokens {
   readonly #shortLivedThreshold: bigint;
   readonly #collectsDense: boolean;
   /**
+   * Records from before the cluster's creation start no round until the cluster has reached the
+   * tombstone age, so that the rest of their backup can be imported under its own versions.
+   */
+  readonly #restoredBelow: bigint;
+  /**
    * The largest excess of old tombstones over live keys in a range that ends at the current key, and
    * the tokens of those tombstones. Lists read key ranges, so density per token would be too coarse.
    */
   #excess = 0;
   readonly #excessTokens = new Set<Token>();
 
-  constructor({ clock, collectsDenseTombstones, tombstoneAgeMs }: GcScanContext) {
+  constructor({ clock, collectsDenseTombstones, gcTiming, ring, tombstoneAgeMs }: GcScanContext) {
     this.#collectsDense = collectsDenseTombstones;
     const nowMs = clock.realtimeMs();
-    this.#threshold = thresholdClock(nowMs, tombstoneAgeMs);
+    this.#threshold = thresholdClock(gcTiming, nowMs, tombstoneAgeMs);
+    const { versionBaseline } = ring.current;
+    this.#restoredBelow = versionBaseline > this.#threshold ? versionBaseline : 0n;
     // Waiting for twice the minimum age lets each round collect more, so fewer rounds are needed.
-    this.#shortLivedThreshold = thresholdClock(nowMs, 2 * shortLivedAgeMs(tombstoneAgeMs));
+    this.#shortLivedThreshold = thresholdClock(
+      gcTiming,
+      nowMs,
+      2 * shortLivedAgeMs(tombstoneAgeMs),
+    );
   }
 
   add(token: Token, record: VersionedValue): void {
+    if (madeAt(record) < this.#restoredBelow) return;
     if (isAbsentBefore(record, this.#threshold)) this.all.add(token);
     if (!isAbsentBefore(record, this.#shortLivedThreshold)) {
       if (record.value !== undefined) this.addLive(1);

@@ -1,52 +1,33 @@
-import { assert } from '../../base/assert.ts';
-import type { CapabilityGate } from '../../model/capabilities.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { readClock } from '../../runtime/clock.ts';
 import { BackgroundTask } from '../process/background-task.ts';
-import { askReplica } from '../protocol/ask-replica.ts';
-import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
-import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
-import { proposeCommit } from './gc-consensus.ts';
-import { hasWritableQuorum, shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
-import type { GcRecovery } from './gc-recovery.ts';
+import { type GcParticipant, ringChangeProblem } from './gc-participant.ts';
+import { availabilityProblem, GcRound, type GcRoundContext } from './gc-round.ts';
 import { type GcScanContext, gcScan } from './gc-scan.ts';
+import { shortLivedAgeMs, thresholdClock } from './gc-timing.ts';
+import { OverdueGc } from './overdue-gc.ts';
 
 /** Dependencies of {@link TombstoneGc}. */
-export interface TombstoneGcContext extends GcScanContext {
+export interface TombstoneGcContext extends GcScanContext, GcRoundContext {
   readonly ring: RingKeeper;
-  readonly replicas: ReplicaDirectory;
-  readonly capabilities: Pick<CapabilityGate, 'allSupport'>;
-  readonly recovery: Pick<GcRecovery, 'start' | 'stop'>;
+  readonly participant: Pick<GcParticipant, 'joinProblem' | 'recovery'>;
 }
 
 /** How long tombstones are kept after their deletes. */
 export const tombstoneAgeMsDefault = 10 * 24 * 60 * 60 * 1_000;
 
-const scanIntervalMsMin = 1_000;
 const scanIntervalMsMax = 20 * 60 * 1_000;
 /** The number of scans per tombstone retention period. */
 const scansPerAge = 10;
 /** Scans are a minute apart, or further if they are slow, so that they use about 1% of the time. */
 const idleMsMin = 60_000;
 const idlePerScan = 10;
-const copyPollIntervalMs = 1_000;
 /** How often an interrupted round is retried. */
 const retryEveryMs = 5_000;
-/** A round gives up after this long, so that other tokens need not wait for it. */
-const copyMsMax = 60 * 60 * 1_000;
-/** The disk time that opening a round may take. It covers one or two fsyncs; creates wait for up to ten. */
-const diskMsMax = 150;
-/** The total time that opening a round may take, including the round trip. */
-const stepMsMax = 700;
 /** How often a round may restart because of too many concurrent writes. */
 const attemptsMax = 3;
-/** How many times the raise request is sent to a replica. */
-const raiseAttemptsMax = 4;
-const raiseEveryMs = 500;
-
 /**
  * Removes old tombstones and expired values without resurrecting the data that they shadow.
  *
@@ -57,9 +38,11 @@ const raiseEveryMs = 500;
  * lazily, but responds as if they were already gone.
  *
  * The first node in a token's preference list leads the rounds that raise its threshold to F. A
- * round needs every node in the ring.
+ * round needs all of the token's replicas, and no other node. Another node's hints and requests
+ * below F are refused like any late write. No acknowledged write is lost that way, because step 3
+ * copies it from the replica that acknowledged it.
  *
- * 1. **Join**: each node ends other rounds for these tokens, confirms that it has no hint below F
+ * 1. **Join**: each replica ends other rounds for these tokens, confirms that it has no hint below F
  *    and no dirty mark for them, and reports its thresholds. Let G be a token's highest threshold.
  *    From now on, no earlier round can raise a threshold above G.
  * 2. **Open**: each replica adopts G as its threshold and closed timestamp, and starts tracking the
@@ -96,6 +79,7 @@ const raiseEveryMs = 500;
  * protocol works with any number of replicas; a single replica has nothing to copy.
  */
 export class TombstoneGc {
+  readonly overdue: OverdueGc;
   readonly #context: TombstoneGcContext;
   readonly #task: BackgroundTask;
   readonly #scanIntervalMs: number;
@@ -111,13 +95,17 @@ export class TombstoneGc {
       step: () => this.#step(),
       delayMs: () => this.#delayMs(),
     });
-    const intervalMs = context.tombstoneAgeMs / scansPerAge;
-    this.#scanIntervalMs = Math.min(scanIntervalMsMax, Math.max(scanIntervalMsMin, intervalMs));
+    this.overdue = new OverdueGc(
+      context,
+      (tokens) => this.#clusterProblem(tokens) ?? context.participant.joinProblem(tokens),
+    );
+    const intervalMs = Math.max(context.gcTiming.pollMs, context.tombstoneAgeMs / scansPerAge);
+    this.#scanIntervalMs = Math.min(scanIntervalMsMax, intervalMs);
   }
 
   start(): void {
-    const { clock, random, recovery, ring } = this.#context;
-    recovery.start();
+    const { clock, gcTiming, participant, random, ring } = this.#context;
+    participant.recovery.start();
     this.#findInterrupted();
     ring.onChange(({ change }) => {
       if (change === undefined) this.#findInterrupted();
@@ -125,7 +113,7 @@ export class TombstoneGc {
     const scanInMs = random.fraction() * Math.min(this.#scanIntervalMs, idleMsMin);
     this.#nextScanMs = clock.monotonicMs() + scanInMs;
     // The first step comes early, to finish interrupted rounds.
-    this.#task.start(Math.min(scanInMs, scanIntervalMsMin));
+    this.#task.start(Math.min(scanInMs, gcTiming.pollMs));
   }
 
   #findInterrupted(): void {
@@ -136,12 +124,12 @@ export class TombstoneGc {
 
   /** Waits for the current scan or round, and for recovery. */
   async stop(): Promise<void> {
-    await Promise.all([this.#task.stop(), this.#context.recovery.stop()]);
+    await Promise.all([this.#task.stop(), this.#context.participant.recovery.stop()]);
   }
 
   /** Schedules an early scan, after GC thresholds were raised. */
   lookSoon(): void {
-    this.#nextScanMs = this.#context.clock.monotonicMs() + scanIntervalMsMin;
+    this.#nextScanMs = this.#context.clock.monotonicMs() + this.#context.gcTiming.pollMs;
     this.#task.reschedule();
   }
 
@@ -157,7 +145,7 @@ export class TombstoneGc {
 
   async #step(): Promise<void> {
     const { clock, logger, tombstoneAgeMs } = this.#context;
-    if (!this.#interrupted.isEmpty && this.#areAllAvailable()) {
+    if (!this.#interrupted.isEmpty) {
       await this.#raiseAll(this.#interrupted, shortLivedAgeMs(tombstoneAgeMs));
     }
     const beganMs = clock.monotonicMs();
@@ -165,6 +153,7 @@ export class TombstoneGc {
     this.#nextScanMs = beganMs + this.#scanIntervalMs;
     const { removed, dropped, due, dueSoon } = await gcScan(this.#context, this.#task);
     this.#removed += removed;
+    this.overdue.noteDue(due.union(dueSoon));
     if (removed > 0) logger.info('old tombstones and expired values removed', { removed });
     if (dropped > 0) logger.info('expired values dropped', { dropped });
     const idleMs = Math.max(idleMsMin, idlePerScan * (clock.monotonicMs() - beganMs));
@@ -179,8 +168,12 @@ export class TombstoneGc {
    * whatever the scan found: a full leader lacks the latest records.
    */
   #onFullDisks(): TokenSet {
-    const { clock, gcThresholds, replicas, ring, tombstoneAgeMs } = this.#context;
-    const recent = thresholdClock(clock.realtimeMs(), 2 * shortLivedAgeMs(tombstoneAgeMs));
+    const { clock, gcThresholds, gcTiming, replicas, ring, tombstoneAgeMs } = this.#context;
+    const recent = thresholdClock(
+      gcTiming,
+      clock.realtimeMs(),
+      2 * shortLivedAgeMs(tombstoneAgeMs),
+    );
     const tokens = ring.current.nodes
       .filter((node) => replicas.takesWrites(node, true) && !replicas.takesWrites(node))
       .flatMap((node) => ring.current.tokensHeld(node).tokens());
@@ -188,11 +181,7 @@ export class TombstoneGc {
   }
 
   async #raiseAll(tokens: TokenSet, ageMs: number): Promise<void> {
-    // The replica sets must stay fixed for the whole round.
-    if (this.#context.ring.current.change !== undefined) return;
-    for (const group of this.#ledGroups(tokens)) {
-      if (await this.#raise(group, ageMs)) this.#interrupted = this.#interrupted.without(group);
-    }
+    for (const group of this.#ledGroups(tokens)) await this.#raise(group, ageMs);
   }
 
   /** The tokens that this node leads, in groups with the same replicas. */
@@ -210,152 +199,33 @@ export class TombstoneGc {
     return [...groups.values()].map((group) => TokenSet.of(group));
   }
 
-  async #raise(tokens: TokenSet, ageMs: number): Promise<boolean> {
-    const { clock, clockMonitor, logger } = this.#context;
+  async #raise(tokens: TokenSet, ageMs: number): Promise<void> {
+    const { clock, gcTiming, logger } = this.#context;
     for (let attempt = 0; attempt < attemptsMax && !this.#task.isStopped; attempt++) {
-      if (!clockMonitor.isConfirmedByMajority(readClock(clock))) return false;
-      const outcome = await this.#round(tokens, thresholdClock(clock.realtimeMs(), ageMs));
-      if (outcome === 'blocked') return false;
-      if (outcome === 'raised') {
-        logger.info('tombstone GC threshold raised', {
-          tokens: tokens.tokens().length,
-        });
-        return true;
+      // The ring may have changed during an earlier round, after the tokens were grouped.
+      const [group = noTokens] = this.#ledGroups(tokens);
+      if (!tokens.without(group).isEmpty || this.#clusterProblem(tokens) !== undefined) return;
+      const target = thresholdClock(gcTiming, clock.realtimeMs(), ageMs);
+      const result = await new GcRound(this.#context, this.#task, tokens, target).run();
+      this.overdue.noteRound(tokens, result.problem);
+      if (result.isInterrupted) this.#interrupted = this.#interrupted.union(result.tokens);
+      if (result.outcome === 'raised') {
+        this.#interrupted = this.#interrupted.without(result.tokens);
+        logger.info('tombstone GC threshold raised', { tokens: result.tokens.tokens().length });
       }
-    }
-    return false;
-  }
-
-  async #round(tokens: TokenSet, clock: bigint): Promise<'raised' | 'blocked' | 'aborted'> {
-    const ring = this.#context.ring.current;
-    const round = this.#context.random.uint64();
-    const [first] = tokens.tokens();
-    assert(first !== undefined, 'a GC round covers at least one token');
-    const replicas = ring.preferenceList(first);
-    // The ring may have changed during an earlier round, after the tokens were grouped.
-    const [group = noTokens] = this.#ledGroups(tokens);
-    if (!tokens.without(group).isEmpty) return 'blocked';
-    const join = { operation: 'gc-join', round, tokens: tokens.toBytes(), clock } as const;
-    const joined = await this.#broadcast(ring.nodes, join);
-    if (joined === undefined) return 'blocked';
-    const before = ring.nodes
-      .map((node, index) => (replicas.includes(node) ? joined[index] : undefined) ?? noThresholds)
-      .reduce((left, right) => left.latest(right));
-    if (tokens.tokens().every((token) => before.of(token) >= clock)) return 'raised';
-    const open = { operation: 'gc-open', round, thresholds: before.toBytes() } as const;
-    const end = { operation: 'gc-end', round } as const;
-    if (!(await this.#open(replicas, open))) {
-      // Replicas would otherwise track written keys until the next round.
-      await this.#broadcast(replicas, end);
-      return 'blocked';
-    }
-    if (!(await this.#copyAll(replicas, tokens, round))) return 'blocked';
-    const settle = { operation: 'gc-settle', round } as const;
-    if ((await this.#broadcast(replicas, settle)) === undefined) return 'blocked';
-    const hasVote = this.#context.capabilities.allSupport('gc-consensus');
-    const close = { operation: hasVote ? 'gc-prepare' : 'gc-close', round } as const;
-    const isClosed = (await this.#broadcast(replicas, close)) !== undefined;
-    if (isClosed && (await this.#broadcast(replicas, settle)) !== undefined) {
-      return hasVote
-        ? this.#commit(replicas, round)
-        : this.#commitWithoutVote(replicas, tokens, round);
-    }
-    if ((await this.#broadcast(replicas, end)) === undefined) {
-      this.#interrupted = this.#interrupted.union(tokens);
-    }
-    return 'aborted';
-  }
-
-  /**
-   * Opens a round, and gives it up if a replica is slow: creates wait for several steps of this
-   * cost once the round has closed. Full disks relax the limits, because they need GC to recover.
-   */
-  async #open(replicas: readonly string[], request: ReplicaRequest): Promise<boolean> {
-    const { clock, logger, replicas: directory } = this.#context;
-    const beganMs = clock.monotonicMs();
-    if ((await this.#broadcast(replicas, request)) === undefined) return false;
-    const tookMs = Math.round(clock.monotonicMs() - beganMs);
-    const roundTripMs = Math.max(...replicas.map((node) => directory.distanceMs(node)));
-    const isAnyFull = replicas.some((node) => !directory.takesWrites(node));
-    const limitMs = isAnyFull ? stepMsMax : Math.min(roundTripMs + diskMsMax, stepMsMax);
-    if (tookMs <= limitMs || !hasWritableQuorum(directory, replicas)) return true;
-    logger.warn('tombstone GC postponed: a replica is slow', { replicas: replicas.join(), tookMs });
-    return false;
-  }
-
-  /** A replica that misses the outcome learns it through GcRecovery. */
-  async #commit(replicas: readonly string[], round: bigint): Promise<'raised' | 'blocked'> {
-    if (!(await proposeCommit(this.#context, round, replicas))) return 'blocked';
-    await this.#broadcast(replicas, { operation: 'gc-raise', round });
-    return 'raised';
-  }
-
-  /**
-   * Commits without a vote, because 0.1.0 nodes cannot vote.
-   *
-   * All replicas have closed and settled, and are now told to raise their thresholds. The leader
-   * raises last, and only if a follower has, so the followers can determine the outcome if it
-   * fails.
-   */
-  async #commitWithoutVote(
-    replicas: readonly string[],
-    tokens: TokenSet,
-    round: bigint,
-  ): Promise<'raised' | 'blocked'> {
-    const raise = { operation: 'gc-raise', round } as const;
-    const others = replicas.filter((node) => node !== this.#context.node);
-    let left = others;
-    for (let attempt = 0; attempt < raiseAttemptsMax && left.length > 0; attempt++) {
-      if (attempt > 0) await this.#task.sleep(raiseEveryMs);
-      const replies = await Promise.all(left.map((node) => askReplica(this.#context, node, raise)));
-      left = left.filter((_, index) => replies[index]?.outcome !== 'thresholds');
-    }
-    const mayLeaderRaise = others.length === 0 || left.length < others.length;
-    const own = mayLeaderRaise ? await this.#broadcast([this.#context.node], raise) : undefined;
-    if (own !== undefined && left.length === 0) return 'raised';
-    this.#interrupted = this.#interrupted.union(tokens);
-    return 'blocked';
-  }
-
-  /** Makes each replica stream the tokens from all others. @returns whether all succeeded. */
-  async #copyAll(replicas: readonly string[], tokens: TokenSet, round: bigint): Promise<boolean> {
-    const { clock } = this.#context;
-    const untilMs = clock.monotonicMs() + copyMsMax;
-    let left = replicas;
-    const copy = { operation: 'repair-tokens', tokens: tokens.toBytes(), round } as const;
-    for (;;) {
-      const replies = await Promise.all(left.map((node) => askReplica(this.#context, node, copy)));
-      if (replies.some((reply) => reply.outcome === 'refused' && reply.reason === 'read-only'))
-        return false;
-      const isDone = (reply: ReplicaReply | undefined) =>
-        reply?.outcome === 'copying' && reply.isDone;
-      left = left.filter((_, index) => !isDone(replies[index]));
-      if (left.length === 0) return true;
-      await this.#task.sleep(copyPollIntervalMs);
-      const isOver = this.#task.isStopped || clock.monotonicMs() >= untilMs;
-      if (isOver || !this.#areAllAvailable()) return false;
+      if (result.outcome !== 'aborted') return;
     }
   }
 
-  /** Whether every node in the ring is reachable, serves reads and can write. */
-  #areAllAvailable(): boolean {
-    const { replicas, ring } = this.#context;
-    return ring.current.nodes.every(
-      (node) => replicas.servesReads(node) && replicas.takesWrites(node, true),
-    );
-  }
-
-  /** Sends a step to all nodes. @returns their GC thresholds, or `undefined` if any failed. */
-  async #broadcast(
-    nodes: readonly string[],
-    request: ReplicaRequest,
-  ): Promise<readonly GcThresholds[] | undefined> {
-    const replies = await Promise.all(
-      nodes.map((node) => askReplica(this.#context, node, request)),
-    );
-    const thresholds = replies.flatMap((reply) =>
-      reply.outcome === 'thresholds' ? [GcThresholds.fromBytes(reply.thresholds)] : [],
-    );
-    return thresholds.length === nodes.length ? thresholds : undefined;
+  /** Why no round can start for some of the tokens, with the remedy. */
+  #clusterProblem(tokens: TokenSet): string | undefined {
+    const { clock, clockMonitor, node, replicas, ring } = this.#context;
+    const nodes = new Set(tokens.tokens().flatMap((token) => ring.current.preferenceList(token)));
+    const unavailable = availabilityProblem(replicas, [...nodes].sort());
+    if (unavailable !== undefined) return unavailable;
+    // The replica sets must stay fixed for the whole round.
+    if (ring.current.change !== undefined) return ringChangeProblem;
+    if (clockMonitor.isConfirmedByMajority(readClock(clock))) return undefined;
+    return `a majority of the nodes has not confirmed the clock of ${node}; start the missing nodes or correct the clocks`;
   }
 }

@@ -25,6 +25,7 @@ interface HealthContext extends NodeContext {
   readonly disk: { measure(): Promise<DiskStats | undefined> };
   readonly storage: { readonly proposals: { readonly doubtedCount: number } };
   readonly watchdog: { readonly problem: StorageProblem | undefined };
+  readonly gcHealth: () => Pick<NodeHealth, 'gcOverdueMs' | 'gcProblem'>;
   readonly links: Pick<LinkSet, 'isLive' | 'linkTo' | 'replicaStatusOf'>;
 }
 
@@ -149,6 +150,7 @@ export class HealthMonitor implements StorageHealth {
         sizeBytes: stats.sizeBytes,
       },
       ...(problem && { storageProblem: problem }),
+      ...this.#context.gcHealth(),
     };
   }
 
@@ -172,9 +174,15 @@ export class HealthMonitor implements StorageHealth {
     const lowDisks = ring.current.nodes.flatMap(
       (node) => lowDiskWarning(node, this.healthOf(node)?.disk) ?? [],
     );
-    if (versionLeadMs < warnedLeadMsMin) return lowDisks;
+    const gcProblems = ring.current.nodes.flatMap((node) => this.healthOf(node)?.gcProblem ?? []);
+    const overdue = [...new Set(gcProblems)].map(
+      (problem) =>
+        `tombstone GC is overdue, so deleted and expired keys still use space: ${problem}`,
+    );
+    if (versionLeadMs < warnedLeadMsMin) return [...lowDisks, ...overdue];
     return [
       ...lowDisks,
+      ...overdue,
       `clocks were set back: write times are ${Math.round(versionLeadMs / 60_000)} min ahead and converge gradually; earlier TTLs and tombstone GC are delayed`,
     ];
   }

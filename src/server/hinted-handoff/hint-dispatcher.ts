@@ -1,3 +1,4 @@
+import { reached } from '../../base/rare-paths.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
 import type { Pause } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
@@ -108,6 +109,7 @@ export class HintDispatcher {
     const refusal = reply.outcome === 'refused' ? reply.reason : undefined;
     // `below-gc-threshold`: the hint is older than the token's GC threshold, so no replica may store it.
     if (reply.outcome === 'ok' || refusal === 'below-gc-threshold') {
+      if (refusal !== undefined) reached('hints: refused below the GC threshold');
       backlog.hints.removeHint(this.#target, key, record.version);
       return true;
     }

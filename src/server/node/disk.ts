@@ -8,7 +8,7 @@ import { DurablePeerData } from '../peers/durable-peer-data.ts';
 import type { DiskStats } from '../protocol/disk-stats.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { WriteGuard } from '../protocol/ports.ts';
+import type { SavedLeaseTimers, WriteGuard } from '../protocol/ports.ts';
 import type { SavedChanges } from '../protocol/watch-messages.ts';
 import { RebuildProgress } from '../repair/rebuild-progress.ts';
 import type { SnapshotState } from '../storage/directory/snapshot.ts';
@@ -23,6 +23,7 @@ import { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { GcVotes } from '../storage/state/gc-votes.ts';
 import type { NodeState } from '../storage/state/node-state.ts';
 import { RestoreMarker } from '../storage/state/restore-marker.ts';
+import { ScrubProgress } from '../storage/state/scrub-progress.ts';
 import type { StateFile } from '../storage/state/state-file.ts';
 import type { StoredRing } from '../storage/state/stored-ring.ts';
 import { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
@@ -50,6 +51,7 @@ export interface Disk {
   readonly outcomes: OutcomeCache;
   /** When anti-entropy last completed. */
   readonly comparedAt: StoredTimestamps;
+  readonly scrubProgress: ScrubProgress;
   readonly restoreMarker: RestoreMarker;
   readonly ownData: OwnData;
   readonly peerData: PeerDataStore;
@@ -72,10 +74,16 @@ export interface Disk {
    * @param isClean whether every write that this node coordinated has reached its replicas or the
    * repair backlog.
    * @param changeLog returns the change log to keep for the next run.
+   * @param leaseTimers does the same for the lease timers.
    */
-  close(isClean: boolean, changeLog?: () => SavedChanges): Promise<void>;
+  close(
+    isClean: boolean,
+    changeLog?: () => SavedChanges,
+    leaseTimers?: () => SavedLeaseTimers,
+  ): Promise<void>;
   /** Returns, once, the change log that the previous run kept. */
   takeChangeLog(): SavedChanges | undefined;
+  takeLeaseTimers(): SavedLeaseTimers | undefined;
 }
 
 /** Whether a disk has space for all writes, only for deletes, or for none. */
@@ -103,8 +111,9 @@ export interface OpenDirectory {
   check?(): Promise<string | undefined>;
   writeSnapshot?(path: string, snapshotState: () => SnapshotState): Promise<void>;
   snapshotBytes?(path: string): number;
+  takeLeaseTimers?(): SavedLeaseTimers | undefined;
   takeChangeLog?(): SavedChanges | undefined;
-  close(changeLog?: () => SavedChanges): Promise<void>;
+  close(changeLog?: () => SavedChanges, leaseTimers?: () => SavedLeaseTimers): Promise<void>;
 }
 
 interface DiskOptions {
@@ -153,6 +162,7 @@ export async function openDisk(
     promises,
     outcomes: new OutcomeCache(promises.all),
     comparedAt: new StoredTimestamps(tables, 'compared-at'),
+    scrubProgress: new ScrubProgress(tables),
     restoreMarker: new RestoreMarker(tables),
     ownData: new DurableOwnData(
       state,
@@ -174,13 +184,14 @@ export async function openDisk(
     reserve: tables.reserve,
     onSpace: (listener) => watchSpace(tables, listener),
     takeChangeLog: () => directory.takeChangeLog?.(),
-    close: async (isClean, changeLog) => {
+    takeLeaseTimers: () => directory.takeLeaseTimers?.(),
+    close: async (isClean, changeLog, leaseTimers) => {
       await storage.close();
       await backlog.hints.settled();
       await writeGuard.stop(isClean);
       await state.stop();
       await ring.stop();
-      await directory.close(changeLog);
+      await directory.close(changeLog, leaseTimers);
     },
   };
 }

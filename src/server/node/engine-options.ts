@@ -1,5 +1,6 @@
 import type { Release } from '../../model/capabilities.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
+import type { GcTiming } from '../gc/gc-timing.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { FrameDialer } from '../peers/codecs/frames.ts';
 import type { ClockVerdict } from '../protocol/clock-monitor.ts';
@@ -28,6 +29,7 @@ export interface EngineOptions {
   readonly scrubPassMs?: number;
   /** Retention of tombstones and expired values; 10 days by default. */
   readonly tombstoneAgeMs?: number;
+  readonly gcTiming?: GcTiming | undefined;
   /** Whether to accept the newest surviving record when several replicas have lost theirs. */
   readonly acceptsLoss?: boolean;
   /** Overrides the announced release, to simulate a mixed-version cluster. */

@@ -1,6 +1,7 @@
 import { Coordinator } from '../coordinator/coordinator.ts';
 import { ReadRepair } from '../coordinator/read-repair/read-repair.ts';
 import { GcParticipant } from '../gc/gc-participant.ts';
+import { gcTimingDefault } from '../gc/gc-timing.ts';
 import { TombstoneGc, tombstoneAgeMsDefault } from '../gc/tombstone-gc.ts';
 import { HealthMonitor } from '../handlers/health-monitor.ts';
 import { Locks } from '../locks/locks.ts';
@@ -12,6 +13,7 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { AntiEntropy } from '../repair/anti-entropy.ts';
 import { CorruptionRepair } from '../repair/corruption-repair.ts';
+import { LeaseRepair } from '../repair/lease-repair.ts';
 import { PaxosRepair } from '../repair/paxos-repair.ts';
 import { RangeStreamer } from '../repair/range-streamer.ts';
 import { Rebuild } from '../repair/rebuild.ts';
@@ -80,6 +82,7 @@ interface RepairParts {
   readonly splits: SplitDetector;
   readonly antiEntropy: AntiEntropy;
   readonly scrubber: Scrubber;
+  readonly leaseRepair: LeaseRepair;
 }
 
 /** The coordinator and the components that use it. */
@@ -111,7 +114,7 @@ type LazyParts = () => EngineParts;
 export function createEngineParts(wiring: Wiring): EngineParts {
   const lazy: LazyParts = () => parts;
   const local = createReplicaParts(wiring, lazy);
-  const cluster = createClusterParts(wiring, local);
+  const cluster = createClusterParts(wiring, local, lazy);
   const streaming = createStreamingParts(wiring, local, cluster, lazy);
   const repair = createRepairParts(wiring, local, cluster, streaming);
   const requests = createRequestParts(wiring, local, cluster);
@@ -135,7 +138,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
   const { monitor: clockMonitor, hybridClock } = clocks;
   const saved = disk.takeChangeLog();
   const changes = new RecentChanges({ ...context, storage, incarnation, saved });
-  const leases = new LeaseTimers({ ...context, storage });
+  const leases = new LeaseTimers({ ...context, storage }, disk.takeLeaseTimers());
   const bootstrap = new Bootstrap({
     ...context,
     ring,
@@ -183,6 +186,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
 function createClusterParts(
   { context, disk, network, options, heartbeatStats }: Wiring,
   { clocks, clockMonitor, hybridClock, replica }: ReplicaParts,
+  lazy: LazyParts,
 ): ClusterParts {
   const { ring, ownData, peerData, restoreMarker } = disk;
   const links = new LinkSet({
@@ -212,6 +216,7 @@ function createClusterParts(
     links,
     storage: disk.storage,
     watchdog,
+    gcHealth: () => lazy().tombstoneGc.overdue.report(),
   });
   const ringChanges = new RingChanges({ ...context, ring, replicas });
   const baselineRollback = new BaselineRollback({ ...context, ring, links, ringChanges });
@@ -225,7 +230,7 @@ function createStreamingParts(
   lazy: LazyParts,
 ): StreamingParts {
   const { ring, storage, gcThresholds, backlog, gcVotes, comparedAt, sharedDigests } = disk;
-  const { tombstoneAgeMs = tombstoneAgeMsDefault } = options;
+  const { tombstoneAgeMs = tombstoneAgeMsDefault, gcTiming = gcTimingDefault } = options;
   const thresholdExchange = new ThresholdExchange({
     ...context,
     gcThresholds,
@@ -257,6 +262,7 @@ function createStreamingParts(
     replica,
     replicas,
     tombstoneAgeMs,
+    gcTiming,
     bootstrap,
     streamer,
     isDurable: disk.kind === 'durable',
@@ -274,7 +280,8 @@ function createStreamingParts(
     collectsDenseTombstones: options.tombstoneAgeMs === undefined,
     clockMonitor,
     capabilities: links.capabilities,
-    recovery: gcParticipant.recovery,
+    gcTiming,
+    participant: gcParticipant,
   });
   return { thresholdExchange, streamer, gcParticipant, tombstoneGc };
 }
@@ -323,9 +330,11 @@ function createRepairParts(
   const scrubber = new Scrubber({
     ...context,
     storage,
+    progress: disk.scrubProgress,
     ...(scrubPassMs !== undefined && { scrubPassMs }),
   });
-  return { rebuild, corruptionRepair, splits, antiEntropy, scrubber };
+  const leaseRepair = new LeaseRepair({ ...context, leases, replicas });
+  return { rebuild, corruptionRepair, splits, antiEntropy, scrubber, leaseRepair };
 }
 
 function createRequestParts(

@@ -61,6 +61,7 @@ export class Engine {
       parts.antiEntropy,
       parts.loadMeter,
       parts.paxosRepair,
+      parts.leaseRepair,
       ...(disk.kind === 'durable' ? [parts.scrubber, parts.tombstoneGc] : []),
     ];
     disk.onSpace((space) => this.#onSpace(space));
@@ -168,8 +169,12 @@ export class Engine {
     });
     parts.readRepair.stop();
     await Promise.all([...stopped, parts.streamer.stop(), parts.bootstrap.stop()]);
-    const changeLog = isKilled ? undefined : () => parts.changes.save();
-    await this.#disk.close(!isKilled && parts.coordinator.isIdle, changeLog);
+    if (isKilled) return this.#disk.close(false);
+    await this.#disk.close(
+      parts.coordinator.isIdle,
+      () => parts.changes.save(),
+      () => parts.leases.save(),
+    );
   }
 
   #heartbeatStats(): HeartbeatStats {

@@ -1,7 +1,9 @@
 import type { QuorateError } from '../../base/quorate-error.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { TokenSet } from '../../model/token-set.ts';
+import type { Version } from '../../model/version.ts';
 import type { KeyedRecord, VersionedValue } from '../../model/versioned-value.ts';
+import type { Uptime } from '../../runtime/clock.ts';
 import type { ReplicaReply, ReplicaRequest } from './replica-messages.ts';
 
 /** The interfaces through which the coordinator uses the rest of the node. */
@@ -116,4 +118,23 @@ export interface Leases {
   isRunning(key: Uint8Array, record: VersionedValue | undefined): boolean | undefined;
   /** Whether a GC threshold would collect a lease that may still have a holder. */
   isAnyRunningBelow(tokens: TokenSet, threshold: bigint): boolean;
+}
+
+/** The lease timers that were running at a graceful stop. All others had ended. */
+export interface SavedLeaseTimers {
+  readonly realtimeMs: number;
+  readonly uptime: Uptime | undefined;
+  readonly running: readonly (readonly [mapKey: string, leftMs: number])[];
+}
+
+/** A lease whose local timer started late, and so outlasts its expiry time. */
+export interface LateLease {
+  readonly key: Uint8Array;
+  readonly version: Version;
+  /** The expiry time on the monotonic clock. */
+  readonly expiresAtMs: number;
+  /** Whether the timer is still running, and still belongs to this version. */
+  isRunning(): boolean;
+  /** Ends the timer. Safe only if the timer of another replica has ended. */
+  end(): void;
 }

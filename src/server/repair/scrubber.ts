@@ -1,10 +1,13 @@
+import { keyAfter } from '../../base/bytes.ts';
 import { BackgroundTask } from '../process/background-task.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
+import type { ScrubPosition, ScrubProgress } from '../storage/state/scrub-progress.ts';
 
 /** Dependencies of {@link Scrubber}. */
 export interface ScrubberContext extends NodeContext {
   readonly storage: RecordStore;
+  readonly progress: Pick<ScrubProgress, 'read' | 'write'>;
   /** How long one pass takes; 24 h by default. */
   readonly scrubPassMs?: number | undefined;
 }
@@ -14,6 +17,7 @@ const sliceBytesMax = 256 * 1024;
 const passMsDefault = 24 * 60 * 60 * 1_000;
 const initialDelayMs = 60_000;
 const retryMs = 60_000;
+const saveEveryMs = 10_000;
 const throttleFactor = 9;
 
 /**
@@ -21,22 +25,23 @@ const throttleFactor = 9;
  * verifies the checksums and reports failures.
  *
  * A pass is paced to take the configured time regardless of data size, but never exceeds a 10% duty
- * cycle. The first pass starts at a random key; otherwise a node that restarts often would never
- * reach its last keys.
+ * cycle. The position is persisted, so a node that restarts often still reaches its last keys.
  */
 export class Scrubber {
   readonly #context: ScrubberContext;
   readonly #passMs: number;
-  #next: Uint8Array;
+  readonly #initialDelayMs: number;
+  #position: ScrubPosition;
   readonly #task: BackgroundTask;
   #delayMs = retryMs;
-  #endsReached = 0;
-  #lastPassMs: number | undefined;
+  #saveAtMs = 0;
 
   constructor(context: ScrubberContext) {
     this.#context = context;
     this.#passMs = context.scrubPassMs ?? passMsDefault;
-    this.#next = Uint8Array.of(Math.floor(context.random.fraction() * 256));
+    this.#position = context.progress.read();
+    // The jitter keeps nodes that start together from reading their disks at the same moments.
+    this.#initialDelayMs = initialDelayMs * (1 - context.random.fraction() / 10);
     this.#task = new BackgroundTask(context, {
       name: 'scrub',
       step: () => this.#scrubSlice(),
@@ -45,7 +50,7 @@ export class Scrubber {
   }
 
   start(): void {
-    this.#task.start(Math.min(initialDelayMs, this.#passMs));
+    this.#task.start(Math.min(this.#initialDelayMs, this.#passMs));
   }
 
   stop(): Promise<void> {
@@ -54,35 +59,29 @@ export class Scrubber {
 
   /** When the last full pass ended, in milliseconds since 1970. */
   get lastPassMs(): number | undefined {
-    return this.#lastPassMs;
-  }
-
-  /** The number of full passes completed. */
-  get passes(): number {
-    return Math.max(0, this.#endsReached - 1);
+    return this.#position.lastPassMs;
   }
 
   /** Verifies one slice, and delays the next in proportion to its size and cost. */
   #scrubSlice(): void {
-    const { clock, storage } = this.#context;
+    const { clock, progress, storage } = this.#context;
     const beganMs = clock.monotonicMs();
     // This delay remains if the read fails.
     this.#delayMs = retryMs;
-    const slice = { start: this.#next, limit: sliceRecords, bytesMax: sliceBytesMax };
+    const slice = { start: this.#position.next, limit: sliceRecords, bytesMax: sliceBytesMax };
     const records = storage.range(slice);
     const last = records.at(-1)?.key;
-    if (last === undefined) this.#onEnd();
-    else this.#next = Uint8Array.of(...last, 0);
+    this.#position =
+      last === undefined
+        ? { next: new Uint8Array(), lastPassMs: clock.realtimeMs() }
+        : { next: keyAfter(last), lastPassMs: this.lastPassMs };
+    if (beganMs >= this.#saveAtMs) {
+      this.#saveAtMs = beganMs + saveEveryMs;
+      progress.write(this.#position);
+    }
     // Count at least one record, or passes over an empty store would not be paced.
     const share = Math.min(1, Math.max(1, records.length) / Math.max(1, storage.entryCount()));
     const workMs = clock.monotonicMs() - beganMs;
     this.#delayMs = Math.max(share * this.#passMs, throttleFactor * workMs, 1);
-  }
-
-  #onEnd(): void {
-    this.#next = new Uint8Array();
-    this.#endsReached++;
-    // The first pass is partial, because it started at a random key.
-    if (this.#endsReached > 1) this.#lastPassMs = this.#context.clock.realtimeMs();
   }
 }

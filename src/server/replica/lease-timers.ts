@@ -1,4 +1,5 @@
-import { bytesToMapKey } from '../../base/bytes.ts';
+import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
+import { reached } from '../../base/rare-paths.ts';
 import { rangeOfPrefix } from '../../model/key-range.ts';
 import { isLeaseKey, leaseDurationOf, leasePrefixes } from '../../model/lease.ts';
 import type { Token } from '../../model/partitioner.ts';
@@ -6,8 +7,9 @@ import { isLasting, recordIn } from '../../model/record-layout.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import { absentSince, type VersionedValue } from '../../model/versioned-value.ts';
+import type { Clock } from '../../runtime/clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { Leases } from '../protocol/ports.ts';
+import type { LateLease, Leases, SavedLeaseTimers } from '../protocol/ports.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
 import { versionUnlessCorrupt } from './replica-reads.ts';
 
@@ -22,31 +24,41 @@ interface LeaseTimer {
   /** A GC threshold above this clock would collect the lease. */
   readonly absentSince: bigint;
   /** Monotonic. */
-  readonly untilMs: number;
+  untilMs: number;
 }
 
 const sweepSizeMin = 1_024;
+/** Coordinators wait for a timer that outlasts its expiry time by less than this. */
+const lateMsMin = 500;
 
 /**
  * Times each lease on this replica's monotonic clock, from the moment its record arrives.
  *
  * The holder counts from before it sent that record, so it gives up before any timer ends. One
  * replica whose timer has ended therefore proves that the lease is free, whatever the wall clocks do.
- * Timers are not persisted: a restart starts them again, which can only delay a takeover.
+ * Timers continue across a graceful restart. After a crash they start again, which can only delay a
+ * takeover, and LeaseRepair ends them.
  */
 export class LeaseTimers implements Leases {
   readonly #context: LeaseTimersContext;
   /** A lease without an entry has ended. */
   readonly #timers = new Map<string, LeaseTimer>();
   #sweepSize = sweepSizeMin;
+  readonly #unreported: LateLease[] = [];
+  #onLate = (lease: LateLease): void => void this.#unreported.push(lease);
 
-  /** Starts a timer for every stored lease. */
-  constructor(context: LeaseTimersContext) {
+  /** Starts a timer for every stored lease, or continues the `saved` timers of the previous run. */
+  constructor(context: LeaseTimersContext, saved?: SavedLeaseTimers) {
     this.#context = context;
+    const running = saved && new Map(saved.running);
+    const downMs = saved ? downtimeMs(context.clock, saved) : 0;
+    const leftMsOf = (key: Uint8Array) =>
+      running && (running.get(bytesToMapKey(key)) ?? 0) - downMs;
+    if (running?.size) reached('lease: timer survives a restart');
     for (const prefix of leasePrefixes) {
       const walk = { range: rangeOfPrefix(prefix), isReverse: false, keysMax: Infinity };
       context.storage.visit(walk, isLeaseKey, (key, bytes) => {
-        if (!isLasting(bytes)) this.#start(key, recordIn(bytes));
+        if (!isLasting(bytes)) this.#start(key, recordIn(bytes), leftMsOf(key));
         return true;
       });
     }
@@ -76,19 +88,53 @@ export class LeaseTimers implements Leases {
     return false;
   }
 
-  #start(key: Uint8Array, record: VersionedValue): void {
+  /** Reports every lease whose timer has started late, now and in future. Has one listener. */
+  onLate(listener: (lease: LateLease) => void): void {
+    this.#onLate = listener;
+    for (const lease of this.#unreported.splice(0)) listener(lease);
+  }
+
+  /** Must be called after the last record was stored. */
+  save(): SavedLeaseTimers {
+    const { clock } = this.#context;
+    this.#sweep();
+    const nowMs = clock.monotonicMs();
+    const running = [...this.#timers].map(([key, { untilMs }]) => [key, untilMs - nowMs] as const);
+    return { running, realtimeMs: clock.realtimeMs(), uptime: clock.uptime?.() };
+  }
+
+  /** @param savedMs the time left on a timer of the previous run. */
+  #start(key: Uint8Array, record: VersionedValue, savedMs?: number): void {
     const { clock, ring } = this.#context;
+    const mapKey = bytesToMapKey(key);
     const duration = leaseDurationOf(key, record);
     if (duration === undefined) {
-      this.#timers.delete(bytesToMapKey(key));
+      this.#timers.delete(mapKey);
       return;
     }
     if (this.#timers.size >= this.#sweepSize) this.#sweep();
-    this.#timers.set(bytesToMapKey(key), {
+    const nowMs = clock.monotonicMs();
+    const timer = {
       version: record.version,
       token: ring.current.partitioner.tokenOf(key),
       absentSince: absentSince(record) ?? 0n,
-      untilMs: clock.monotonicMs() + duration.ms,
+      untilMs: nowMs + (savedMs ?? duration.ms),
+    };
+    this.#timers.set(mapKey, timer);
+    const expiresAtMs = nowMs + Math.max(0, (record.value?.expireTimeMs ?? 0) - clock.realtimeMs());
+    if (timer.untilMs >= expiresAtMs + lateMsMin) this.#reportLate(mapKey, timer, expiresAtMs);
+  }
+
+  #reportLate(mapKey: string, timer: LeaseTimer, expiresAtMs: number): void {
+    const { clock } = this.#context;
+    this.#onLate({
+      key: mapKeyToBytes(mapKey),
+      version: timer.version,
+      expiresAtMs,
+      isRunning: () => this.#timers.get(mapKey) === timer && clock.monotonicMs() < timer.untilMs,
+      end: () => {
+        timer.untilMs = -Infinity;
+      },
     });
   }
 
@@ -98,4 +144,12 @@ export class LeaseTimers implements Leases {
     for (const [key, { untilMs }] of this.#timers) if (untilMs <= nowMs) this.#timers.delete(key);
     this.#sweepSize = Math.max(sweepSizeMin, 2 * this.#timers.size);
   }
+}
+
+/** A lower bound on the time since the timers were saved. The wall clock alone proves nothing. */
+function downtimeMs(clock: Clock, { realtimeMs, uptime }: SavedLeaseTimers): number {
+  const now = clock.uptime?.();
+  if (uptime === undefined || now?.bootId !== uptime.bootId) return 0;
+  // Containers on one machine may have different offsets on their monotonic clocks.
+  return Math.max(0, Math.min(now.ms - uptime.ms, clock.realtimeMs() - realtimeMs));
 }

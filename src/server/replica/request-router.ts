@@ -172,7 +172,7 @@ export class RequestRouter {
 
 /** A rebuilding replica stores writes, but must not report its incomplete data or vote on it. */
 function isServedWhileRebuilding({ operation }: FencedRequest): boolean {
-  // GcParticipant checks the status itself, because every node takes part in a round.
+  // GcParticipant checks the status itself.
   return servedWhileRebuilding.has(operation) || operation.startsWith('gc-');
 }
 

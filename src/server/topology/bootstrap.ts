@@ -61,7 +61,7 @@ const retryEveryMs = 500;
  * 3. **Stream** accepted proposals and records from all old replicas. Adopt their GC thresholds
  *    last, because a threshold asserts that nothing below it is missing. If the operator has
  *    declared some replicas lost, a majority suffices: data that only they hold was written at ONE,
- *    and repair recovers it if they return.
+ *    and repair recovers it if they return before the GC threshold passes it.
  *
  * After step 2 the node serves reads and writes like any replica. It may report keys as absent,
  * which is safe because every joint quorum includes a majority of the old replicas. A source

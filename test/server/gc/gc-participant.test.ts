@@ -4,6 +4,7 @@ import { formatHex } from '../../../src/base/bytes.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import { clockAtMs, type Version } from '../../../src/model/version.ts';
 import { GcParticipant } from '../../../src/server/gc/gc-participant.ts';
+import { gcTimingDefault } from '../../../src/server/gc/gc-timing.ts';
 import type { GcRequest } from '../../../src/server/protocol/gc-messages.ts';
 import { GcThresholds, noThresholds } from '../../../src/server/protocol/gc-thresholds.ts';
 import type { ReplicaReply } from '../../../src/server/protocol/replica-messages.ts';
@@ -41,6 +42,7 @@ describe('GcParticipant', () => {
     member = new GcParticipant({
       ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),
       node,
+      gcTiming: gcTimingDefault,
       tombstoneAgeMs: 60_000,
       isDurable,
       gcVotes: new GcVotes(disk.tables),

@@ -3,14 +3,15 @@ import { describe, it } from 'node:test';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { Scrubber } from '../../../src/server/repair/scrubber.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
+import { ScrubProgress } from '../../../src/server/storage/state/scrub-progress.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { contextOf } from '../../support/node-context.ts';
-import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const passMs = 600_000;
 
 /** A scrubber over the given number of records, and the times at which it checked them. */
-async function scrubberOver(count: number, seed = 1) {
+async function scrubberOver(count: number) {
   const time = new SimulatedTime();
   const storage = new DurableStorage(new MemoryTables({ clock: new SystemClock() }));
   const looks = new Map<string, number[]>();
@@ -30,23 +31,21 @@ async function scrubberOver(count: number, seed = 1) {
     const version = { clock: 1n, node: 'a' };
     await storage.applyBatch([{ key, record: { version, value: undefined } }]);
   }
-  const scrubber = new Scrubber({
-    ...contextOf(new SimulatedHost(time)),
-    random: new SeededRandom(seed),
-    storage,
-    scrubPassMs: passMs,
-  });
-  return { time, scrubber, looks, slices: () => slices };
+  const host = new SimulatedHost(time);
+  const tables = new MemoryTables({ clock: host });
+  const progress = new ScrubProgress(tables);
+  const create = () => new Scrubber({ ...contextOf(host), storage, progress, scrubPassMs: passMs });
+  return { time, tables, progress, create, scrubber: create(), looks, slices: () => slices };
 }
 
 describe('Scrubber', () => {
   it('checks every record once per pass, in the configured time', async () => {
     const { time, scrubber, looks } = await scrubberOver(2_000);
     scrubber.start();
-    await time.advance(60_000 + 3 * passMs);
+    await time.advance(50_000 + 3 * passMs);
     assert.equal(looks.size, 2_000);
     for (const times of looks.values()) assert.ok(times.length === 3 || times.length === 2);
-    assert.ok(scrubber.passes === 2 && scrubber.lastPassMs !== undefined, `${scrubber.passes}`);
+    assert.notEqual(scrubber.lastPassMs, undefined);
     await scrubber.stop();
     const before = [...looks.values()].flat().length;
     await time.advance(passMs);
@@ -57,18 +56,28 @@ describe('Scrubber', () => {
     const { time, scrubber } = await scrubberOver(2_000);
     scrubber.start();
     await time.advance(passMs);
-    assert.equal(scrubber.passes, 0);
     assert.equal(scrubber.lastPassMs, undefined);
   });
 
-  it('starts at a different key in each run', async () => {
-    const first = async (seed: number) => {
-      const { time, scrubber, looks } = await scrubberOver(2_000, seed);
+  it('completes a pass across restarts, and remembers when', async () => {
+    const { time, create, looks } = await scrubberOver(2_000);
+    for (let run = 0; run < 5; run++) {
+      const scrubber = create();
       scrubber.start();
-      await time.advance(60_000);
-      return [...looks.keys()][0];
-    };
-    assert.notEqual(await first(1), await first(2));
+      await time.advance(60_000 + passMs / 4);
+      await scrubber.stop();
+    }
+    assert.equal(looks.size, 2_000);
+    assert.notEqual(create().lastPassMs, undefined);
+  });
+
+  it('starts from the first key if its stored position is corrupt', async () => {
+    const { time, tables, progress } = await scrubberOver(0);
+    const key = Buffer.from('scrub-progress');
+    for (const text of ['', 'ab', 'abcd1 5 ff']) {
+      await time.settle(tables.write([{ table: 'meta', key, value: Buffer.from(text) }]));
+      assert.deepEqual(progress.read(), { next: new Uint8Array(), lastPassMs: undefined });
+    }
   });
 
   it('stays nearly idle on an empty store', async () => {

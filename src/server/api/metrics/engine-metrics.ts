@@ -196,6 +196,11 @@ function writeHealth(
     storageProblems.map((problem): Sample => [health?.storageProblem === problem, { problem }]),
   );
   text.gauge(
+    'quorate_tombstone_gc_overdue_seconds',
+    'How long tombstone GC has been blocked; 0 unless it is overdue. `quorate status` names the cause.',
+    [[(health?.gcOverdueMs ?? 0) / 1_000]],
+  );
+  text.gauge(
     'quorate_version_clock_lead_seconds',
     'How far new versions are ahead of the wall clock, after clocks were set back.',
     [[health && health.versionLeadMs / 1_000]],

@@ -28,10 +28,17 @@ import { applyChange, incrementProblem, type Outcome, type WriteOutcome } from '
 import { conditionalError, forgottenMessage } from './conditional-error.ts';
 import type { ConditionalListener } from './conditional-listener.ts';
 import { requiresLiveValue, withdrawalOf } from './expire.ts';
+import { newestLocalBase } from './newest-local-base.ts';
 import { OwnBallots } from './own-ballots.ts';
 import { nextPaxosClock } from './paxos-clock.ts';
 import { type Base, type CachedBallot, PrepareCore } from './prepare-core.ts';
-import { outlastingLease, presumedRunning, writeTimeOf } from './takeover.ts';
+import {
+  endsSoon,
+  isBlockedByLease,
+  leasePollMs,
+  presumedRunning,
+  writeTimeOf,
+} from './takeover.ts';
 
 /** Multiplies the hedging delay of reads, because an accept includes an fsync. */
 const acceptDelayFactor = 2;
@@ -132,18 +139,9 @@ export class ConditionalOperation {
 
   /** Skips the prepare phase by reusing the promises given to the key's last write. */
   #proposeWithCachedBallot({ ballot, base, epoch }: CachedBallot): void {
-    const { node, replicas } = this.#context;
     const { nodes } = this.#acceptors;
     this.#judgedAtMs = trustedTimeMs(this.#context);
-    let newest = base;
-    if (nodes.includes(node)) {
-      // The local replica replies synchronously.
-      const request = { operation: 'read-value', key: this.#plan.key } as const;
-      replicas.clientOf(node).send(request, Number.POSITIVE_INFINITY, (reply) => {
-        if (reply.outcome !== 'ok' || compareVersions(reply.version, base.version) <= 0) return;
-        newest = { hasFullValue: true, ...reply };
-      });
-    }
+    const newest = newestLocalBase(this.#context, nodes, this.#plan.key, base);
     const outcome = this.#outcomeOn(presumedRunning(this.#plan.key, newest));
     if (outcome.kind !== 'write' || this.#isOwn(newest.record)) return this.#prepare();
     this.#proposer = new Proposer(ballot, this.#plan.quorums, nodes, byVersion);
@@ -246,10 +244,8 @@ export class ConditionalOperation {
 
   #isOwn(record: VersionedValue | undefined): boolean {
     const id = record?.origin?.requestId;
-    return (
-      id !== undefined &&
-      [this.#request, this.#request.attempt].some((own) => own?.requestId === id)
-    );
+    const { attempt, requestId } = this.#request;
+    return id !== undefined && (id === requestId || id === attempt?.requestId);
   }
 
   #outcomeOn(base: Base): Outcome {
@@ -271,7 +267,9 @@ export class ConditionalOperation {
 
   #writeTimeAfter({ record }: Base): bigint | undefined {
     const clock = nextPaxosClock(this.#context, record && madeAt(record));
-    return clock && writeTimeOf(this.#request, clock, this.#context.clock.realtimeMs());
+    const realtimeMs = this.#context.clock.realtimeMs();
+    const elapsedMs = this.#request.timeoutMs - this.#acceptors.leftMs;
+    return clock && writeTimeOf(this.#request, clock, realtimeMs, this.#expireTimeMs, elapsedMs);
   }
 
   /** Proposes the record of the earlier attempt again. */
@@ -398,15 +396,7 @@ export class ConditionalOperation {
         this.#fail(code === 'READ_TIMEOUT' ? 'WRITE_TIMEOUT' : code, details, message);
       },
     );
-    const answers = this.#prepared?.answers() ?? [];
-    read.resume(
-      answers.map(([node, { version, record, hasFullValue }]) => ({
-        node,
-        version,
-        record: hasFullValue ? record : undefined,
-      })),
-      this.#askedAtMs,
-    );
+    read.resume(this.#prepared?.readReplies() ?? [], this.#askedAtMs);
   }
 
   /** Before reporting success, a read makes the record or a successor visible to later reads. */
@@ -416,20 +406,30 @@ export class ConditionalOperation {
   }
 
   #confirmUnmet(base: Base): void {
-    this.#read((read) => this.#onRead(read, outlastingLease(this.#request, base, read)));
+    this.#read((read) => this.#onRead(read, base));
   }
 
   /** Evaluates a failed condition again, now against the result of a linearizable read. */
-  #onRead(current: ReadResult, lease: ReadResult | undefined): void {
+  #onRead(current: ReadResult, prepared: Base): void {
     const { record, explanation } = current;
     const { change } = this.#request;
     if (this.#isOwn(record)) return this.#succeed(record, explanation);
-    if (lease !== undefined) return this.#end({ isApplied: false, current: lease });
+    if (isBlockedByLease(this.#request, prepared, current))
+      return this.#awaitLease(prepared, current);
     // The read has already evaluated expiry.
     const base = { version: record?.version, record, hasFullValue: true };
     if (applyChange(change, base, 0, undefined).kind !== 'unmet') return this.#prepare();
     if (change.kind === 'write') return this.#end({ isApplied: false, current });
     this.#fail('NOT_A_NUMBER', {}, incrementProblem(record?.value));
+  }
+
+  /** Retries a takeover briefly. A failure reports the key as absent, and never its expired value. */
+  #awaitLease(lease: Base, current: ReadResult): void {
+    const hasTime = this.#acceptors.leftMs > this.#request.timeoutMs / 2;
+    if (!hasTime || !endsSoon(lease, this.#context.clock.realtimeMs()))
+      return this.#end({ isApplied: false, current });
+    this.#enter('backoff');
+    this.#acceptors.wakeIn(leasePollMs, () => this.#prepare());
   }
 
   /** Waits for more replies, but only briefly once an acceptor has refused. */

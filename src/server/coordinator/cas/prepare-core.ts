@@ -87,7 +87,16 @@ export class PrepareCore {
     this.proposer.addRefusal(node, promised);
   }
 
-  /** The replies so far, which are also valid as read replies. */
+  /** The replies so far, as replies to a read. A record without its full value is omitted. */
+  readReplies(): readonly (Pick<Prepared, 'version' | 'record'> & { readonly node: string })[] {
+    return this.answers().map(([node, { version, record, hasFullValue }]) => ({
+      node,
+      version,
+      record: hasFullValue ? record : undefined,
+    }));
+  }
+
+  /** The replies so far. */
   answers(): readonly (readonly [node: string, reply: Prepared])[] {
     return this.#asked.flatMap((node) => {
       const reply = this.#prepared.get(node);

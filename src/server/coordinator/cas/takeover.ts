@@ -6,16 +6,29 @@ import type { Base } from './prepare-core.ts';
 
 /** The coordinator's rules for leases; replicas time them in `LeaseTimers`. */
 
-/** The write time of a request's record, which also holds the duration if the record may be a lease. */
+/** How often a takeover checks a timer that is about to end. */
+export const leasePollMs = 25;
+/** With correct clocks, rounding and latency make a timer outlast its expiry time by less than this. */
+const leaseLagMsMax = 2_000;
+
+/**
+ * The write time of a request's record, which also holds the duration if the record may be a lease.
+ *
+ * @param ttlExpiryMs the expiry time that was derived from the request's TTL.
+ * @param elapsedMs monotonic time since the request arrived, which the holder counts toward its term.
+ */
 export function writeTimeOf(
   { key, change }: Pick<ConditionalRequest, 'key' | 'change'>,
   clock: bigint,
   realtimeMs: number,
+  ttlExpiryMs?: number,
+  elapsedMs = 0,
 ): bigint {
   if (change.kind !== 'write') return clock;
-  const expireTimeMs = change.value?.expireTimeMs;
-  const ttlMs = change.ttlMs ?? (expireTimeMs && expireTimeMs - realtimeMs);
-  return ttlMs === undefined || !isLeaseKey(key) ? clock : leaseWriteTime(clock, ttlMs);
+  const expireTimeMs = ttlExpiryMs ?? change.value?.expireTimeMs;
+  if (expireTimeMs === undefined || !isLeaseKey(key)) return clock;
+  const leftMs = change.ttlMs === undefined ? expireTimeMs - realtimeMs : change.ttlMs - elapsedMs;
+  return leaseWriteTime(clock, leftMs, expireTimeMs);
 }
 
 /** Only a prepare reports the timers, so any other base that may be a lease counts as running. */
@@ -24,20 +37,20 @@ export function presumedRunning(key: Uint8Array, base: Base): Base {
   return mayBeLease ? { ...base, isLeaseRunning: true } : base;
 }
 
-/**
- * The result of a read as a failed `if_absent` reports it. A lease that has expired by the wall clock
- * but is still running appears with its value, so that the caller sees who holds it.
- *
- * @returns `undefined` if the condition did not fail for that reason.
- */
-export function outlastingLease(
+/** Whether `if_absent` failed only because a lease that reads as expired may still have a holder. */
+export function isBlockedByLease(
   { change }: ConditionalRequest,
   base: Base,
-  current: ReadResult,
-): ReadResult | undefined {
+  { record }: ReadResult,
+): boolean {
   const isTakeover = change.kind === 'write' && change.condition.kind === 'absent';
-  if (!isTakeover || !base.isLeaseRunning || current.record?.value !== undefined) return undefined;
-  if (compareVersions(current.record?.version, base.version) !== 0) return undefined;
+  if (!isTakeover || !base.isLeaseRunning || record?.value !== undefined) return false;
+  if (compareVersions(record?.version, base.version) !== 0) return false;
   reached('cas: lease outlasts its expiry time');
-  return base.hasFullValue ? { ...current, record: base.record } : current;
+  return true;
+}
+
+/** Whether the timer of an expired lease will probably end soon, so that a takeover should wait. */
+export function endsSoon({ record }: Base, realtimeMs: number): boolean {
+  return realtimeMs < (record?.value?.expireTimeMs ?? 0) + leaseLagMsMax;
 }

@@ -1,9 +1,8 @@
 /**
  * Carries a replica's change log across a graceful restart, so that watches resume without a replay.
- * The file exists only while the node is stopped. Losing it loses no data.
  *
  *     offset  bytes
- *     0       4      CRC-32C of the data's fingerprint and of everything after these four bytes
+ *     0       4      checksum; see shutdown-file.ts
  *     4       1      format, 1
  *     5       8      number of the first entry
  *     13      1      number r of runs
@@ -12,20 +11,15 @@
  *                    bytes for the lengths of the node's name and the key, the name, the key
  *
  * Numbers are big-endian.
- *
- * Releases up to 0.2.0 neither read nor remove the file. The fingerprint changes when they run, which
- * invalidates it.
  */
 import { join } from 'node:path';
-import { asBuffer } from '../../../base/bytes.ts';
 import { nodeNameAt, nodeNameBytes } from '../../../model/node-names.ts';
 import { versionWith } from '../../../model/version.ts';
 import type { SavedChanges } from '../../protocol/watch-messages.ts';
-import { recordChecksum } from '../tables/checksum.ts';
 import type { FileAccess } from '../tables/file-access.ts';
 import { changeLogFileName } from './files.ts';
+import { saveShutdownFile, sumBytes, takeShutdownFile } from './shutdown-file.ts';
 
-const sumBytes = 4;
 const format = 1;
 const headerBytes = 14;
 const runBytes = 16;
@@ -38,14 +32,7 @@ export function saveChangeLog(
   fingerprint: Uint8Array,
   log: SavedChanges,
 ): void {
-  const path = join(directory, changeLogFileName);
-  const bytes = encode(log);
-  bytes.writeUInt32BE(recordChecksum(fingerprint, bytes, sumBytes));
-  try {
-    files.write(path, bytes, 'w');
-  } catch {
-    // The next start rejects and removes a partial file.
-  }
+  saveShutdownFile(files, join(directory, changeLogFileName), fingerprint, encode(log));
 }
 
 /** Removes the file. @returns its log, unless it is missing, corrupt or outdated. */
@@ -54,20 +41,8 @@ export function takeChangeLog(
   directory: string,
   fingerprint: Uint8Array,
 ): SavedChanges | undefined {
-  const path = join(directory, changeLogFileName);
-  if (!files.exists(path)) return undefined;
-  try {
-    const bytes = asBuffer(files.read(path));
-    files.remove(path);
-    files.flushFolder(directory);
-    const isIntact =
-      bytes[sumBytes] === format &&
-      bytes.readUInt32BE() === recordChecksum(fingerprint, bytes, sumBytes);
-    return isIntact ? decode(bytes) : undefined;
-  } catch {
-    // An unreadable file must not prevent the start.
-    return undefined;
-  }
+  const bytes = takeShutdownFile(files, join(directory, changeLogFileName), fingerprint);
+  return bytes?.[sumBytes] === format ? decode(bytes) : undefined;
 }
 
 function encode({ runs, first, entries }: SavedChanges): Buffer {

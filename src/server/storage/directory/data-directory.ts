@@ -4,6 +4,7 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Ring } from '../../../model/ring.ts';
 import { ringOfOrigin } from '../../../model/ring-origin.ts';
 import type { DiskStats } from '../../protocol/disk-stats.ts';
+import type { SavedLeaseTimers } from '../../protocol/ports.ts';
 import type { SavedChanges } from '../../protocol/watch-messages.ts';
 import type { NodeState } from '../state/node-state.ts';
 import type { StateFile } from '../state/state-file.ts';
@@ -27,6 +28,7 @@ import {
   ringFileName,
   stateFileName,
 } from './files.ts';
+import { saveLeaseTimers, takeLeaseTimers } from './lease-timers-file.ts';
 import { type DataDirectoryOptions, type DirectoryFiles, openOrCreate } from './open-directory.ts';
 import * as refusal from './refusal.ts';
 import { type SnapshotState, snapshotBytes, writeSnapshot } from './snapshot.ts';
@@ -231,6 +233,11 @@ export class DataDirectory {
     return takeChangeLog(this.#components.files, this.#path, this.#openedFingerprint);
   }
 
+  /** Returns, once, the lease timers that the previous run passed to {@link close}. */
+  takeLeaseTimers(): SavedLeaseTimers | undefined {
+    return takeLeaseTimers(this.#components.files, this.#path, this.#openedFingerprint);
+  }
+
   /** Every release adds a mark when it starts, and a frame for each journaled write. */
   #fingerprint(): Uint8Array {
     const mark = this.stateFile.read().provenance.marks.at(-1);
@@ -241,8 +248,9 @@ export class DataDirectory {
    * Waits for a running snapshot, closes the files and releases the lock.
    *
    * @param changeLog returns the replica's change log; called after the last write.
+   * @param leaseTimers does the same for the lease timers.
    */
-  async close(changeLog?: () => SavedChanges): Promise<void> {
+  async close(changeLog?: () => SavedChanges, leaseTimers?: () => SavedLeaseTimers): Promise<void> {
     this.#closing.abort();
     await Promise.allSettled([this.#snapshot, this.#readingAhead]);
     await this.tables.close();
@@ -250,6 +258,9 @@ export class DataDirectory {
     await this.ringFile.close();
     if (changeLog !== undefined) {
       saveChangeLog(this.#components.files, this.#path, this.#fingerprint(), changeLog());
+    }
+    if (leaseTimers !== undefined) {
+      saveLeaseTimers(this.#components.files, this.#path, this.#fingerprint(), leaseTimers());
     }
     this.#lock.release();
   }

@@ -10,6 +10,7 @@ export const stateFileName = 'state';
 export const ringFileName = 'ring';
 export const journalFileName = 'journal';
 export const changeLogFileName = 'change-log';
+export const leaseTimersFileName = 'lease-timers';
 const creatingFileName = 'creating';
 /** The files that a rebuild moves aside together. */
 const ownFiles = [
@@ -22,7 +23,8 @@ const ownFiles = [
 /** The database of an unfinished snapshot, under a name that no node opens. */
 export const partFileName = 'data.mdb.part';
 /** Entries that may exist in a directory that is considered empty. */
-const harmless = /^(lock|change-log|lost\+found|discarded-.*|creating\.new|\.DS_Store)$/;
+const harmless =
+  /^(lock|change-log|lease-timers|lost\+found|discarded-.*|creating\.new|\.DS_Store)$/;
 
 /** Whether the directory contains any of a node's files, intact or not. */
 export function hasOwnFiles(files: FileAccess, directory: string): boolean {

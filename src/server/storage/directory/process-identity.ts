@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
+import { readBootId } from '../../../runtime/machine-clock.ts';
 
 /**
  * Identifies a process despite pid reuse, which is common after a reboot and in containers. On
@@ -34,7 +35,7 @@ function isPresent(pid: number): boolean {
 
 function readStart(pid: number): { readonly start: string; readonly isGone: boolean } | undefined {
   try {
-    const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
+    const boot = readBootId();
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
     // The command name is in parentheses and may itself contain spaces and parentheses.
     const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');

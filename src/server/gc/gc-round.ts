@@ -1,0 +1,255 @@
+import { assert } from '../../base/assert.ts';
+import { reached } from '../../base/rare-paths.ts';
+import type { CapabilityGate } from '../../model/capabilities.ts';
+import { TokenSet } from '../../model/token-set.ts';
+import type { Pause } from '../process/background-task.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
+import { GcThresholds } from '../protocol/gc-thresholds.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
+import { proposeCommit } from './gc-consensus.ts';
+import { hasWritableQuorum } from './gc-participant.ts';
+import type { GcTiming } from './gc-timing.ts';
+
+/** Dependencies of {@link GcRound}. */
+export interface GcRoundContext extends NodeContext {
+  readonly replicas: ReplicaDirectory;
+  readonly capabilities: Pick<CapabilityGate, 'allSupport'>;
+  readonly gcTiming: GcTiming;
+}
+
+export interface RoundResult {
+  /** A round is `aborted` if it failed after closing its timestamp, and may be retried at once. */
+  readonly outcome: 'raised' | 'blocked' | 'aborted';
+  /** The tokens of the round, without those that a replica refused. */
+  readonly tokens: TokenSet;
+  /** Whether a replica may have missed the outcome, and still be rejecting creates. */
+  readonly isInterrupted: boolean;
+  /** Why some thresholds were not raised, and the remedy. */
+  readonly problem: string | undefined;
+}
+
+/** A round gives up after this long, so that other tokens need not wait for it. */
+const copyMsMax = 60 * 60 * 1_000;
+/** The disk time that opening a round may take. It covers one or two fsyncs; creates wait for up to ten. */
+const diskMsMax = 150;
+/** The total time that opening a round may take, including the round trip. */
+const stepMsMax = 700;
+/** How many times the raise request is sent to a replica. */
+const raiseAttemptsMax = 4;
+const raiseEveryMs = 500;
+
+/** The leader's side of one tombstone GC round. TombstoneGc documents the protocol. */
+export class GcRound {
+  readonly #context: GcRoundContext;
+  readonly #pause: Pause;
+  #id: bigint;
+  readonly #replicas: readonly string[];
+  readonly #lastMove: number;
+  readonly #target: bigint;
+  #tokens: TokenSet;
+  /** Once the round is `committing`, the leader may no longer abort it. */
+  #phase: 'copying' | 'closing' | 'committing' = 'copying';
+  #isInterrupted = false;
+  #problem: string | undefined;
+
+  /** @param tokens tokens that have the same replicas, led by this node. */
+  constructor(context: GcRoundContext, pause: Pause, tokens: TokenSet, target: bigint) {
+    const [first] = tokens.tokens();
+    assert(first !== undefined, 'a GC round covers at least one token');
+    this.#context = context;
+    this.#pause = pause;
+    this.#id = context.random.uint64();
+    this.#replicas = context.ring.current.preferenceList(first);
+    this.#lastMove = context.ring.current.lastMove;
+    this.#target = target;
+    this.#tokens = tokens;
+  }
+
+  /** Runs the round. Whichever step fails before the commit, all replicas are told to end it. */
+  async run(): Promise<RoundResult> {
+    const outcome = await this.#runSteps();
+    const problem = this.#problem;
+    if (this.#phase !== 'committing') {
+      const isEnded = await this.#step('gc-end');
+      this.#isInterrupted = !isEnded && this.#phase === 'closing';
+    }
+    return { outcome, problem, tokens: this.#tokens, isInterrupted: this.#isInterrupted };
+  }
+
+  async #runSteps(): Promise<RoundResult['outcome']> {
+    const before = (await this.#join(this.#tokens)) ?? (await this.#joinUnblocked());
+    if (before === undefined) return 'blocked';
+    if (this.#tokens.tokens().every((token) => before.of(token) >= this.#target)) return 'raised';
+    if (!(await this.#open(before))) return 'blocked';
+    if (!(await this.#copyAll())) return 'blocked';
+    if (!(await this.#step('gc-settle'))) return 'blocked';
+    const hasVote = this.#context.capabilities.allSupport('gc-consensus');
+    this.#phase = 'closing';
+    const isClosed = await this.#step(hasVote ? 'gc-prepare' : 'gc-close');
+    if (!(isClosed && (await this.#step('gc-settle')))) return 'aborted';
+    this.#phase = 'committing';
+    if (!(await (hasVote ? this.#commit() : this.#commitWithoutVote()))) return 'blocked';
+    reached('gc: round commits');
+    const { replicas, ring } = this.#context;
+    const isAbsent = (node: string) =>
+      !this.#replicas.includes(node) && !replicas.servesReads(node);
+    if (ring.current.nodes.some(isAbsent)) reached('gc: round commits while another node is down');
+    return 'raised';
+  }
+
+  #join(tokens: TokenSet): Promise<GcThresholds | undefined> {
+    const subject = { round: this.#id, tokens: tokens.toBytes(), clock: this.#target };
+    return this.#broadcast({ operation: 'gc-join', ...subject });
+  }
+
+  /**
+   * Joins with the tokens that no replica refuses, because a lease, hint or dirty mark blocks only its
+   * own token.
+   */
+  async #joinUnblocked(): Promise<GcThresholds | undefined> {
+    const tokens = this.#tokens.tokens();
+    if (tokens.length === 1 || !this.#canContinue()) return undefined;
+    const joined = await Promise.all(tokens.map((token) => this.#join(TokenSet.of([token]))));
+    this.#tokens = TokenSet.of(tokens.filter((_, index) => joined[index] !== undefined));
+    if (this.#tokens.isEmpty) return undefined;
+    reached('gc: round leaves out a blocked token');
+    // A delayed single-token join must not replace the tokens of the round that follows.
+    await this.#step('gc-end');
+    this.#id = this.#context.random.uint64();
+    return this.#canContinue() ? this.#join(this.#tokens) : undefined;
+  }
+
+  /**
+   * Opens the round, and gives it up if a replica is slow: creates wait for several steps of this
+   * cost once the round has closed. Full disks relax the limits, because they need GC to recover.
+   */
+  async #open(before: GcThresholds): Promise<boolean> {
+    const { clock, logger, replicas: directory } = this.#context;
+    const replicas = this.#replicas;
+    const open = { operation: 'gc-open', round: this.#id, thresholds: before.toBytes() } as const;
+    const beganMs = clock.monotonicMs();
+    let slowest = '';
+    const replies = replicas.map((node) =>
+      this.#ask(node, open).finally(() => {
+        slowest = node;
+      }),
+    );
+    if ((await Promise.all(replies)).includes(undefined)) return false;
+    const tookMs = Math.round(clock.monotonicMs() - beganMs);
+    const roundTripMs = Math.max(...replicas.map((node) => directory.distanceMs(node)));
+    const isAnyFull = replicas.some((node) => !directory.takesWrites(node));
+    const limitMs = isAnyFull ? stepMsMax : Math.min(roundTripMs + diskMsMax, stepMsMax);
+    if (tookMs <= limitMs || !hasWritableQuorum(directory, replicas)) return true;
+    logger.warn('tombstone GC postponed: a replica is slow', { replicas: replicas.join(), tookMs });
+    this.#problem = `the disk or link of ${slowest} is too slow for a round; reduce its load or give it a faster disk`;
+    return false;
+  }
+
+  /** Makes each replica stream the tokens from all others. @returns whether all succeeded. */
+  async #copyAll(): Promise<boolean> {
+    const { clock, gcTiming } = this.#context;
+    const untilMs = clock.monotonicMs() + copyMsMax;
+    const tokens = this.#tokens.toBytes();
+    const copy = { operation: 'repair-tokens', tokens, round: this.#id } as const;
+    let left = this.#replicas;
+    do {
+      const replies = await Promise.all(left.map((node) => askReplica(this.#context, node, copy)));
+      const full = left[replies.findIndex(isOutOfSpace)];
+      if (full !== undefined) {
+        this.#problem = noSpaceProblem(full);
+        return false;
+      }
+      left = left.filter((_, index) => !isCopied(replies[index]));
+      if (left.length === 0) return true;
+      await this.#pause.sleep(gcTiming.pollMs);
+    } while (clock.monotonicMs() < untilMs && this.#canContinue());
+    this.#problem = `${left.join(', ')} could not copy from the other replicas; check their logs`;
+    return false;
+  }
+
+  /** A replica that misses the outcome learns it through GcRecovery. */
+  async #commit(): Promise<boolean> {
+    if (!(await proposeCommit(this.#context, this.#id, this.#replicas))) return false;
+    await this.#step('gc-raise');
+    return true;
+  }
+
+  /**
+   * Commits without a vote, because 0.1.0 nodes cannot vote.
+   *
+   * All replicas have closed and settled, and are now told to raise their thresholds. The leader
+   * raises last, and only if a follower has, so the followers can determine the outcome if it
+   * fails.
+   */
+  async #commitWithoutVote(): Promise<boolean> {
+    const raise = { operation: 'gc-raise', round: this.#id } as const;
+    const others = this.#replicas.filter((node) => node !== this.#context.node);
+    let left = others;
+    for (let attempt = 0; attempt < raiseAttemptsMax && left.length > 0; attempt++) {
+      if (attempt > 0) await this.#pause.sleep(raiseEveryMs);
+      const replies = await Promise.all(left.map((node) => this.#ask(node, raise)));
+      left = left.filter((_, index) => replies[index] === undefined);
+    }
+    const mayLeaderRaise = others.length === 0 || left.length < others.length;
+    const own = mayLeaderRaise ? await this.#ask(this.#context.node, raise) : undefined;
+    this.#isInterrupted = own === undefined || left.length > 0;
+    return !this.#isInterrupted;
+  }
+
+  #canContinue(): boolean {
+    const { replicas, ring } = this.#context;
+    if (this.#pause.isStopped || ring.current.lastMove !== this.#lastMove) return false;
+    return availabilityProblem(replicas, this.#replicas) === undefined;
+  }
+
+  async #step(
+    operation: 'gc-settle' | 'gc-close' | 'gc-prepare' | 'gc-raise' | 'gc-end',
+  ): Promise<boolean> {
+    return (await this.#broadcast({ operation, round: this.#id })) !== undefined;
+  }
+
+  /** Sends a step to all replicas. @returns their highest thresholds, or `undefined` if any failed. */
+  async #broadcast(request: ReplicaRequest): Promise<GcThresholds | undefined> {
+    const replies = await Promise.all(this.#replicas.map((node) => this.#ask(node, request)));
+    return replies.reduce((left, right) => right && left?.latest(right));
+  }
+
+  async #ask(node: string, request: ReplicaRequest): Promise<GcThresholds | undefined> {
+    const reply = await askReplica(this.#context, node, request);
+    if (reply.outcome === 'thresholds') return GcThresholds.fromBytes(reply.thresholds);
+    this.#problem = `${node} did not complete a step of the round; check its warnings and log, and use one --tombstone-age on all nodes`;
+    return undefined;
+  }
+}
+
+/** Why one of the nodes cannot take part in a round, with the remedy; `undefined` if all can. */
+export function availabilityProblem(
+  directory: ReplicaDirectory,
+  nodes: readonly string[],
+): string | undefined {
+  for (const node of nodes) {
+    const [servesReads, canWrite] = [
+      directory.servesReads(node),
+      directory.takesWrites(node, true),
+    ];
+    if (!servesReads && !canWrite)
+      return `${node} is down; start it, or replace it with \`quorate ring replace\``;
+    if (!servesReads) return `${node} is rebuilding; keep the other replicas up until it is done`;
+    if (!canWrite) return noSpaceProblem(node);
+  }
+  return undefined;
+}
+
+function noSpaceProblem(node: string): string {
+  return `${node} cannot write to its disk; expand or repair the disk`;
+}
+
+function isCopied(reply: ReplicaReply | undefined): boolean {
+  return reply?.outcome === 'copying' && reply.isDone;
+}
+
+function isOutOfSpace(reply: ReplicaReply): boolean {
+  return reply.outcome === 'refused' && reply.reason === 'read-only';
+}
