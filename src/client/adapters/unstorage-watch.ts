@@ -1,4 +1,10 @@
 import { decodeText, encodeText } from '../../base/bytes.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Random } from '../../runtime/random.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { SystemRandom } from '../../runtime/system-random.ts';
 import type { Change } from '../keys/range-options.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { callListener } from '../transport/call-listener.ts';
@@ -6,17 +12,26 @@ import { callListener } from '../transport/call-listener.ts';
 /** unstorage's watch callback. */
 export type OnChange = (event: 'update' | 'remove', key: string) => unknown;
 
+/** Long, because each retry rereads all keys and the failure may last until an operator acts. */
+const backoffMsMax = 60_000;
+
 /**
  * Reports changes under a prefix. Resolves once the watch is established, with a function that
- * stops it and rejects if it had failed.
+ * stops it and rejects if it is failing. unstorage has no error callback, so an established watch that
+ * fails emits a process warning and is retried.
  */
 export function watchStorage(
   client: Pick<QuorateClient, 'watch'>,
   prefix: string,
   onChange: OnChange,
+  runtime: { readonly clock: Clock; readonly random: Random } = {
+    clock: new SystemClock(),
+    random: new SystemRandom(),
+  },
 ): Promise<() => Promise<void>> {
   const ending = new AbortController();
   let isEstablished = false;
+  let failures = 0;
   const versions = new KnownVersions((event, key) => {
     if (isEstablished) callListener(() => onChange(event, key.slice(prefix.length)));
   });
@@ -32,10 +47,30 @@ export function watchStorage(
         versions.apply(change);
         if (change.type !== 'current') continue;
         isEstablished = true;
+        failures = 0;
         resolve(stop);
       }
     };
-    const following = follow();
+    const recover = async (thrown: unknown): Promise<void> => {
+      const { code, message } = QuorateError.from(thrown);
+      // CANCELLED means that the client is closed.
+      if (!isEstablished || code === 'CANCELLED') throw thrown;
+      if (failures === 0)
+        process.emitWarning(`Quorate is retrying a failed unstorage watch: ${message}`);
+      await pause(runtime, jitteredBackoffMs(runtime, failures++, backoffMsMax), ending.signal);
+      if (ending.signal.aborted) throw thrown;
+      versions.apply({ type: 'restart' });
+    };
+    const run = async (): Promise<void> => {
+      for (;;) {
+        try {
+          return await follow();
+        } catch (thrown: unknown) {
+          await recover(thrown);
+        }
+      }
+    };
+    const following = run();
     following.then(() => resolve(stop), reject);
   });
 }
