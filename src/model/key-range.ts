@@ -40,6 +40,15 @@ export function isSameEnd(left: Uint8Array | undefined, right: Uint8Array | unde
   return compareBytes(left, right) === 0;
 }
 
+/** Whether two lists have equal ranges in the same order. */
+export function areSameRanges(left: readonly KeyRange[], right: readonly KeyRange[]): boolean {
+  const isSame = (one: KeyRange, other: KeyRange | undefined) =>
+    other !== undefined &&
+    compareBytes(one.start, other.start) === 0 &&
+    isSameEnd(one.end, other.end);
+  return left.length === right.length && left.every((range, index) => isSame(range, right[index]));
+}
+
 /** Whether no key can fall within the range. */
 export function isEmptyRange({ start, end }: KeyRange): boolean {
   return end !== undefined && compareBytes(start, end) >= 0;

@@ -31,6 +31,8 @@ export interface WatchQuery {
   readonly includesCurrent: boolean;
   /** The resume position from an earlier watch of the same range. */
   readonly position: Uint8Array | undefined;
+  /** The parts of the range whose events reach the caller, sorted; all of it by default. */
+  readonly readable?: readonly KeyRange[];
 }
 
 /** A key and its read result. */

@@ -3,6 +3,7 @@ import type { ListPart, ListQuery, WatchEvents } from '../../model/range-request
 import { firstMessageOf } from '../../wire/entry-proto.ts';
 import type { Handlers } from '../api/request/engine.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
+import { scopePositions } from '../watch/scope-positions.ts';
 import { decodePosition } from '../watch/watch-position.ts';
 import type { Watches } from '../watch/watches.ts';
 
@@ -20,7 +21,9 @@ export function rangeHandlers(
     watch: (query, { onCancel }) => {
       // Reject an invalid position before the response starts, while HTTP can still report 400.
       if (query.position !== undefined) decodePosition(query.range, query.position);
-      return splitEvents(components.watches.watch(query, onCancel), query.position);
+      return scopePositions(query, (position) =>
+        splitEvents(components.watches.watch({ ...query, position }, onCancel), position),
+      );
     },
   };
 }

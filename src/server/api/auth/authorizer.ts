@@ -10,6 +10,7 @@ import type { User } from '../../config/users-file.ts';
 import type { Handlers, StreamContext, StreamHandler } from '../request/engine.ts';
 import type { Audit } from './audit.ts';
 import { mayUse, permissionDenied, readableParts, requireKey } from './permissions.ts';
+import { restrictWatch } from './restrict-watch.ts';
 import type { Users } from './users.ts';
 
 /** The authorizer's sources of identity, and its audit log. */
@@ -133,19 +134,10 @@ export class Authorizer {
 
   /** Restricts a watch to readable keys. */
   #watch(handle: StreamHandler<WatchQuery, WatchEvents>): StreamHandler<WatchQuery, WatchEvents> {
-    return (query, context) => {
-      this.#readableRanges('watch', query.range, context);
-      return this.#filterEvents(handle(query, context), context);
-    };
-  }
-
-  async *#filterEvents(
-    responses: Iterable<WatchEvents> | AsyncIterable<WatchEvents>,
-    context: StreamContext,
-  ): AsyncIterable<WatchEvents> {
-    for await (const events of responses) {
-      yield { ...events, changes: events.changes.filter(this.#readableBy(context)) };
-    }
+    return (query, context) =>
+      restrictWatch(handle, query, context, () =>
+        this.#readableRanges('watch', query.range, context),
+      );
   }
 
   /** Releases a lease whose caller has lost its permission while waiting. */
