@@ -1,80 +1,102 @@
-import type { Clock } from '../../runtime/clock.ts';
-import { type Deadline, Deadlines } from '../../runtime/deadlines.ts';
+import type { Clock, Timer } from '../../runtime/clock.ts';
+import { ExpiryQueue } from './expiry-queue.ts';
 
 const timerStepMs = 10;
-/** Timers cannot wait for years. */
-const waitMsMax = 60 * 60 * 1_000;
-/** Upper bound on the delay of an expiry event without a backlog, by any node's clock. */
-const delayMsMax = 5_000;
+/** The timer is monotonic, so a step of the wall clock is noticed only when it fires. */
+const waitMsMax = 1_000;
+/** Far more than trusted clocks differ. */
+const clockMarginMs = 5_000;
 /** Limits of the history. */
 const pastKept = 32 * 1024;
 const pastMax = 40 * 1024;
 const pastMsMax = 10 * 60 * 1_000;
-/** Heap bytes per entry, apart from the key's own. A timer's includes a share of its bucket. */
+/** Heap bytes per entry, apart from the key's own. */
 export const expiryTimerBytes = 250;
 const pastBytes = 100;
 
 /**
- * The expiries of a feed's keys, which do not appear in the replicas' change logs: a timer for each
- * live key with a TTL, and a history in which a resuming watch looks up the time in its position.
- * Times are Unix milliseconds.
+ * The expiries of a feed's keys, which do not appear in the replicas' change logs: a queue of the
+ * live keys with a TTL, and a history in which a resuming watch looks up the time in its position.
+ * Times are Unix milliseconds. A step of the wall clock takes effect only once the clock is trusted.
  */
 export class Expiries {
   readonly #clock: Clock;
-  readonly #deadlines: Deadlines<string>;
-  readonly #timers = new Map<string, Deadline<string>>();
-  /** Keys whose timers have fired, with the time, oldest first. */
-  readonly #due = new Map<string, number>();
+  readonly #trustedTimeMs: () => number | undefined;
+  readonly #onDue: () => void;
+  /** Wall time minus monotonic time, when the clock was last trusted. */
+  #offsetMs: number;
+  readonly #queue = new ExpiryQueue();
+  #timer: Timer | undefined;
+  /** The expiry times of the keys that have left the queue and are being read. */
+  readonly #taken = new Map<string, number>();
   readonly #past = new Map<string, number>();
   #pastBytes = 0;
   /** The latest expiry time that has left the history. */
   #forgottenMs = Number.NEGATIVE_INFINITY;
+  /** The latest expiry time that has entered the history. */
+  #latestMs = Number.NEGATIVE_INFINITY;
 
-  /** @param onDue called when {@link takeDue} has a key to return. */
-  constructor(clock: Clock, onDue: () => void) {
+  /**
+   * @param trustedTimeMs returns the wall time, or `undefined` while the clock is not trusted.
+   * @param onDue called when {@link takeDue} has a key to return.
+   */
+  constructor(clock: Clock, trustedTimeMs: () => number | undefined, onDue: () => void) {
     this.#clock = clock;
-    this.#deadlines = new Deadlines(clock, timerStepMs, (mapKey) => {
-      this.#due.set(mapKey, this.#due.get(mapKey) ?? clock.realtimeMs());
-      onDue();
-    });
+    this.#trustedTimeMs = trustedTimeMs;
+    this.#onDue = onDue;
+    this.#offsetMs = clock.realtimeMs() - clock.monotonicMs();
   }
 
   /** An estimate of the heap in use. */
   get bytes(): number {
-    return this.#timers.size * expiryTimerBytes + this.#pastBytes;
+    return (this.#queue.size + this.#taken.size) * expiryTimerBytes + this.#pastBytes;
   }
 
-  /** The time up to which all expiries have been delivered. */
+  /** The time before which all expiries have been delivered. No live key expires earlier. */
   get deliveredUntilMs(): number {
-    const [oldestMs = this.#clock.realtimeMs()] = this.#due.values();
-    return Math.max(0, oldestMs - delayMsMax);
+    const liveUntilMs = Math.min(this.#nextMs, ...this.#taken.values());
+    return Math.max(0, Math.min(liveUntilMs, this.#nowMs() - clockMarginMs));
+  }
+
+  /** Whether an untrusted clock may be hiding an expiry. */
+  get isBlocked(): boolean {
+    return this.#queue.size > 0 && this.#trustedTimeMs() === undefined;
+  }
+
+  /** Whether the cluster's clocks have stepped back so far that an expired key is live again. */
+  get isRolledBack(): boolean {
+    return this.#latestMs > this.#nowMs() + clockMarginMs;
   }
 
   /** Records the expiry time of a key's current version, or that it has none. */
   set(mapKey: string, expireTimeMs: number | undefined, isLive: boolean): void {
-    this.#deadlines.remove(this.#timers.get(mapKey));
-    this.#timers.delete(mapKey);
+    this.#queue.delete(mapKey);
+    this.#taken.delete(mapKey);
     if (expireTimeMs === undefined) return;
     if (!isLive) return this.addPast(mapKey, expireTimeMs);
-    const leftMs = Math.max(1, expireTimeMs - this.#clock.realtimeMs());
-    const atMs = this.#clock.monotonicMs() + Math.min(leftMs, waitMsMax);
-    this.#timers.set(mapKey, this.#deadlines.add(mapKey, atMs));
+    this.#queue.add(mapKey, expireTimeMs);
+    if (this.#queue.first?.mapKey === mapKey) this.#schedule();
   }
 
-  /** Removes and returns keys that may have expired. */
+  /** Returns keys that may have expired. The caller must read each and pass it to {@link set}. */
   takeDue(limit: number): readonly string[] {
     const taken: string[] = [];
-    for (const mapKey of this.#due.keys()) {
-      if (taken.length >= limit) break;
-      this.#due.delete(mapKey);
-      taken.push(mapKey);
+    while (taken.length < limit) {
+      const { first } = this.#queue;
+      if (first === undefined || first.expireTimeMs > this.#nowMs()) break;
+      this.#queue.delete(first.mapKey);
+      this.#taken.set(first.mapKey, first.expireTimeMs);
+      taken.push(first.mapKey);
     }
     return taken;
   }
 
-  /** The keys whose values have expired since a time; `undefined` if not all are known. */
+  /**
+   * The keys whose values have expired since a time; `undefined` if not all are known. A time in the
+   * future comes from a wrong clock, and does not tell which expiries the watcher has received.
+   */
   since(timeMs: number): readonly string[] | undefined {
-    if (timeMs <= this.#forgottenMs) return undefined;
+    if (timeMs <= this.#forgottenMs || timeMs > this.#nowMs()) return undefined;
     const found: string[] = [];
     for (const [mapKey, atMs] of this.#past) if (atMs >= timeMs) found.push(mapKey);
     return found;
@@ -82,7 +104,7 @@ export class Expiries {
 
   /** Enforces the limits of the history. */
   trim(): void {
-    const untilMs = this.#clock.realtimeMs() - pastMsMax;
+    const untilMs = this.#nowMs() - pastMsMax;
     for (const [mapKey, atMs] of this.#past) {
       if (atMs >= untilMs) break;
       this.#forget(mapKey, atMs);
@@ -94,15 +116,38 @@ export class Expiries {
   }
 
   stop(): void {
-    for (const deadline of this.#timers.values()) this.#deadlines.remove(deadline);
+    this.#timer?.cancel();
   }
 
   /** Records an expiry in the history. */
   addPast(mapKey: string, expireTimeMs: number): void {
     this.#removePast(mapKey);
+    // A value whose bytes GC has dropped counts as expired even if its time is in the future.
+    if (expireTimeMs <= this.#nowMs()) this.#latestMs = Math.max(this.#latestMs, expireTimeMs);
     if (expireTimeMs <= this.#forgottenMs) return;
     this.#past.set(mapKey, expireTimeMs);
     this.#pastBytes += pastBytes + mapKey.length;
+  }
+
+  get #nextMs(): number {
+    return this.#queue.first?.expireTimeMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  #nowMs(): number {
+    const monotonicMs = this.#clock.monotonicMs();
+    const trustedMs = this.#trustedTimeMs();
+    if (trustedMs !== undefined) this.#offsetMs = trustedMs - monotonicMs;
+    return trustedMs ?? monotonicMs + this.#offsetMs;
+  }
+
+  #schedule(): void {
+    this.#timer?.cancel();
+    if (this.#queue.size === 0) return;
+    const leftMs = Math.max(timerStepMs, Math.ceil(this.#nextMs - this.#nowMs()));
+    this.#timer = this.#clock.schedule(Math.min(leftMs, waitMsMax), () => {
+      this.#schedule();
+      if (this.#nextMs <= this.#nowMs()) this.#onDue();
+    });
   }
 
   #forget(mapKey: string, atMs: number): void {

@@ -33,6 +33,9 @@ export class FeedCore {
   readonly #reports = new Map<string, Map<string, Report>>();
   /** How many reads each requester is waiting for. */
   readonly #wants = new Map<Requester, number>();
+  /** The pending keys whose latest read failed. */
+  readonly #failed = new Set<string>();
+  #isRolledBack = false;
   #generation = 0;
   #sync = 0;
 
@@ -58,6 +61,16 @@ export class FeedCore {
 
   get isIdle(): boolean {
     return this.#pending.size === 0;
+  }
+
+  /** Whether the latest read of some pending key failed. */
+  get isRetrying(): boolean {
+    return this.#failed.size > 0;
+  }
+
+  /** Whether a settled write has vanished, as it can when a majority of the disks is lost. */
+  get isRolledBack(): boolean {
+    return this.#isRolledBack;
   }
 
   /** Begins a generation. */
@@ -95,6 +108,11 @@ export class FeedCore {
     if (!open.wantedBy.has(by)) this.#wants.set(by, this.wantsOf(by) + 1);
     open.wantedBy.add(by);
     this.#ready.add(mapKey);
+  }
+
+  /** Whether a requester is waiting for a read of the key that has not started. */
+  isWanted(by: Requester, mapKey: string): boolean {
+    return this.#pending.get(mapKey)?.wantedBy.has(by) ?? false;
   }
 
   /** The number of reads that a requester is waiting for. */
@@ -144,8 +162,7 @@ export class FeedCore {
   *unconfirmed(): Iterable<string> {
     const { live } = this.#known;
     for (const mapKey of live.keys()) {
-      if (live.get(mapKey)?.sync !== this.#sync && !this.#pending.get(mapKey)?.wantedBy.has('sync'))
-        yield mapKey;
+      if (live.get(mapKey)?.sync !== this.#sync && !this.isWanted('sync', mapKey)) yield mapKey;
     }
   }
 
@@ -195,6 +212,7 @@ export class FeedCore {
     const open = this.#ensurePending(mapKey, nowMs);
     this.#release(wantedBy);
     for (const by of wantedBy) this.want(by, mapKey, nowMs);
+    this.#failed.add(mapKey);
     open.isTaken = false;
     open.notBeforeMs = nowMs + retryMs;
   }
@@ -205,7 +223,9 @@ export class FeedCore {
     const known = this.#known.get(mapKey);
     const order = compareVersions(found.version, known);
     this.#release(wantedBy);
+    this.#failed.delete(mapKey);
     if (order < 0) {
+      this.#isRolledBack ||= found.isPresent || this.#known.live.has(mapKey);
       this.#settleReports(reading, known, nowMs);
       return { after: generation, upTo: generation, others: [] };
     }
@@ -237,12 +257,9 @@ export class FeedCore {
   /** Removes the reports up to a version, and closes the key unless it needs another read. */
   #settleReports({ mapKey, version }: Reading, read: Version | undefined, nowMs: number): void {
     const open = this.#ensurePending(mapKey, nowMs);
-    // Positions must not pass a change that a watcher is still to receive.
-    if (!open.wantedBy.has('newcomers')) {
-      const isRead = (report: Report) => compareVersions(report.version, read) <= 0;
-      for (const { node } of open.reports.filter(isRead)) this.#reports.get(node)?.delete(mapKey);
-      open.reports = open.reports.filter((report) => !isRead(report));
-    }
+    const isRead = (report: Report) => compareVersions(report.version, read) <= 0;
+    for (const { node } of open.reports.filter(isRead)) this.#reports.get(node)?.delete(mapKey);
+    open.reports = open.reports.filter((report) => !isRead(report));
     if (open.reports.length + open.wantedBy.size === 0) return this.#close(mapKey);
     // The read's quorum may not have included the reporting replica.
     const notBeforeMs = compareVersions(read, version) < 0 ? nowMs + retryMs : nowMs;
@@ -281,6 +298,7 @@ export class FeedCore {
   #close(mapKey: string): void {
     this.#pending.delete(mapKey);
     this.#ready.delete(mapKey);
+    this.#failed.delete(mapKey);
     this.#pendingBytes -= pendingKeyBytes + mapKey.length;
   }
 }

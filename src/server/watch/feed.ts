@@ -8,6 +8,7 @@ import { TokenSet } from '../../model/token-set.ts';
 import { clockToMs, isThresholdVersion } from '../../model/version.ts';
 import { madeAt } from '../../model/versioned-value.ts';
 import type { Timer } from '../../runtime/clock.ts';
+import { expiryUnknown, trustedTimeMs } from '../coordinator/plan/expiry.ts';
 import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
 import { estimateKeys, noKeys } from './estimate-keys.ts';
@@ -19,7 +20,7 @@ import { KnownKeys } from './known-keys.ts';
 import { MissedKeys, noMajority } from './missed-keys.ts';
 import { readChange } from './read-change.ts';
 import { ReplicaFollower } from './replica-follower.ts';
-import type { WatchPosition } from './watch-position.ts';
+import { lostPosition, type WatchPosition } from './watch-position.ts';
 
 const concurrentReadsMax = 64;
 const dispatchIntervalMs = 10;
@@ -45,7 +46,9 @@ export class Feed {
   #quorums: readonly Quorum[] = [];
   #reads = 0;
   #largestValueBytes = 1;
-  /** The error of the last read, if it failed. */
+  /** For each change that is being read again for newcomers, the position before it; oldest first. */
+  readonly #heldPositions = new Map<string, WatchPosition>();
+  /** The error of the latest read that failed. */
   #readError: QuorateError | undefined;
   /** Whether an immediate dispatch is scheduled. */
   #isDispatchDue = false;
@@ -78,7 +81,11 @@ export class Feed {
       range,
       tokens: TokenSet.of(tokensIn(partitioner, range)),
       core: this.#core,
-      expiries: new Expiries(clock, () => this.#scheduleDispatch()),
+      expiries: new Expiries(
+        clock,
+        () => trustedTimeMs(context),
+        () => this.#scheduleDispatch(),
+      ),
       until: (condition) => this.#until(condition),
       onProgress: () => this.#onProgress(),
       hasEnded: () => this.#isEnded,
@@ -127,10 +134,20 @@ export class Feed {
     void follower.run();
   }
 
-  /**
-   * The position up to which all changes are settled. Omits replicas that are not yet synchronized.
-   */
+  /** The position up to which all changes have been emitted to every watcher. */
   get position(): WatchPosition {
+    if (this.isRolledBack) return lostPosition;
+    const [position = this.#settledPosition] = this.#heldPositions.values();
+    return position;
+  }
+
+  /** Whether a key has returned to an earlier state. Events cannot express that; a restart can. */
+  get isRolledBack(): boolean {
+    return this.#core.isRolledBack || this.#context.expiries.isRolledBack;
+  }
+
+  /** Omits replicas that are not yet synchronized. */
+  get #settledPosition(): WatchPosition {
     const places = [...this.#followers.values()].flatMap(({ node, position }) =>
       position === undefined ? [] : [[node, position] as const],
     );
@@ -169,8 +186,10 @@ export class Feed {
 
   /** Why the feed makes no progress; `undefined` if it does. */
   get problem(): string | undefined {
-    if (!this.#hasMajorities((node) => this.#context.replicas.servesReads(node))) return noMajority;
-    if (this.#readError === undefined || this.#core.isIdle) {
+    if (!this.#hasMajorities((node) => this.#followers.get(node)?.isReachable === true))
+      return noMajority;
+    if (this.#context.expiries.isBlocked) return expiryUnknown(this.#context.node);
+    if (this.#readError === undefined || !this.#core.isRetrying) {
       return this.#isFollowing ? undefined : this.#sync.error?.message;
     }
     const corrupt = [...this.#sync.corrupt].sort().join(' and ');
@@ -322,9 +341,10 @@ export class Feed {
     this.#reads--;
     if (this.#isEnded) return;
     const nowMs = this.#context.clock.monotonicMs();
-    this.#readError = result instanceof QuorateError ? result : undefined;
-    if (result instanceof QuorateError) this.#core.retry(reading, nowMs);
-    else this.#settle(reading, result, nowMs);
+    if (result instanceof QuorateError) {
+      this.#readError = result;
+      this.#core.retry(reading, nowMs);
+    } else this.#settle(reading, result, nowMs);
     this.#onProgress();
   }
 
@@ -332,7 +352,12 @@ export class Feed {
     const found = foundIn(change);
     const valueBytes = change.record?.value?.bytes.length ?? 0;
     this.#largestValueBytes = Math.max(this.#largestValueBytes, valueBytes);
+    const before = reading.generation < this.#core.generation ? this.#settledPosition : undefined;
     const audience = this.#core.settle(reading, found, nowMs);
+    this.#heldPositions.delete(reading.mapKey);
+    if (before !== undefined && this.#core.isWanted('newcomers', reading.mapKey)) {
+      this.#heldPositions.set(reading.mapKey, before);
+    }
     this.#context.expiries.set(reading.mapKey, change.expireTimeMs, found.isPresent);
     this.#onChange(change, audience);
     for (const by of reading.wantedBy) {

@@ -18,6 +18,8 @@ export interface FollowerContext extends FeedPartContext {
 const pollTimeoutMs = 15_000;
 const requestTimeoutMs = 5_000;
 const retryMs = 100;
+/** An accepted long poll may get no reply for seconds, so a failure must lapse by itself. */
+const failureMs = 1_000;
 /**
  * Batches changes. Polls of all replicas are aligned to this interval, so that a majority reports
  * the same versions together.
@@ -34,6 +36,7 @@ export class ReplicaFollower {
   readonly #context: FollowerContext;
   /** The position up to which changes have been received. */
   #received: ChangePosition | undefined;
+  #failedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: FollowerContext, node: string) {
     this.#context = context;
@@ -45,18 +48,35 @@ export class ReplicaFollower {
     return this.#received && (this.#context.core.settledUpTo(this.node) ?? this.#received);
   }
 
+  /** Whether the replica is up and accepts polls. It rejects them if this node's ring is outdated. */
+  get isReachable(): boolean {
+    const { clock, replicas } = this.#context;
+    return replicas.servesReads(this.node) && clock.monotonicMs() >= this.#failedAtMs + failureMs;
+  }
+
   /** Settles when the feed has ended. */
   async run(): Promise<void> {
     while (!this.#context.hasEnded()) await sleep(this.#context.clock, await this.#poll());
   }
 
   /**
-   * Reports every key that the replica has logged since a position.
+   * Reports every key that the replica has logged since a watcher's position, or since the feed's if
+   * that is earlier. The feed must know every key that the watcher has received from another node,
+   * or it could overlook the key's deletion.
    *
    * @param onKey returns whether to continue.
    * @returns whether all of them were reported.
    */
   async keysSince(position: ChangePosition, onKey: (mapKey: string) => boolean): Promise<boolean> {
+    const own = this.position ?? position;
+    if (own.runId === position.runId) {
+      return this.#readLog(own.number < position.number ? own : position, onKey);
+    }
+    // Positions of different runs have no order.
+    return (await this.#readLog(position, onKey)) && this.#readLog(own, onKey);
+  }
+
+  async #readLog(position: ChangePosition, onKey: (mapKey: string) => boolean): Promise<boolean> {
     for (let since = position; !this.#context.hasEnded(); ) {
       const reply = await this.#ask({ ...this.#pollRequest(since), isLongPoll: false });
       if (reply?.outcome !== 'changes' || !reply.isComplete) return false;
@@ -87,6 +107,7 @@ export class ReplicaFollower {
     const { generation } = core;
     const since = this.#received;
     const reply = await this.#ask(this.#pollRequest(since), pollTimeoutMs);
+    if (reply !== undefined && reply.outcome !== 'changes') this.#failedAtMs = clock.monotonicMs();
     if (reply?.outcome !== 'changes' || hasEnded()) return retryMs;
     if (reply.isComplete) {
       for (const { key, version } of reply.changes) {

@@ -12,9 +12,12 @@ import type { ChangePosition } from '../protocol/watch-messages.ts';
  */
 export interface WatchPosition {
   readonly places: ReadonlyMap<string, ChangePosition>;
-  /** All expiries up to this Unix time in milliseconds have been delivered. */
+  /** All expiries before this Unix time in milliseconds have been delivered. */
   readonly timeMs: number;
 }
+
+/** A watch that resumes from this position restarts. */
+export const lostPosition: WatchPosition = { places: new Map(), timeMs: 0 };
 
 const formatVersion = '1';
 

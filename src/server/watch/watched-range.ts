@@ -100,7 +100,12 @@ export class WatchedRange {
   /** Ends the feed, and its watches after the remaining changes and a final position. */
   finish(): void {
     this.#flush();
-    for (const watcher of this.#watchers) watcher.finish();
+    const lost = this.feed.isRolledBack ? events({ position: this.#position() }) : undefined;
+    for (const watcher of this.#watchers) {
+      // A watcher that is catching up must also give up its position.
+      if (lost && (watcher.isCurrent || watcher.position.length > 0)) watcher.tell(lost);
+      watcher.finish();
+    }
     this.feed.end();
   }
 

@@ -132,7 +132,10 @@ export class Watches {
   /** Checks health and the limits periodically while any range exists. */
   #check(): void {
     this.#timer = undefined;
-    for (const range of this.#ranges.values()) range.check();
+    for (const range of this.#ranges.values()) {
+      if (range.feed.isRolledBack) this.#end(range);
+      else range.check();
+    }
     this.#enforceLimits();
     if (this.#ranges.size === 0) return;
     this.#timer = this.#context.clock.schedule(checkEveryMs, () => this.#check());

@@ -6,7 +6,11 @@ import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 it('evicts the oldest expiries first, regardless of insertion order', () => {
   const clock = new SimulatedHost(new SimulatedTime());
   const nowMs = clock.realtimeMs();
-  const expiries = new Expiries(clock, () => undefined);
+  const expiries = new Expiries(
+    clock,
+    () => nowMs,
+    () => undefined,
+  );
   for (let age = 0; age < 60_000; age++) {
     expiries.addPast(`key ${age}`, nowMs - age);
     if (age % 1_000 === 0) expiries.trim();

@@ -118,7 +118,7 @@ describe('FeedCore', () => {
     const reading = takeOne();
     core.join();
     assert.deepEqual(settle(reading, v1), [1]);
-    assert.equal(core.settledUpTo('a'), place, 'the position stays before the change');
+    assert.equal(core.isWanted('newcomers', 'k'), true);
     assert.deepEqual(settle(takeOne(), v1), [2]);
     assert.equal(core.isIdle, true);
   });
