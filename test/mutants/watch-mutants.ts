@@ -5,11 +5,13 @@ import type { Mutant, ScenarioPlant } from './mutants.ts';
 
 const core = 'src/server/watch/feed-core.js';
 const coreTest = 'test/server/watch/feed-core.test.js';
+const expiries = 'src/server/watch/expiries.js';
 const feed = 'src/server/watch/feed.js';
 const follower = 'src/server/watch/replica-follower.js';
 const sync = 'src/server/watch/feed-sync.js';
 const missed = 'src/server/watch/missed-keys.js';
 const restarts = 'test/scenarios/watch-restarts.test.js';
+const stale = 'test/scenarios/stale-watches.test.js';
 const changes = 'src/server/replica/recent-changes.js';
 const scenarios = 'test/scenarios/watches.test.js';
 
@@ -42,6 +44,18 @@ export const watchMutants: readonly Mutant[] = [
       },
     ],
     profile: { ...watched, conditional: 0.5 },
+  },
+  {
+    name: 'lets a fast clock advance a watch position past an undelivered expiry',
+    edits: [
+      {
+        file: expiries,
+        find: 'Math.min(liveUntilMs, this.#nowMs() - clockMarginMs)',
+        replace: 'this.#clock.realtimeMs() - clockMarginMs',
+      },
+      { file: expiries, find: ' || timeMs > this.#nowMs()', replace: '' },
+    ],
+    profile: { watchers: 1, clients: 6, durationMs: 1_500, faults: 0 },
   },
 ];
 
@@ -182,6 +196,43 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
       },
     ],
     test: ['test/scenarios/deleted-keys.test.js', 'once a list has skipped a partial delete'],
+  },
+  {
+    name: 'advances a watch position past an expiry that is being read',
+    edits: [{ file: expiries, find: ', ...this.#taken.values()', replace: '' }],
+    test: [stale, 'before an expiry that is still being read'],
+  },
+  {
+    name: 'advances a watch position past a change that a new watcher is missing',
+    edits: [{ file: feed, find: 'this.#heldPositions.values()', replace: '[]' }],
+    test: [stale, 'read again for a new watcher'],
+  },
+  {
+    name: 'hides an unreadable key behind successful reads of other keys',
+    edits: [
+      {
+        file: core,
+        find: 'this.#failed.delete(mapKey);\n        if (order',
+        replace: 'this.#failed.clear(); if (order',
+      },
+    ],
+    test: [stale, 'one key stays unreadable'],
+  },
+  {
+    name: 'resumes a watcher ahead of its feed',
+    edits: [{ file: follower, find: 'this.position ?? position', replace: 'position' }],
+    test: [stale, 'resuming at a lagging node'],
+  },
+  {
+    name: 'resumes a watch under different permissions',
+    edits: [
+      {
+        file: 'src/server/watch/scope-positions.js',
+        find: 'areSameRanges(readable, [range])',
+        replace: 'true',
+      },
+    ],
+    test: ['test/scenarios/watch-permissions.test.js', 'a resumed watch restarts exactly'],
   },
   {
     name: 'buffers events without limit for stalled watchers',

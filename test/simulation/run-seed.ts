@@ -21,6 +21,7 @@ import { type Profile, profileOf, withGcRounds } from './profile.ts';
 import { Releases } from './releases.ts';
 import { TraceHash } from './trace-hash.ts';
 import { UnreliableMembership } from './unreliable-membership.ts';
+import { probeWatchedExpiries } from './watched-expiries.ts';
 import { Watchers } from './watchers.ts';
 import { drawZones } from './zone-faults.ts';
 
@@ -94,6 +95,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   );
   // Inspect replicas only after a clean recovery; otherwise one may be down or corrupt.
   if (isSound) problems.push(...clients.recorder.losses({ isDiskLost }), ...bulkKeys.problems());
+  if (problems.length === 0) problems.push(...(await probeWatchedExpiries(cluster, seed, profile)));
   for (const call of calls) trace.add(`${call.endMs}${call.outcome}${call.version}`);
   return { problems, operations: calls.length, hash: trace.hash, faults: planned, calls };
 }
