@@ -310,7 +310,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'ignores a failed flush',
-    firstSeed: 53,
+    firstSeed: 59,
     edits: [
       {
         file: 'src/server/storage/tables/group-commit.js',
@@ -443,7 +443,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'treats a corrupt record as absent',
-    firstSeed: 95,
+    firstSeed: 109,
     edits: [
       {
         file: 'src/server/storage/records/corrupt-keys.js',

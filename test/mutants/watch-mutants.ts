@@ -47,6 +47,7 @@ export const watchMutants: readonly Mutant[] = [
   },
   {
     name: 'lets a fast clock advance a watch position past an undelivered expiry',
+    firstSeed: 15,
     edits: [
       {
         file: expiries,

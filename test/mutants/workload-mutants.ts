@@ -39,7 +39,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'lets Expire revive an expired key',
-    firstSeed: 3,
+    firstSeed: 13,
     edits: [
       {
         file: 'src/server/coordinator/cas/expire.js',
