@@ -20,6 +20,8 @@ import { KnownHosts } from './http/core/known-hosts.ts';
 import { httpRoutes } from './http/routes/routes.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { ClientPacer } from './request/client-pacer.ts';
+import { cutOff } from './request/cut-off.ts';
+import { preemptStalled } from './request/preempt-stalled.ts';
 import { type JoinError, rejectUntilJoined } from './request/reject-until-joined.ts';
 import { RequestQuota } from './request/request-quota.ts';
 import { ResponseQuota } from './request/response-quota.ts';
@@ -44,16 +46,13 @@ export class ApiServer {
 
   constructor(given: ApiServerComponents, { hosts, tls, users, processes = 0 }: ApiServerOptions) {
     const { transportClock: clock, logger, random } = given;
+    const disconnect = (peers: ReadonlySet<string>) => {
+      this.#listener.cutOff(peers);
+      this.#workers?.cutOff(peers);
+    };
     const responseQuota = new ResponseQuota(clock, {
       bytesMax: memoryBudget(responseQuotaBytesMax, given.memoryBytes),
-      cutOff: (peers) => {
-        logger.warn('clients were cut off because they stopped reading responses', {
-          clients: peers.size,
-          one: [...peers][0],
-        });
-        this.#listener.cutOff(peers);
-        this.#workers?.cutOff(peers);
-      },
+      cutOff: (clients) => cutOff({ clock, logger, disconnect }, clients),
     });
     const audit = new Audit({ clock, logger });
     const guard = new Authorizer({
@@ -62,7 +61,7 @@ export class ApiServer {
       proofOf: (peer) => this.proofOf(peer),
     });
     const pacer = new ClientPacer(clock);
-    const paced = pacer.paceResults(given.engine.handlers);
+    const paced = preemptStalled(clock, pacer.paceResults(given.engine.handlers));
     const handlers = guard.guarded(rejectUntilJoined(paced, given.joinError));
     const metrics = new Metrics(given.clock, given.engine, handlers, () => ({
       connections: this.#listener.connections + (this.#workers?.connections ?? 0),
@@ -74,7 +73,7 @@ export class ApiServer {
     const components = { ...given, engine: metrics.engine, metrics, responseQuota, pacer };
     this.#metrics = metrics;
     this.#grpc = new GrpcServer(components);
-    const { server, direct } = this.#grpc;
+    const { server, direct, callStreams } = this.#grpc;
     const onTunnel: WorkerPoolComponents['onTunnel'] = (socket, client) =>
       this.#listener.acceptTunnel(socket, client);
     const parts = { clock, logger, random, tls, methods: direct.methods, onTunnel };
@@ -94,6 +93,7 @@ export class ApiServer {
       logger,
       server,
       direct,
+      callStreams,
       onRequest,
       requestQuota,
       connectionsMax,

@@ -1,4 +1,4 @@
-import type { Http2Session } from 'node:http2';
+import type { Http2Session, Http2Stream } from 'node:http2';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 
 /**
@@ -27,7 +27,8 @@ export class Http2Keepalive {
   readonly #clock: Clock;
   readonly #session: Http2Session;
   #usage: 'unused' | 'http' | 'grpc' = 'unused';
-  #lastRequestMs = 0;
+  #openRequests = 0;
+  #idleSinceMs = 0;
   /** How many bytes preceded the last acknowledged ping. */
   #deliveredBytes = 0;
   #timer: Timer | undefined;
@@ -39,10 +40,14 @@ export class Http2Keepalive {
     session.once('close', () => this.#timer?.cancel());
   }
 
-  onRequest(protocol: 'http' | 'grpc'): void {
+  onRequest(protocol: 'http' | 'grpc', stream: Http2Stream): void {
     if (this.#usage === 'grpc') return;
     this.#usage = protocol;
-    this.#lastRequestMs = this.#clock.monotonicMs();
+    this.#openRequests++;
+    stream.once('close', () => {
+      this.#openRequests--;
+      this.#idleSinceMs = this.#clock.monotonicMs();
+    });
   }
 
   #schedulePing(): void {
@@ -55,8 +60,9 @@ export class Http2Keepalive {
     const session = this.#session;
     if (session.destroyed) return;
     if (this.#usage === 'http') {
-      // A graceful close lets open streams, such as watches, continue.
-      if (this.#clock.monotonicMs() - this.#lastRequestMs >= httpIdleMsMax) session.close();
+      // Closing right after a long response would discard the part that a worker has yet to relay.
+      const idleMs = this.#openRequests > 0 ? 0 : this.#clock.monotonicMs() - this.#idleSinceMs;
+      if (idleMs >= httpIdleMsMax) session.close();
       return this.#schedulePing();
     }
     const { bytesWritten } = session.socket;

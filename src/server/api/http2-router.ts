@@ -13,6 +13,7 @@ import { headerBytesMax } from '../../base/limits.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Pacer } from '../../runtime/pacer.ts';
 import { methods } from '../../wire/methods.ts';
+import type { CallStreams } from './grpc/call-streams.ts';
 import type { DirectCalls } from './grpc/direct-calls.ts';
 import { normalizeTimeout } from './grpc/grpc-timeout.ts';
 import { Http2Keepalive } from './http2-keepalive.ts';
@@ -26,6 +27,8 @@ export interface Http2RouterComponents {
   readonly server: Server;
   /** Fast path for unary calls; without it, `server` handles every gRPC call. */
   readonly direct?: DirectCalls;
+  /** Records the streams that `server` handles. */
+  readonly callStreams?: CallStreams;
   /** Handles plain HTTP requests of either version, including those that expect `100-continue`. */
   readonly onRequest: RequestListener;
   /** In a worker process: tunnels to the engine every request that `direct` does not handle. */
@@ -71,6 +74,7 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
   const serveOther: StreamListener = (stream, headers, ...rest) => {
     if (tunnels !== undefined) return tunnels.proxyStream(stream, headers);
     if (!isGrpc(headers)) return void servePlain?.call(server, stream, headers, ...rest);
+    components.callStreams?.add(stream, headers);
     serveGrpc?.call(server, stream, headers, ...rest);
     const isStreamed = requestStreamPaths.includes(headers[':path'] ?? '');
     // gRPC clients report this code as RESOURCE_EXHAUSTED.
@@ -92,7 +96,7 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
     const { session } = stream;
     const protocol = isGrpc(headers) ? 'grpc' : 'http';
     const serve = protocol === 'grpc' ? serveCall : serveOther;
-    if (session !== undefined) keepalives.get(session)?.onRequest(protocol);
+    if (session !== undefined) keepalives.get(session)?.onRequest(protocol, stream);
     // The client may reset the stream while it waits. Each error is followed by a close.
     stream.on('error', ignore);
     if (requestQuota?.admitHeaders(stream, rawHeaders) === false) {

@@ -17,7 +17,12 @@ import {
 } from '../request/call-context.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from '../request/engine.ts';
 import { Delivery } from '../request/response-quota.ts';
+import type { CallStreams } from './call-streams.ts';
 import type { DirectMethod } from './direct-calls.ts';
+
+interface StreamComponents extends HandlerComponents {
+  readonly callStreams: CallStreams;
+}
 
 /**
  * Registers a handler for every public method. Anything that a handler throws becomes a gRPC status
@@ -27,7 +32,7 @@ import type { DirectMethod } from './direct-calls.ts';
  */
 export function bindMethods(
   server: Server,
-  components: HandlerComponents,
+  components: StreamComponents,
   handlers: Handlers,
   pipeline: UntypedHandleCall,
 ): ReadonlyMap<string, DirectMethod> {
@@ -106,14 +111,14 @@ export function unary<Request, Response>(
 
 /** Adapts a server-streaming handler to grpc-js, buffering at most one message. */
 function serverStream<Request, Response>(
-  components: HandlerComponents,
+  components: StreamComponents,
   handle: StreamHandler<Request, Response>,
   { decode, encode }: Codec<Request, Response>,
   isWrite: boolean,
 ): (call: ServerWritableStream<Buffer, Buffer>) => void {
-  const { responseQuota } = components;
+  const { callStreams, responseQuota } = components;
   return (call) => {
-    const delivery = new Delivery(call);
+    const delivery = new Delivery(callStreams.clientOf(call));
     let timeout: QuorateError | undefined;
     const run = async () => {
       let resume: () => void = () => undefined;

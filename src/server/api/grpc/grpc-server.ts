@@ -5,6 +5,7 @@ import type { Clock } from '../../../runtime/clock.ts';
 import type { HandlerComponents } from '../request/call-context.ts';
 import type { EngineHealth, EngineService } from '../request/engine.ts';
 import { bindMethods } from './bind-methods.ts';
+import { CallStreams } from './call-streams.ts';
 import { createServer } from './create-server.ts';
 import { DirectCalls } from './direct-calls.ts';
 import { Pipelines } from './pipeline-handlers.ts';
@@ -31,14 +32,20 @@ export class GrpcServer {
   });
   readonly server = createServer({ 'grpc.max_receive_message_length': requestBytesMax });
   readonly direct: DirectCalls;
+  readonly callStreams = new CallStreams();
 
   constructor(components: GrpcServerComponents) {
     // Failures are reported as errors; the library would print them too.
     setLogVerbosity(logVerbosity.NONE);
     const { engine } = components;
-    this.#pipelines = new Pipelines({ ...components, handlers: engine.handlers });
-    const { server } = this;
-    const unary = bindMethods(server, components, engine.handlers, this.#pipelines.accept);
+    const { server, callStreams } = this;
+    this.#pipelines = new Pipelines({ ...components, handlers: engine.handlers }, callStreams);
+    const unary = bindMethods(
+      server,
+      { ...components, callStreams },
+      engine.handlers,
+      this.#pipelines.accept,
+    );
     this.direct = new DirectCalls(components.transportClock, unary);
     this.#health.addToServer(this.server);
     addReflection(this.server);

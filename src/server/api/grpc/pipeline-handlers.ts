@@ -1,20 +1,23 @@
 import type { ServerDuplexStream, UntypedHandleCall } from '@grpc/grpc-js';
 import { callerOf, statusOf } from '../request/call-context.ts';
+import type { CallStreams } from './call-streams.ts';
 import { type PipelineComponents, PipelineSession } from './pipeline-session.ts';
 
 /** Runs one {@link PipelineSession} per gRPC stream and drains them all on shutdown. */
 export class Pipelines {
   readonly #components: PipelineComponents;
+  readonly #callStreams: CallStreams;
   readonly #sessions = new Set<PipelineSession>();
   #isStopped = false;
 
-  constructor(components: PipelineComponents) {
+  constructor(components: PipelineComponents, callStreams: CallStreams) {
     this.#components = components;
+    this.#callStreams = callStreams;
   }
 
   /** The gRPC handler of the Pipeline method. */
   readonly accept: UntypedHandleCall = (call: ServerDuplexStream<Buffer, Buffer>) => {
-    const client = { getPeer: () => call.getPeer(), caller: callerOf(call) };
+    const client = { ...this.#callStreams.clientOf(call), caller: callerOf(call) };
     const session = new PipelineSession(this.#components, client, {
       write: (message, onTaken) => call.write(message, () => onTaken()),
       pause: () => call.pause(),

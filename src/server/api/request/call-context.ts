@@ -36,7 +36,8 @@ export interface UnaryCall
   on(event: 'cancelled', callback: () => void): unknown;
 }
 
-interface CallerSource {
+/** The part of a call that identifies its client. */
+export interface CallerSource {
   readonly metadata: { get(name: string): readonly (string | Buffer)[] };
   getPeer(): string;
 }

@@ -1,3 +1,4 @@
+import type { Http2Stream } from 'node:http2';
 import { responseQuotaBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
@@ -6,14 +7,18 @@ import type { Clock, Timer } from '../../../runtime/clock.ts';
 export interface Client {
   /** The client's `address:port`. */
   getPeer(): string;
+  /** The stream to reset when the call is cut off. Without it, the connection is closed. */
+  readonly http2Stream?: Http2Stream | undefined;
 }
 
 /** Responses up to this size are admitted while any quota is free. */
 const smallBytesMax = 64 * 1024;
 const freeFactor = 8;
-/** A client that reads nothing for this long is disconnected. */
-const stallMsMax = 30_000;
-/** The shorter limit that applies while the quota is exhausted. */
+/** A call whose response has been unread for this long counts as stalled. */
+export const stalledAfterMs = 30_000;
+/** The share of the quota that stalled calls may hold. The rest admits a response of any size. */
+const stalledShareMax = 0.5;
+/** While the quota is exhausted, a call may be cut off after this long. */
 const stallMsMin = 2_000;
 const stallCheckMs = 1_000;
 
@@ -36,8 +41,8 @@ export class Delivery {
 
 export interface ResponseQuotaOptions {
   readonly bytesMax?: number;
-  /** Disconnects the clients with the given `address:port`. */
-  readonly cutOff: (peers: ReadonlySet<string>) => void;
+  /** Ends the calls of these clients and discards their unsent responses. */
+  readonly cutOff: (clients: readonly Client[]) => void;
 }
 
 /**
@@ -47,6 +52,9 @@ export interface ResponseQuotaOptions {
  * A large response is admitted only if eight times its size is free. Large responses are therefore
  * rejected well before the quota runs out, and small ones are unaffected. Network switches share
  * buffers in the same way: Choudhury and Hahne, "Dynamic queue length thresholds", 1998.
+ *
+ * Time alone never ends a call. Clients buffer megabytes, so a consumer that works steadily can read
+ * nothing from its connection for hours. Calls are cut off only to free memory, longest stalled first.
  */
 export class ResponseQuota {
   readonly #clock: Clock;
@@ -110,7 +118,7 @@ export class ResponseQuota {
     this.#scheduleStallCheck();
   }
 
-  /** Releases bytes that were sent and restarts the stall timeout. */
+  /** Releases bytes that were sent and records the progress. */
   taken(delivery: Delivery, bytes: number): void {
     const left = delivery.bytes - callBytes - bytes;
     this.#remove(delivery);
@@ -149,32 +157,39 @@ export class ResponseQuota {
   #scheduleStallCheck(): void {
     this.#stallTimer ??= this.#clock.schedule(stallCheckMs, () => {
       this.#stallTimer = undefined;
-      this.#disconnectStalled(stallMsMax);
+      this.#limitStalled();
       // Open streams add to an exhausted quota without asking for capacity.
       while (!this.hasCapacityFor(0) && this.#evictOldest());
       if (this.#sentinel.after !== this.#sentinel) this.#scheduleStallCheck();
     });
   }
 
-  /** Disconnects the longest-stalled client if it has stalled for at least `stallMsMin`. */
+  /** Cuts off the longest-stalled call if it has stalled for at least `stallMsMin`. */
   #evictOldest(): boolean {
     const { after: oldest } = this.#sentinel;
     if (this.#clock.monotonicMs() - oldest.sinceMs < stallMsMin) return false;
     this.close(oldest);
-    this.#cutOff(new Set([oldest.client.getPeer()]));
+    this.#cutOff([oldest.client]);
     return true;
   }
 
-  #disconnectStalled(stallMs: number): void {
-    const peers = new Set<string>();
-    const untilMs = this.#clock.monotonicMs() - stallMs;
-    for (let each = this.#sentinel.after; each !== this.#sentinel && each.sinceMs <= untilMs; ) {
-      peers.add(each.client.getPeer());
-      // Release the quota now: a connection that is already gone reports no further close.
-      this.close(each);
-      each = this.#sentinel.after;
+  /** Cuts off stalled calls until the rest fit their share of the quota. */
+  #limitStalled(): void {
+    const untilMs = this.#clock.monotonicMs() - stalledAfterMs;
+    let stalledBytes = 0;
+    for (let each = this.#sentinel.after; each !== this.#sentinel; each = each.after) {
+      if (each.sinceMs > untilMs) break;
+      stalledBytes += each.bytes;
     }
-    if (peers.size > 0) this.#cutOff(peers);
+    const clients: Client[] = [];
+    while (stalledBytes > this.#bytesMax * stalledShareMax) {
+      const { after: oldest } = this.#sentinel;
+      stalledBytes -= oldest.bytes;
+      clients.push(oldest.client);
+      // Release the quota now: a connection that is already gone reports no further close.
+      this.close(oldest);
+    }
+    if (clients.length > 0) this.#cutOff(clients);
   }
 }
 

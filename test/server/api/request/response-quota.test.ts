@@ -16,7 +16,7 @@ function open() {
   const cut: string[][] = [];
   const responseQuota = new ResponseQuota(new SimulatedHost(time), {
     bytesMax: 32 * mebibyte,
-    cutOff: (peers) => cut.push([...peers]),
+    cutOff: (clients) => cut.push(clients.map((client) => client.getPeer())),
   });
   const add = (peer: string, bytes: number) => {
     const delivery = new Delivery(clientAt(peer));
@@ -56,20 +56,25 @@ describe('the response quota', () => {
     assert.equal(responseQuota.refused, 1);
   });
 
-  it('disconnects a client stalled for 30 s, but not a slow reader', async () => {
+  it('cuts off no call while memory is plentiful', async () => {
+    const { add, time, cut } = open();
+    add('slow', 15 * mebibyte);
+    await time.advance(3_600_000);
+    add('burst', 15 * mebibyte);
+    await time.advance(29_000);
+    assert.deepEqual(cut, []);
+  });
+
+  it('limits stalled calls to half of the quota, sparing the latest to read', async () => {
     const { responseQuota, add, time, cut } = open();
-    add('silent', 1_000);
-    const slow = add('slow', 1_000);
+    const slow = add('slow', 14 * mebibyte);
+    add('silent', 14 * mebibyte);
     await time.advance(20_000);
     responseQuota.taken(slow, 1);
-    await time.advance(9_000);
-    assert.equal(cut.length, 0);
-    await time.advance(2_000);
-    assert.equal(cut.flat()[0], 'silent');
-    assert.ok(!cut.flat().includes('slow'));
-    await time.advance(60_000);
-    assert.deepEqual(cut, [['silent'], ['slow']]);
-    assert.equal(responseQuota.bytes, 0);
+    assert.equal(responseQuota.hasCapacityFor(mebibyte), false);
+    await time.advance(600_000);
+    assert.deepEqual(cut, [['silent']]);
+    assert.equal(responseQuota.hasCapacityFor(mebibyte), true);
   });
 
   it('disconnects the longest-stalled client when exhausted', async () => {

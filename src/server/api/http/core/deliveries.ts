@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { Http2ServerResponse } from 'node:http2';
 import type { Socket } from 'node:net';
 import { peerOf } from '../../request/peer-of.ts';
 import { Delivery, type ResponseQuota } from '../../request/response-quota.ts';
@@ -18,7 +19,8 @@ export class Deliveries {
 
   open({ socket }: IncomingMessage, response: ServerResponse): Delivery {
     const peer = peerOf(socket);
-    const delivery = new Delivery({ getPeer: () => peer });
+    const http2Stream = response instanceof Http2ServerResponse ? response.stream : undefined;
+    const delivery = new Delivery({ getPeer: () => peer, http2Stream });
     const all = this.#open.get(socket) ?? this.#watch(socket);
     all.add(delivery);
     response.on('close', () => {

@@ -1,0 +1,42 @@
+import { constants } from 'node:http2';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import type { Client } from './response-quota.ts';
+
+interface CutOffComponents {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Closes the connections with the given `address:port`. */
+  readonly disconnect: (peers: ReadonlySet<string>) => void;
+}
+
+/** How long a reset may wait to be written. */
+const resetMsMax = 1_000;
+
+/**
+ * Ends calls to free their unsent responses. A status would queue behind those responses, so an
+ * HTTP/2 stream is reset instead, with the code that gRPC clients report as RESOURCE_EXHAUSTED.
+ */
+export function cutOff(
+  { clock, logger, disconnect }: CutOffComponents,
+  clients: readonly Client[],
+): void {
+  logger.warn('clients were cut off because they stopped reading responses', {
+    clients: peersOf(clients).size,
+    one: clients[0]?.getPeer(),
+  });
+  const disconnectIf = (isDue: (client: Client) => boolean) => {
+    const peers = peersOf(clients.filter(isDue));
+    if (peers.size > 0) disconnect(peers);
+  };
+  for (const { http2Stream } of clients) http2Stream?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+  disconnectIf(({ http2Stream }) => http2Stream === undefined);
+  // A socket that does not even accept the reset serves no other call, and retains the responses.
+  clock.schedule(resetMsMax, () =>
+    disconnectIf(({ http2Stream }) => http2Stream?.destroyed === false),
+  );
+}
+
+function peersOf(clients: readonly Client[]): ReadonlySet<string> {
+  return new Set(clients.map((client) => client.getPeer()));
+}

@@ -1,0 +1,21 @@
+import assert from 'node:assert/strict';
+import type { Http2Stream } from 'node:http2';
+import { it } from 'node:test';
+import { silentLogger as logger } from '../../../../src/runtime/logger.ts';
+import { cutOff } from '../../../../src/server/api/request/cut-off.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
+
+it('cutOff closes only the connections on which it cannot reset the stream', async () => {
+  const time = new SimulatedTime();
+  const closed: string[] = [];
+  const disconnect = (peers: ReadonlySet<string>) => closed.push(...peers);
+  const stream = (destroyed: boolean) => ({ close() {}, destroyed }) as Http2Stream;
+  cutOff({ clock: new SimulatedHost(time), logger, disconnect }, [
+    { getPeer: () => 'reset', http2Stream: stream(true) },
+    { getPeer: () => 'blocked', http2Stream: stream(false) },
+    { getPeer: () => 'HTTP/1.1' },
+  ]);
+  assert.deepEqual(closed, ['HTTP/1.1']);
+  await time.advance(1_000);
+  assert.deepEqual(closed, ['HTTP/1.1', 'blocked']);
+});
