@@ -50,6 +50,7 @@ import {
   toWriteOutcome,
   toWritten,
 } from './responses.ts';
+import { resumeStream } from './resume-stream.ts';
 import { rewriteWithTtl } from './rewrite-with-ttl.ts';
 
 /** Credentials and call defaults of a `NodeClient`. */
@@ -273,14 +274,18 @@ export class NodeClient {
     const { timeoutMs = listTimeoutMsDefault } = options;
     let remaining = options.limit || Number.POSITIVE_INFINITY;
     let pageToken: Buffer = Buffer.alloc(0);
-    do {
+    const open = () => {
       const request = { limit: Math.min(remaining, pageSize), pageToken };
-      for await (const page of this.#channel.stream(methods.listEntries, request, { timeoutMs })) {
+      return this.#channel.stream(methods.listEntries, request, { timeoutMs });
+    };
+    const hasMore = () => remaining > 0 && pageToken.length > 0;
+    do {
+      for await (const page of resumeStream(open, hasMore)) {
         yield* page.entries.map(toEntryResult);
         remaining -= page.entries.length;
         pageToken = page.nextPageToken;
       }
-    } while (remaining > 0 && pageToken.length > 0);
+    } while (hasMore());
   }
 
   /**
@@ -301,9 +306,16 @@ export class NodeClient {
    * @throws QuorateError such as NOT_ENOUGH_REPLICAS. Records already yielded remain valid.
    */
   async *exportEntries(after?: WireKeySpelling): AsyncIterable<readonly EntryResult[]> {
-    const keyForm = after === undefined ? undefined : spellingToWire(after);
-    const responses = this.#channel.stream(methods.exportEntries, { keyForm });
-    for await (const { entries } of responses) yield entries.map(toEntryResult);
+    let lastKey = after;
+    const open = () => {
+      const keyForm = lastKey === undefined ? undefined : spellingToWire(lastKey);
+      return this.#channel.stream(methods.exportEntries, { keyForm });
+    };
+    for await (const { entries } of resumeStream(open)) {
+      const results = entries.map(toEntryResult);
+      lastKey = results.at(-1)?.key ?? lastKey;
+      yield results;
+    }
   }
 
   /**
