@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
-import type { Clock, Timer } from '../../runtime/clock.ts';
+import { type Clock, sleep } from '../../runtime/clock.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { Connection } from './call-attempt.ts';
@@ -31,11 +31,10 @@ export interface StreamingCallComponents {
 }
 
 /**
- * How long a slow consumer may stall a stream. A node closes the whole connection of a client that
- * reads nothing for 30 s, so the stream is cancelled before then and reopened when the consumer
- * continues.
+ * How long a consumer may work through buffered items before the event loop gets a turn. A consumer
+ * that never awaits I/O would otherwise leave the node's pings unanswered and be disconnected.
  */
-const stallMsMax = 20_000;
+const busyMsMax = 250;
 /**
  * How long an endless call retries while nodes refuse it as overloaded. A call that has been running waits
  * longer, because the clients of a failed node all arrive at the others at once.
@@ -68,10 +67,8 @@ export async function* follow<Response, Item>(
       try {
         const node = streamsOf(link, context.links);
         trace?.setAddress(link?.address);
-        const isEnd = yield* streamFromNode(context.clock, call, node, signal, () =>
-          failures.clear(),
-        );
-        if (!isEnd) continue;
+        yield* streamFromNode(context.clock, call, node, signal, () => failures.clear());
+        if (signal.aborted) break;
         if (!call.isEndless) return;
       } catch (thrown: unknown) {
         if (signal.aborted) break;
@@ -95,40 +92,27 @@ export async function* follow<Response, Item>(
   }
 }
 
-/**
- * Yields the items of one stream.
- *
- * @returns true if the node ended the stream, false if the consumer stalled or aborted.
- */
+/** Yields the items of one stream at the consumer's pace, until it ends or `signal` is aborted. */
 async function* streamFromNode<Response, Item>(
   clock: Clock,
   call: StreamingCall<Response, Item>,
   node: Streams,
   signal: AbortSignal,
   onResponse: () => void,
-): AsyncGenerator<Item, boolean> {
-  const cancellation = new AbortController();
-  let timer: Timer | undefined;
-  const end = () => {
-    timer?.cancel();
-    cancellation.abort();
-  };
-  signal.addEventListener('abort', end);
-  try {
-    for await (const response of call.ask(node, cancellation.signal)) {
-      onResponse();
-      timer = clock.schedule(stallMsMax, end);
-      for (const item of call.take(response)) {
-        yield item;
-        if (signal.aborted) break;
+): AsyncGenerator<Item, void> {
+  let busyMs = 0;
+  for await (const response of call.ask(node, signal)) {
+    onResponse();
+    for (const item of call.take(response)) {
+      const yieldedAtMs = clock.monotonicMs();
+      yield item;
+      busyMs += clock.monotonicMs() - yieldedAtMs;
+      if (busyMs >= busyMsMax && !signal.aborted) {
+        busyMs = 0;
+        await sleep(clock, 0);
       }
-      timer.cancel();
-      if (cancellation.signal.aborted) return false;
+      if (signal.aborted) return;
     }
-    return true;
-  } finally {
-    timer?.cancel();
-    signal.removeEventListener('abort', end);
   }
 }
 

@@ -130,7 +130,7 @@ describe('a list', () => {
     assert.equal(cancelled.code, 'CANCELLED');
   });
 
-  it('applies backpressure and cancels the stream if the consumer stalls', async () => {
+  it('applies backpressure and resumes if the node cuts off a slow consumer', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const [node] = cluster.nodes.values();
@@ -138,18 +138,17 @@ describe('a list', () => {
     const listed = client.list({})[Symbol.asyncIterator]();
     const first = listed.next();
     await settlePromises();
-    node.lists[0]?.send(part('k1'), part('k2'), part('k3'));
+    node.lists[0]?.send(part('k1'), part('k2'));
     await first;
-    await cluster.time.advance(10_000);
+    await cluster.time.advance(600_000);
     assert.deepEqual([node.lists[0]?.taken, node.lists[0]?.isCancelled], [1, false]);
-    await cluster.time.advance(15_000);
-    assert.equal(node.lists[0]?.isCancelled, true);
-    const second = listed.next();
-    await settlePromises();
-    assert.deepEqual(node.lists[1]?.request.startAfterForm, { $case: 'startAfter', value: 'k1' });
-    node.lists[1]?.send(part('k2'));
-    const { value } = await second;
-    assert.equal(value?.key, 'k2');
+    assert.equal((await cluster.time.settle(listed.next())).value?.key, 'k2');
+    node.lists[0]?.fail(new QuorateError('OVERLOADED'));
+    const third = listed.next();
+    await cluster.time.advance(100);
+    assert.deepEqual(node.lists[1]?.request.startAfterForm, { $case: 'startAfter', value: 'k2' });
+    node.lists[1]?.send(part('k3'));
+    assert.equal((await third).value?.key, 'k3');
     await listed.return?.();
     assert.equal(node.lists[1]?.isCancelled, true);
   });
@@ -177,6 +176,37 @@ describe('a list', () => {
 });
 
 describe('a watch', () => {
+  for (const work of ['awaits', 'blocks'] as const) {
+    it(`delivers its whole snapshot to a consumer that ${work} for 25 ms per key`, async () => {
+      const cluster = new FakeCluster(['a']);
+      const { time } = cluster;
+      const client = await cluster.connect();
+      const changes = Array.from({ length: 1_200 }, (_, index) => entry(`k${index}`));
+      const types: string[] = [];
+      let timerDelayMs = 0;
+      const consume = async () => {
+        for await (const { type } of client.watch({ includeCurrent: true })) {
+          types.push(type);
+          if (type !== 'put') return;
+          const { nowMs } = time;
+          time.at(nowMs, () => {
+            timerDelayMs = Math.max(timerDelayMs, time.nowMs - nowMs);
+          });
+          if (work === 'awaits') await time.sleep(25);
+          else time.skip(25);
+        }
+      };
+      const consuming = consume();
+      await settlePromises();
+      const [stream] = cluster.node('a').watches;
+      stream?.send(news({ changes }), news({ isCurrent: true, position: Buffer.from('here') }));
+      await time.settle(consuming);
+      await time.advance(0);
+      assert.deepEqual(types, [...changes.map(() => 'put'), 'current']);
+      assert.ok(timerDelayMs < 1_000, `pings were unanswered for ${timerDelayMs} ms`);
+    });
+  }
+
   it('resumes transparently on another node', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
