@@ -21,7 +21,7 @@ import { methods } from '../../../src/wire/methods.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
 import { SingleReplicaEngine } from '../../support/http-test-server.ts';
 import { until } from '../../support/processes.ts';
-import { SimulatedTime } from '../../support/simulated-time.ts';
+import { SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 
 /** Together, more than clients and sockets buffer. */
 const messages = 40;
@@ -83,7 +83,9 @@ async function setUp(context: TestContext, processes: number) {
   const address = `127.0.0.1:${await server.listen('127.0.0.1', 0)}`;
   const client = new NodeClient(address, { timeoutMs: 10_000 });
   const session = connect(`http://${address}`).on('error', ignore);
-  context.after(() => {
+  context.after(async () => {
+    // Destroying a session from within one of its events can crash Node.js.
+    await settlePromises();
     client.close();
     session.destroy();
     server.kill();

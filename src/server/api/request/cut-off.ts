@@ -29,12 +29,16 @@ export function cutOff(
     const peers = peersOf(clients.filter(isDue));
     if (peers.size > 0) disconnect(peers);
   };
-  for (const { http2Stream } of clients) http2Stream?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
   disconnectIf(({ http2Stream }) => http2Stream === undefined);
-  // A socket that does not even accept the reset serves no other call, and retains the responses.
-  clock.schedule(resetMsMax, () =>
-    disconnectIf(({ http2Stream }) => http2Stream?.destroyed === false),
-  );
+  // An incoming request can cause this call. Resetting streams while Node.js is parsing their
+  // connection's input can make nghttp2 use freed memory.
+  clock.schedule(0, () => {
+    for (const { http2Stream } of clients) http2Stream?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    // A socket that does not even accept the reset serves no other call, and retains the responses.
+    clock.schedule(resetMsMax, () =>
+      disconnectIf(({ http2Stream }) => http2Stream?.destroyed === false),
+    );
+  });
 }
 
 function peersOf(clients: readonly Client[]): ReadonlySet<string> {

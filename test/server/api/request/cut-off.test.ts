@@ -9,13 +9,17 @@ it('cutOff closes only the connections on which it cannot reset the stream', asy
   const time = new SimulatedTime();
   const closed: string[] = [];
   const disconnect = (peers: ReadonlySet<string>) => closed.push(...peers);
-  const stream = (destroyed: boolean) => ({ close() {}, destroyed }) as Http2Stream;
+  let resets = 0;
+  const close = (): void => void resets++;
+  const stream = (destroyed: boolean) => ({ close, destroyed }) as Http2Stream;
   cutOff({ clock: new SimulatedHost(time), logger, disconnect }, [
     { getPeer: () => 'reset', http2Stream: stream(true) },
     { getPeer: () => 'blocked', http2Stream: stream(false) },
     { getPeer: () => 'HTTP/1.1' },
   ]);
   assert.deepEqual(closed, ['HTTP/1.1']);
+  assert.equal(resets, 0, 'the caller may be inside an HTTP/2 callback');
   await time.advance(1_000);
   assert.deepEqual(closed, ['HTTP/1.1', 'blocked']);
+  assert.equal(resets, 2);
 });
