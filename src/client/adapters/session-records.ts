@@ -2,6 +2,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import type { QuorateClient } from '../quorate-client.ts';
+import type { KeyEntry } from '../transport/responses.ts';
 import { ttlOf } from './lifetime.ts';
 
 /** The fields of a session that determine its lifetime. */
@@ -16,6 +17,8 @@ const quorum = { consistency: 'QUORUM' } as const;
 const updateAttemptsMax = 50;
 /** How far write latency and clock skew can move a key's expiry time past its cookie's. */
 const expirySlackMs = 5_000;
+/** A TTL up to this long is meant to end a session, as in `expire(key, 1)`. */
+const endingTtlMsMax = 10;
 
 /** Stores sessions as JSON text that expires with their cookie. */
 export class SessionRecords {
@@ -49,15 +52,14 @@ export class SessionRecords {
     else await this.#client.put(key, JSON.stringify(session), { ttlMs });
   }
 
-  /** Replaces a session unless it has been destroyed, so that a slow request cannot undo a logout. */
+  /** Replaces a session unless it has been ended, so that a slow request cannot undo a logout. */
   async update(key: string, session: WebSession): Promise<void> {
     const ttlMs = this.#ttlOf(session);
     if (ttlMs === 0) return this.put(key, session);
     const value = JSON.stringify(session);
     let current = await this.#client.getEntry<string>(key, quorum);
     for (let attempt = 0; attempt < updateAttemptsMax; attempt++) {
-      // A session that merely expired during the request still has its expiry time.
-      if (current.value === undefined && current.expireTimeMs === undefined) return;
+      if (this.#wasEnded(current)) return;
       const outcome = await this.#client.put(key, value, {
         ...quorum,
         ttlMs,
@@ -75,8 +77,9 @@ export class SessionRecords {
 
   /** Replaces the cookie and the TTL, unless another request changes the session first. */
   async touch(key: string, session: WebSession): Promise<void> {
-    const { value, version } = await this.#client.getEntry<string>(key, quorum);
-    if (value === undefined) return;
+    const current = await this.#client.getEntry<string>(key, quorum);
+    const { value, version } = current;
+    if (value === undefined || this.#wasEnded(current)) return;
     const ttlMs = this.#ttlOf(session);
     if (ttlMs === 0) return this.put(key, session);
     await this.#client.put(key, withCookie(value, session.cookie), {
@@ -84,6 +87,17 @@ export class SessionRecords {
       ttlMs,
       ifVersion: version,
     });
+  }
+
+  /**
+   * Whether a session was deleted or expired on purpose, as opposed to reaching the end of its lifetime.
+   * A coordinator whose clock is behind may still return the value of such a session.
+   */
+  #wasEnded({ value, writeTimeMs = 0, expireTimeMs }: KeyEntry<string>): boolean {
+    if (expireTimeMs === undefined) return value === undefined;
+    // Write times run ahead after clocks are set back, which makes every TTL look shorter.
+    const isDue = value === undefined || expireTimeMs < this.#clock.realtimeMs() + expirySlackMs;
+    return isDue && expireTimeMs - writeTimeMs <= endingTtlMsMax;
   }
 
   #ttlOf(session: Partial<WebSession>): number | undefined {

@@ -49,9 +49,29 @@ describe('a request that changes its session', () => {
     assert.equal(await userOf('regenerated'), undefined);
   });
 
+  it('does not revive a session that another service ended with expire()', async () => {
+    const { save } = await begin('revoked');
+    await client.expire('session:revoked', 1);
+    while ((await client.get('session:revoked')) !== undefined);
+    await save('after');
+    assert.equal(await userOf('revoked'), undefined);
+  });
+
+  it('does not extend an ended session that a node with a slow clock still returns', async (test) => {
+    const { save, otherProcess } = await begin('skewed');
+    const { value } = await client.getEntry('session:skewed');
+    await client.expire('session:skewed', 1);
+    const ended = await client.getEntry('session:skewed');
+    test.mock.method(client, 'getEntry', async () => ({ ...ended, value }));
+    const put = test.mock.method(client, 'put');
+    await save('after');
+    await promisify(otherProcess.touch)('skewed', { cookie });
+    assert.equal(put.mock.callCount(), 0);
+  });
+
   it('saves a session that expired meanwhile', async () => {
     const { save } = await begin('expired');
-    await client.put('session:expired', '{}', { ttlMs: 1 });
+    await client.put('session:expired', '{}', { ttlMs: 100 });
     while ((await client.get('session:expired')) !== undefined);
     await save('bob');
     assert.equal(await userOf('expired'), 'bob');
