@@ -7,6 +7,7 @@ import { completionCommand } from './commands/completion-command.ts';
 import { lockCommand } from './commands/lock-command.ts';
 import { migrateCommand } from './commands/migrate-command.ts';
 import { replicaCommand } from './commands/replica-command.ts';
+import { salvageCommand } from './commands/salvage-command.ts';
 import { userCommand } from './commands/user-command.ts';
 import { versionCommand } from './commands/version-command.ts';
 import { consoleCommand } from './console/console-command.ts';
@@ -21,6 +22,7 @@ export const allCommands: readonly Command[] = [
   ...clientCommands,
   lockCommand,
   compactCommand,
+  salvageCommand,
   migrateCommand,
   consoleCommand,
   benchCommand,

@@ -91,6 +91,7 @@ export class OperatedCluster extends SimulatedCluster {
         { ...engine.context, ...engine.parts, snapshots: disk.snapshots },
         {
           ...cluster,
+          snapshotClusterId: disk.ownData.lineage,
           mode: 'BOTH',
           storageKind: disk.kind,
           status: () => 'ready',

@@ -1,7 +1,7 @@
 /**
  * The `procedures` mode: an operator grows a cluster, shrinks it again, and changes, backs up and
  * rebuilds it on the way, under client load and faults. Some seeds then restore a backup into a second
- * cluster and operate that one too.
+ * cluster and operate that one too. The others lose most disks and salvage the rest.
  */
 import assert from 'node:assert/strict';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
@@ -31,6 +31,7 @@ import {
   type RunOptions,
   type RunOutcome,
 } from './run-seed.ts';
+import { salvageProblems } from './salvages.ts';
 import { TraceHash } from './trace-hash.ts';
 
 const superviseEveryMs = 8_000;
@@ -103,7 +104,11 @@ class ProceduresRun {
     const losesSnapshot = choices.fraction() < 0.6;
     const site = this.#start(this.#newCluster(this.#profile), this.#profile);
     const backups = await this.#operate(site, sizes);
-    if (this.problems.length > 0 || restore === 'none') return;
+    if (this.problems.length > 0) return;
+    if (restore === 'none') {
+      this.problems.push(...(await salvageProblems(site.cluster, this.#options.seed)));
+      return;
+    }
     const restored = await (restore === 'export'
       ? this.#restoreExport(site, backups)
       : this.#restoreSnapshots(site, backups, losesSnapshot));

@@ -511,7 +511,11 @@ export interface ListEntriesRequest {
   /** The `next_page_token` of an earlier response; empty to start at the first key. */
   pageToken: Buffer;
   /** Sends the keys "0" to "255" as `key` instead of `text_key`, as the first release did. */
-  numberKeys?: boolean | undefined;
+  numberKeys?:
+    | boolean
+    | undefined;
+  /** Returns only one batch, with its `coverage`. */
+  withCoverage?: boolean | undefined;
 }
 
 /** One batch of the node's local records. */
@@ -520,6 +524,27 @@ export interface ListEntriesResponse {
   entries: Entry[];
   /** Token for resuming after this batch; empty after the last entry. */
   nextPageToken: Buffer;
+  /** Set if the request has `with_coverage`, except by releases up to 0.3.0. */
+  coverage?: EntryCoverage | undefined;
+}
+
+/** Tells `quorate salvage` whether a key that is missing from a batch of local records was deleted. */
+export interface EntryCoverage {
+  /** The tokens that the node replicates and has bootstrapped; none while it is rebuilding. */
+  tokens: number[];
+  /**
+   * The GC threshold of each of those tokens in Unix milliseconds, or 0. The node has every live
+   * record that was written before the threshold.
+   */
+  gcThresholdsMs: number[];
+  /** The keys that the batch omits because their records are corrupt. */
+  corruptKeys: Buffer[];
+  /** If the node was restored from a snapshot, the ID of the cluster in which it was taken. */
+  snapshotClusterId?:
+    | string
+    | undefined;
+  /** An upper bound on the write times in that snapshot, in Unix milliseconds; unset if unknown. */
+  snapshotTimeMs?: number | undefined;
 }
 
 /** A stored record and its key. */
@@ -2798,7 +2823,7 @@ export const LocateKeyResponse: MessageFns<LocateKeyResponse> = {
 };
 
 function createBaseListEntriesRequest(): ListEntriesRequest {
-  return { limit: 0, pageToken: Buffer.alloc(0), numberKeys: undefined };
+  return { limit: 0, pageToken: Buffer.alloc(0), numberKeys: undefined, withCoverage: undefined };
 }
 
 export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
@@ -2811,6 +2836,9 @@ export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
     }
     if (message.numberKeys !== undefined) {
       writer.uint32(24).bool(message.numberKeys);
+    }
+    if (message.withCoverage !== undefined) {
+      writer.uint32(32).bool(message.withCoverage);
     }
     return writer;
   },
@@ -2852,6 +2880,14 @@ export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
             message.numberKeys = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.withCoverage = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2872,12 +2908,13 @@ export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
     message.limit = object.limit ?? 0;
     message.pageToken = object.pageToken ?? Buffer.alloc(0);
     message.numberKeys = object.numberKeys ?? undefined;
+    message.withCoverage = object.withCoverage ?? undefined;
     return message;
   },
 };
 
 function createBaseListEntriesResponse(): ListEntriesResponse {
-  return { entries: [], nextPageToken: Buffer.alloc(0) };
+  return { entries: [], nextPageToken: Buffer.alloc(0), coverage: undefined };
 }
 
 export const ListEntriesResponse: MessageFns<ListEntriesResponse> = {
@@ -2887,6 +2924,9 @@ export const ListEntriesResponse: MessageFns<ListEntriesResponse> = {
     }
     if (message.nextPageToken.length !== 0) {
       writer.uint32(18).bytes(message.nextPageToken);
+    }
+    if (message.coverage !== undefined) {
+      EntryCoverage.encode(message.coverage, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -2920,6 +2960,14 @@ export const ListEntriesResponse: MessageFns<ListEntriesResponse> = {
             message.nextPageToken = Buffer.from(reader.bytes());
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.coverage = EntryCoverage.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2939,6 +2987,140 @@ export const ListEntriesResponse: MessageFns<ListEntriesResponse> = {
     const message = createBaseListEntriesResponse();
     message.entries = object.entries?.map((e) => Entry.fromPartial(e)) || [];
     message.nextPageToken = object.nextPageToken ?? Buffer.alloc(0);
+    message.coverage = (object.coverage !== undefined && object.coverage !== null)
+      ? EntryCoverage.fromPartial(object.coverage)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseEntryCoverage(): EntryCoverage {
+  return { tokens: [], gcThresholdsMs: [], corruptKeys: [], snapshotClusterId: undefined, snapshotTimeMs: undefined };
+}
+
+export const EntryCoverage: MessageFns<EntryCoverage> = {
+  encode(message: EntryCoverage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.tokens.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.tokens) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.gcThresholdsMs.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.gcThresholdsMs) {
+        writer.double(v);
+      }
+      writer.join();
+    }
+    for (const v of message.corruptKeys) {
+      writer.uint32(26).bytes(v!);
+    }
+    if (message.snapshotClusterId !== undefined) {
+      writer.uint32(34).string(message.snapshotClusterId);
+    }
+    if (message.snapshotTimeMs !== undefined) {
+      writer.uint32(41).double(message.snapshotTimeMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EntryCoverage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEntryCoverage();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.tokens.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.tokens.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 2: {
+            if (tag === 17) {
+              message.gcThresholdsMs.push(reader.double());
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.gcThresholdsMs.push(reader.double());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.corruptKeys.push(Buffer.from(reader.bytes()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.snapshotClusterId = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.snapshotTimeMs = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<EntryCoverage>): EntryCoverage {
+    return EntryCoverage.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<EntryCoverage>): EntryCoverage {
+    const message = createBaseEntryCoverage();
+    message.tokens = object.tokens?.map((e) => e) || [];
+    message.gcThresholdsMs = object.gcThresholdsMs?.map((e) => e) || [];
+    message.corruptKeys = object.corruptKeys?.map((e) => e) || [];
+    message.snapshotClusterId = object.snapshotClusterId ?? undefined;
+    message.snapshotTimeMs = object.snapshotTimeMs ?? undefined;
     return message;
   },
 };

@@ -18,7 +18,7 @@ const commandGroups: Groups = {
     'lock',
     'locks',
   ],
-  'Backup and migration:': ['snapshot', 'export', 'import', 'migrate'],
+  'Backup and migration:': ['snapshot', 'export', 'import', 'salvage', 'migrate'],
   'Tools:': ['console', 'rpc', 'bench', 'completion', 'version'],
   'Console:': ['level', 'explain', 'display', 'use', 'clear', 'exit'],
 };

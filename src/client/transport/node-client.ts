@@ -30,6 +30,7 @@ import { type Credentials, credentialsOf } from './credentials.ts';
 import type { PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 import type {
   DescribedCluster,
+  EntryPage,
   EntryResult,
   GetResult,
   HintTargetResult,
@@ -89,6 +90,8 @@ export interface ImportMode {
 const listTimeoutMsDefault = 30_000;
 /** Each page gets its own deadline, so the timeout does not limit the size of a listing. */
 const pageSize = 10_000;
+/** One batch. Releases up to 0.3.0 send this many records whatever their size. */
+const bufferedPageSize = 256;
 const importTimeoutMs = 10_000;
 
 /** A client for a single node. It never retries; each error indicates whether a retry is safe. */
@@ -286,6 +289,26 @@ export class NodeClient {
         pageToken = page.nextPageToken;
       }
     } while (hasMore());
+  }
+
+  /**
+   * Lists this node's local records in batches, with their coverage. No call stays open between
+   * batches, so the caller may pause for any length of time.
+   *
+   * @throws QuorateError
+   */
+  async *entryPages(): AsyncIterable<EntryPage> {
+    const { timeoutMs } = this.#options;
+    let pageToken: Buffer = Buffer.alloc(0);
+    do {
+      const request = { limit: bufferedPageSize, pageToken, withCoverage: true };
+      const pages: EntryPage[] = [];
+      for await (const page of this.#channel.stream(methods.listEntries, request, { timeoutMs })) {
+        pages.push({ ...page, entries: page.entries.map(toEntryResult) });
+        pageToken = page.nextPageToken;
+      }
+      yield* pages;
+    } while (pageToken.length > 0);
   }
 
   /**

@@ -3,6 +3,7 @@ import type {
   ChangeRingResponse,
   Entry,
   HintTarget,
+  ListEntriesResponse,
 } from '../../../generated/quorate/v1/cluster.ts';
 import type {
   ExpireResponse,
@@ -150,6 +151,11 @@ export interface EntryResult extends ListedResult {
 export function toEntryResult(entry: Entry): EntryResult {
   const { token = 0, clusterId } = entry;
   return { ...toListedResult(entry), token, ...(clusterId && { clusterId }) };
+}
+
+/** One batch of a node's local records. */
+export interface EntryPage extends Omit<ListEntriesResponse, 'entries'> {
+  readonly entries: readonly EntryResult[];
 }
 
 /** A record to import. A tombstone has no value. */

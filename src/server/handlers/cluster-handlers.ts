@@ -5,8 +5,6 @@ import {
   type DropHintsRequest,
   type DropHintsResponse,
   type HintTarget,
-  type ListEntriesRequest,
-  type ListEntriesResponse,
   type ListHintsResponse,
   type LocateKeyRequest,
   type LocateKeyResponse,
@@ -15,16 +13,14 @@ import {
   type RebuildProgress,
   type RingChange,
 } from '../../../generated/quorate/v1/cluster.ts';
-import { keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
-import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { enumWords } from '../../wire/enum-words.ts';
 import { roundMs } from '../../wire/explanation-proto.ts';
-import { keyFromWire, withNumberKey } from '../../wire/key-proto.ts';
+import { keyFromWire } from '../../wire/key-proto.ts';
 import { durationToWire, timestampToWire } from '../../wire/version-proto.ts';
 import type { Handlers } from '../api/request/engine.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
@@ -45,12 +41,15 @@ import type { HealthMonitor } from './health-monitor.ts';
 import type { ImportComponents } from './import-batch.ts';
 import { importEntries } from './import-handler.ts';
 import { ImportQuota } from './import-quota.ts';
-import { RecordScans, withLazyEntries } from './record-scans.ts';
+import { type ListEntriesComponents, listEntries } from './list-entries-handler.ts';
+import { RecordScans } from './record-scans.ts';
 import { blockingNodes, type RingComponents, ringHandlers } from './ring-handlers.ts';
 import { type SnapshotWriter, snapshot } from './snapshot-handler.ts';
 
 /** The components that ClusterService uses. */
-export interface ClusterComponents extends RingComponents {
+export interface ClusterComponents
+  extends RingComponents,
+    Pick<ListEntriesComponents, 'bootstrap' | 'gcThresholds'> {
   readonly clockMonitor: ClockMonitor;
   readonly coordinator: Coordinator;
   readonly healthMonitor: HealthMonitor;
@@ -68,6 +67,8 @@ export interface ClusterComponents extends RingComponents {
 export interface ClusterOptions {
   readonly clusterName: string;
   readonly clusterId: () => string;
+  /** Set if the node's data was restored from a snapshot: the ID of the snapshot's cluster. */
+  readonly snapshotClusterId?: string | undefined;
   readonly mode: RepairMode;
   readonly addresses: Pick<AddressBook, 'all'>;
   readonly storageKind: string;
@@ -79,9 +80,6 @@ export interface ClusterOptions {
 /** The state of a node's process. */
 export type NodeStatus = 'initializing' | 'ready' | 'draining';
 
-const sliceEntriesMax = 256;
-const sliceBytesMax = 512 * 1024;
-
 /** The handlers of ClusterService. Responses reflect this node's view of the cluster. */
 export function clusterHandlers(
   components: ClusterComponents,
@@ -92,7 +90,8 @@ export function clusterHandlers(
   return {
     describeCluster: () => describe(components, options),
     locateKey: (request) => locate(components, request),
-    listEntries: (request) => scans.run(listEntries(components, request)),
+    listEntries: (request) =>
+      scans.run(listEntries(components, request, options.snapshotClusterId)),
     listHints: () => listHints(components),
     dropHints: (request) => dropHints(components, request),
     exportEntries: (request) => scans.run(exportEntries(components, request, options.clusterId())),
@@ -216,32 +215,6 @@ function locate(components: ClusterComponents, request: LocateKeyRequest): Locat
   const ring = components.ring.current;
   const token = ring.partitioner.tokenOf(keyFromWire(request.keyForm));
   return { token, preferenceList: [...ring.preferenceList(token)], ringEpoch: ring.epoch };
-}
-
-function* listEntries(
-  { storage, ring }: ClusterComponents,
-  request: ListEntriesRequest,
-): Iterable<ListEntriesResponse> {
-  let remaining = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
-  let start: Uint8Array = request.pageToken;
-  while (remaining > 0) {
-    const limit = Math.min(remaining, sliceEntriesMax);
-    const slice = firstMessageOf(storage.range({ start, limit, bytesMax: sliceBytesMax }));
-    const last = slice.at(-1);
-    const next = last && firstKeyFrom(storage, keyAfter(last.key));
-    const nextPageToken = Buffer.from(next ?? []);
-    yield withLazyEntries({ nextPageToken }, () => {
-      const entries = slice.map((keyed) => entryToWire(keyed, ring.current));
-      return request.numberKeys ? entries.map(withNumberKey) : entries;
-    });
-    if (next === undefined) return;
-    start = next;
-    remaining -= slice.length;
-  }
-}
-
-function firstKeyFrom(storage: Storage, start: Uint8Array): Uint8Array | undefined {
-  return storage.range({ start, limit: 1, bytesMax: 0 })[0]?.key;
 }
 
 function listHints(components: ClusterComponents): ListHintsResponse {

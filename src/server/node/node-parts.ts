@@ -90,7 +90,8 @@ export function createNodeParts(
     },
     {
       clusterName,
-      clusterId: () => publicClusterId(disk.ownData.clusterId),
+      clusterId: () => publicClusterId(lineageOf(disk.ownData.clusterId)),
+      snapshotClusterId: disk.ownData.lineage && publicClusterId(disk.ownData.lineage),
       mode,
       addresses,
       storageKind: disk.kind,
@@ -169,7 +170,7 @@ function peerAddress(address: NodeAddress): Pick<NodeAddress, 'host' | 'port'> {
  * Returns the ID that clients pin, or an empty string before the node has joined a cluster. It is
  * a hash because peers use the internal ID to recognize each other.
  */
-function publicClusterId(clusterId: string): string {
-  if (clusterId === '') return '';
-  return createHash('sha256').update(lineageOf(clusterId)).digest('hex').slice(0, 16);
+function publicClusterId(lineage: string): string {
+  if (lineage === '') return '';
+  return createHash('sha256').update(lineage).digest('hex').slice(0, 16);
 }

@@ -1,0 +1,157 @@
+import { compareBytes } from '../../base/bytes.ts';
+import type { EntryResult, ImportedEntry } from '../../client/transport/responses.ts';
+import { type Partitioner, partitionerNamed, type Token } from '../../model/partitioner.ts';
+import { allTokens } from '../../model/token-set.ts';
+import { formatKey } from '../../server/config/key-spelling.ts';
+import { usageError } from '../framework/exit-code.ts';
+import { countOf } from '../framework/progress-line.ts';
+import { keyBytes, noVersion } from './formats/import-item.ts';
+import { salvageKey } from './salvage-core.ts';
+import { BatchCursor, type Survivor, SurvivorCursor } from './salvage-sources.ts';
+
+type Batch = readonly ImportedEntry[];
+
+/** Merges the survivors' records and an export in one pass. `salvage-core.ts` decides each key. */
+export class Salvage {
+  /** The number of keys by the source of their record, or by the reason for leaving them out. */
+  readonly counts = { survivors: 0, export: 0, absent: 0, deleted: 0, 'presumed-deleted': 0 };
+  readonly #survivors: readonly SurvivorCursor[];
+  readonly #partitioner: Partitioner;
+  #clusterIds: readonly string[] = [];
+  #lastExportedKey: Uint8Array = new Uint8Array();
+  #isExportAnonymous = false;
+
+  constructor(survivors: readonly Survivor[]) {
+    const newest = survivors
+      .map(({ cluster }) => cluster)
+      .reduce((left, right) =>
+        left.rebuild || (!right.rebuild && right.ringEpoch > left.ringEpoch) ? right : left,
+      );
+    this.#survivors = survivors.map((survivor) => new SurvivorCursor(survivor, newest));
+    this.#partitioner = partitionerNamed(newest.partitioner === 'hash' ? 'hash' : 'byte-ordered');
+  }
+
+  /**
+   * Yields the merged records in key order. Call it once.
+   *
+   * @throws QuorateError CONFIGURATION if the inputs are from different clusters, or the export is unsorted.
+   */
+  async *merge(
+    exported: AsyncIterable<Batch> | Iterable<Batch>,
+  ): AsyncIterable<readonly EntryResult[]> {
+    await Promise.all(this.#survivors.map((survivor) => survivor.nextPage()));
+    this.#identifyCluster();
+    for await (const entries of exported) {
+      for (const entry of entries) this.#checkExported(entry);
+      const batch = new BatchCursor(entries);
+      yield* this.#mergeWhile(batch, () => batch.key !== undefined);
+    }
+    yield* this.#mergeWhile(new BatchCursor([]), () => true);
+  }
+
+  /** After the merge: the tokens of which no survivor is a complete replica. */
+  get lostTokens(): readonly Token[] {
+    return this.#survivors.reduce((lost, { tokens }) => lost.without(tokens), allTokens).tokens();
+  }
+
+  /** After the merge: the reasons why the result may be inexact. */
+  *warnings(): Iterable<string> {
+    for (const {
+      cluster: { node, rebuild },
+      corruptCount,
+      coverage,
+    } of this.#survivors) {
+      if (rebuild !== undefined) yield `${node} is rebuilding, so it does not count as a replica`;
+      else if (coverage === undefined)
+        yield `${node} reports no GC thresholds, so keys that it missed or cannot read count as deleted; to recover them from the export, upgrade it and salvage again`;
+      else if (coverage.snapshotClusterId && coverage.snapshotTimeMs === undefined)
+        yield `${node} cannot tell the age of its snapshot, so an older export may bring back deleted keys`;
+      if (corruptCount > 0)
+        yield `${node} has ${countOf(corruptCount, 'corrupt record')}; copies from other sources may be older`;
+    }
+    const presumed = this.counts['presumed-deleted'];
+    if (presumed > 0)
+      yield `presumed ${countOf(presumed, 'key')} deleted: a restored snapshot or an old release cannot tell a deleted key from a write that it missed`;
+    if (this.#isExportAnonymous)
+      yield "the export does not name its cluster; make sure that it is from the survivors' cluster";
+  }
+
+  async *#mergeWhile(
+    exported: BatchCursor,
+    isWanted: () => boolean,
+  ): AsyncIterable<readonly EntryResult[]> {
+    const merged: EntryResult[] = [];
+    while (isWanted()) {
+      const key = this.#survivors.reduce(
+        (low, { batch, end }) => lowerKey(low, batch.key ?? end),
+        exported.key,
+      );
+      if (key === undefined) break;
+      const finished = this.#survivors.filter(({ end }) => end && compareBytes(end, key) <= 0);
+      if (finished.length > 0) {
+        yield merged.splice(0);
+        await Promise.all(finished.map((survivor) => survivor.nextPage()));
+        continue;
+      }
+      const entry = this.#mergeKey(key, exported.take(key));
+      if (entry !== undefined) merged.push(entry);
+    }
+    yield merged;
+  }
+
+  #mergeKey(key: Uint8Array, exported: ImportedEntry | undefined): EntryResult | undefined {
+    const token = this.#partitioner.tokenOf(key);
+    const kept = salvageKey([
+      ...this.#survivors.map((survivor) => survivor.take(key, token)),
+      { entry: exported, isReplica: false, thresholdMs: 0, presumedMs: 0 },
+    ]);
+    if (typeof kept === 'string') {
+      this.counts[kept]++;
+      return undefined;
+    }
+    this.counts[kept === exported ? 'export' : 'survivors']++;
+    // Without any ID, the new cluster would skip records below its own GC threshold.
+    return { ...kept, token, clusterId: this.#clusterIds[0] ?? 'unknown' };
+  }
+
+  /** A restored node has no ID until its cluster forms, and may then get one that differs from its snapshot's. */
+  #identifyCluster(): void {
+    for (const { cluster, coverage } of this.#survivors) {
+      const known = this.#clusterIds;
+      const ids = [cluster.clusterId, coverage?.snapshotClusterId].flatMap((id) => id || []);
+      if (known.length > 0 && ids.length > 0 && !ids.some((id) => known.includes(id))) {
+        throw usageError(
+          `${cluster.node} belongs to cluster ${ids[0]}, not ${known[0]}: name survivors of one cluster`,
+        );
+      }
+      this.#clusterIds = [...known, ...ids];
+    }
+  }
+
+  #checkExported({ key, version, clusterId }: ImportedEntry): void {
+    const known = this.#clusterIds;
+    const bytes = keyBytes(key);
+    if (version === noVersion || compareBytes(bytes, this.#lastExportedKey) <= 0) {
+      const problem = version === noVersion ? 'has no version' : 'is out of order';
+      throw usageError(
+        `key ${formatKey(key)} of the export ${problem}: name one file as \`quorate export\` wrote it`,
+      );
+    }
+    this.#lastExportedKey = bytes;
+    if (clusterId === undefined) this.#isExportAnonymous = true;
+    else if (known.length > 0 && !known.includes(clusterId)) {
+      throw usageError(
+        `the export is from cluster ${clusterId}, but the survivors belong to ${known[0]}: name an export of their cluster, or omit --export`,
+      );
+    }
+  }
+}
+
+function lowerKey(
+  left: Uint8Array | undefined,
+  right: Uint8Array | undefined,
+): Uint8Array | undefined {
+  return left === undefined || (right !== undefined && compareBytes(right, left) < 0)
+    ? right
+    : left;
+}

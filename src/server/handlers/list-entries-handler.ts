@@ -1,0 +1,91 @@
+/** ListEntries. It reads only local state, so it needs neither a quorum nor a cluster ID. */
+import type {
+  EntryCoverage,
+  ListEntriesRequest,
+  ListEntriesResponse,
+} from '../../../generated/quorate/v1/cluster.ts';
+import { asBuffer, keyAfter } from '../../base/bytes.ts';
+import { isWithin, type KeyRange } from '../../model/key-range.ts';
+import type { RingView } from '../../model/ring.ts';
+import { clockToMs } from '../../model/version.ts';
+import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
+import { withNumberKey } from '../../wire/key-proto.ts';
+import type { LinkSet } from '../peers/link-set.ts';
+import type { Rebuild } from '../repair/rebuild.ts';
+import type { Storage } from '../storage/records/storage.ts';
+import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
+import type { Bootstrap } from '../topology/bootstrap.ts';
+import { withLazyEntries } from './record-scans.ts';
+
+export interface ListEntriesComponents {
+  readonly node: string;
+  readonly bootstrap: Pick<Bootstrap, 'isBootstrapped'>;
+  readonly gcThresholds: Pick<GcThresholdStore, 'gcThresholdOf'>;
+  readonly links: Pick<LinkSet, 'isJoined'>;
+  readonly rebuild: Pick<Rebuild, 'status'> | undefined;
+  readonly ring: RingView;
+  readonly storage: Storage;
+}
+
+const sliceEntriesMax = 256;
+const sliceBytesMax = 512 * 1024;
+
+export function* listEntries(
+  components: ListEntriesComponents,
+  request: ListEntriesRequest,
+  snapshotClusterId: string | undefined,
+): Iterable<ListEntriesResponse> {
+  const { storage, ring } = components;
+  let remaining = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
+  let start: Uint8Array = request.pageToken;
+  while (remaining > 0) {
+    // The scan may find a corrupt record, after which the storage no longer reports its newest clock.
+    const snapshot = snapshotClusterId && {
+      snapshotClusterId,
+      snapshotTimeMs: snapshotTimeMs(components),
+    };
+    const limit = Math.min(remaining, sliceEntriesMax);
+    const slice = firstMessageOf(storage.range({ start, limit, bytesMax: sliceBytesMax }));
+    const last = slice.at(-1);
+    const next = last && firstKeyFrom(storage, keyAfter(last.key));
+    const coverage = request.withCoverage
+      ? { ...coverageOf(components, { start, end: next }), ...snapshot }
+      : undefined;
+    yield withLazyEntries({ nextPageToken: Buffer.from(next ?? []), coverage }, () => {
+      const entries = slice.map((keyed) => entryToWire(keyed, ring.current));
+      return request.numberKeys ? entries.map(withNumberKey) : entries;
+    });
+    if (next === undefined || request.withCoverage) return;
+    start = next;
+    remaining -= slice.length;
+  }
+}
+
+function firstKeyFrom(storage: Storage, start: Uint8Array): Uint8Array | undefined {
+  return storage.range({ start, limit: 1, bytesMax: 0 })[0]?.key;
+}
+
+/** Each batch has its own coverage, because GC, rebuilds and ring changes continue during a listing. */
+function coverageOf(
+  { bootstrap, gcThresholds, node, rebuild, ring, storage }: ListEntriesComponents,
+  range: KeyRange,
+): EntryCoverage {
+  const held = rebuild?.status().isOver === false ? [] : ring.current.tokensHeld(node).tokens();
+  const tokens = held.filter((token) => bootstrap.isBootstrapped(token));
+  return {
+    tokens,
+    gcThresholdsMs: tokens.map((token) => clockToMs(gcThresholds.gcThresholdOf(token))),
+    corruptKeys: storage.corrupt
+      .keys()
+      .filter((key) => isWithin(key, range))
+      .map(asBuffer),
+  };
+}
+
+/** A restored node stores nothing until its cluster forms, and that sets a new version baseline. */
+function snapshotTimeMs({ links, ring, storage }: ListEntriesComponents): number | undefined {
+  const newest = storage.newestClock();
+  if (newest === undefined) return undefined;
+  const { versionBaseline } = ring.current;
+  return clockToMs(links.isJoined && versionBaseline < newest ? versionBaseline : newest);
+}
