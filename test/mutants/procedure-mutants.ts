@@ -155,4 +155,9 @@ export const importMutants: readonly ScenarioPlant[] = [
     ],
     test: [bulkImport, 'stores every key if the GC threshold rises'],
   },
+  {
+    name: 'salvages keys whose tombstones were purged',
+    edits: [{ file: 'src/cli/backup/salvage-core.js', find: '< deletedBeforeMs', replace: '< 0' }],
+    test: ['test/scenarios/salvage.test.js', 'keeps the changes since the export'],
+  },
 ];
