@@ -70,20 +70,8 @@ export function planFaults(seed: number, names: readonly string[], profile: Prof
     }
     return fault;
   })
-    .concat(planZoneFaults(seed, names, profile), planAbsence(seed, names, profile))
+    .concat(planZoneFaults(seed, names, profile))
     .sort((left, right) => left.atMs - right.atMs);
-}
-
-/** A node that replicates few of the keys collects hints, and then misses several GC rounds. */
-function planAbsence(seed: number, names: readonly string[], { absenceMs }: Profile): Fault[] {
-  if (absenceMs === undefined || names.length < 4) return [];
-  const random = new SeededRandom(seed * 2 + 32);
-  const [node, other] = [random.pick(names.slice(3)), random.pick(names.slice(0, 3))];
-  const kind = random.pick(['kill', 'stop', 'pause', 'isolate'] as const);
-  return [
-    { node, other, kind: 'cut', atMs: 0, durationMs: 4_000, detail: 0 },
-    { node, other, kind, atMs: 3_900, durationMs: absenceMs, detail: random.fraction() },
-  ];
 }
 
 export function describeFault({ atMs, kind, node, other, durationMs, detail }: Fault): string {

@@ -142,7 +142,11 @@ export function withGcRounds(seed: number, profile: Profile): Profile {
     deletes: 0.5,
     faults: Math.max(2, profile.faults),
     faultMsMax: random.pick([1_500, 4_000, 8_000]),
-    ...(random.fraction() < 0.5 && { absenceMs: 4_500, faults: Math.min(2, profile.faults) }),
+    ...(random.fraction() < 0.5 && {
+      absenceMs: 4_500,
+      mode: 'BOTH',
+      faults: Math.min(2, profile.faults),
+    }),
   };
 }
 

@@ -11,6 +11,7 @@ import {
   textOf,
 } from '../support/simulated-cluster.ts';
 import { realtimeStartMs, SeededRandom } from '../support/simulated-time.ts';
+import { AbsentNode } from './absent-node.ts';
 import { BulkKeys } from './bulk-keys.ts';
 import { Clients, keysOf } from './clients.ts';
 import { Expirers } from './expirers.ts';
@@ -68,29 +69,34 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   }
   await cluster.time.advance(3_000);
   const bulkKeys = await BulkKeys.load(cluster, profile.bulkKeys);
-  const planned = planFaults(seed, cluster.names, profile);
+  const absent = new AbsentNode(cluster, seed, profile);
+  const planned = [...planFaults(seed, cluster.names, profile), ...absent.faults];
   faults.schedule(planned.filter((_, index) => options.keptFaults?.includes(index) ?? true));
   const clients = new Clients(cluster, random, profile);
   const listers = new Listers(cluster, seed, profile, clients.recorder.calls);
   const watchers = new Watchers(cluster, seed, profile, clients.recorder.calls);
   const lockers = new Lockers(cluster, seed, { clients: profile.lockers, ttlMs: 2_000 });
   const expirers = new Expirers(cluster, seed, profile);
-  await cluster.time.settle(Promise.all([clients.run(), expirers.run()]), 120_000);
+  await cluster.time.settle(
+    Promise.all([clients.run(), expirers.run(), absent.run(clients.recorder)]),
+    120_000,
+  );
   lockers.stop();
   const problems = await quieten(cluster, faults, keys, profile);
   problems.push(...(await lockers.problems()));
   for (const level of ['QUORUM', 'ALL'] as const) {
     await cluster.time.settle(clients.readAll(level), 600_000);
   }
+  if (absent.keys.length > 0) await cluster.time.settle(absent.readAll(clients.recorder));
   await cluster.time.advance(2_000);
-  problems.push(...listers.problems, ...(await watchers.problems(keys)));
+  problems.push(...listers.problems, ...(await watchers.problems([...keys, ...absent.keys])));
   const { calls } = clients.recorder;
   const isSound = problems.length === 0;
   const isDiskLost = planned.some(({ kind }) => isDiskFault(kind));
   problems.push(
     ...clients.late.map((call) => `no answer within 100 ms of its deadline: ${call}`),
     ...expirers.problems(),
-    ...differences(cluster, keys),
+    ...differences(cluster, [...keys, ...absent.keys]),
     ...problemsOf(calls, { isDiskLost }),
   );
   // Inspect replicas only after a clean recovery; otherwise one may be down or corrupt.
