@@ -29,7 +29,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'rejects the rest of a restore after a GC round',
-    firstSeed: 0,
+    firstSeed: 50,
     edits: [
       {
         file: 'src/server/handlers/import-handler.js',

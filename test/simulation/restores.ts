@@ -44,10 +44,7 @@ export async function importSlowly(cluster: OperatedCluster, backup: ExportBacku
 }
 
 /** Imports an export, repeating it until it succeeds. */
-export async function importExport(
-  cluster: OperatedCluster,
-  { entries }: ExportBackup,
-): Promise<void> {
+async function importExport(cluster: OperatedCluster, { entries }: ExportBackup): Promise<void> {
   const request = { entries: [...entries], asNew: false, overwrite: false, dryRun: false };
   for (let result: unknown; result === undefined; await cluster.time.sleep(retryMs)) {
     if (cluster.joined.length === 0) continue;

@@ -7,6 +7,7 @@ import { formatEntryLine } from '../framework/entry-line.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { clientFlags, limitFlag, type OutputFormat, timeoutFlag } from '../framework/flags.ts';
 import { textOf } from '../framework/key-value-output.ts';
+import { paced } from '../framework/paced.ts';
 import { shorten, visible } from '../framework/terminal.ts';
 
 /**
@@ -29,7 +30,7 @@ export const entriesCommand = defineCommand({
   ],
   run: (args, session) =>
     session.askOne(args, async (client) => {
-      await session.list(entryLines(client, args.output, args.limit, args.timeout));
+      await session.list(paced(entryLines(client, args.output, args.limit, args.timeout)));
       return exitCodes.ok;
     }),
 });

@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { credentialsOf } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
@@ -10,6 +9,7 @@ import { exportLines } from '../backup/formats/export-format.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { optional, targetFlags, toggle } from '../framework/flags.ts';
+import { paced } from '../framework/paced.ts';
 import { countOf, ProgressLine } from '../framework/progress-line.ts';
 import type { ClientArgs, Session } from '../framework/session.ts';
 
@@ -48,14 +48,6 @@ export const exportCommand = defineCommand({
     return exitCodes.ok;
   },
 });
-
-/** Applies the backpressure of stdout, so that a slow reader does not fill the heap. */
-async function* paced(lines: AsyncIterable<string>): AsyncIterable<string> {
-  for await (const line of lines) {
-    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
-    yield line;
-  }
-}
 
 interface FileArgs extends ClientArgs {
   readonly file: string;
