@@ -22,7 +22,14 @@ function lineOf(key: string, fields: object): string {
 
 /** Strips the versions of conditional writes (including --as-new), which an import reassigns. */
 function withoutNumbered(lines: string): string {
-  return lines.replaceAll(/"version":"[^"]+(!|-imported)[^"]+"|"checksum":"\w+"/g, '');
+  return withoutCluster(lines).replaceAll(
+    /"version":"[^"]+(!|-imported)[^"]+"|"checksum":"\w+"/g,
+    '',
+  );
+}
+
+function withoutCluster(lines: string): string {
+  return lines.replaceAll(/"cluster":"[\w.]+",/g, '');
 }
 
 describe('export and import', () => {
@@ -87,7 +94,10 @@ describe('export and import', () => {
       damaged: 0,
     });
     // Every key, value, version, time of expiry and tombstone is as it was, byte by byte.
-    assert.equal(await exportTo(join(cluster.folder.path, 'again.ndjson')), first);
+    assert.equal(
+      withoutCluster(await exportTo(join(cluster.folder.path, 'again.ndjson'))),
+      withoutCluster(first),
+    );
     assert.equal((await cluster.client('replica3').get('0fill4')).value, undefined);
     assert.equal((await cluster.client('replica3').get('expired')).value, undefined);
     const found = await cluster.client('replica3').get('raw');

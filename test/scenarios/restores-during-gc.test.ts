@@ -29,9 +29,9 @@ async function start(ageMs = 24 * hourMs) {
       'other',
     );
   };
-  const load = async (entry: Entry, foreign = false) => {
+  const load = async (entry: Entry, foreign = false, clusterId = 'own') => {
     const request = { entries: [entry], asNew: false, overwrite: false, dryRun: false, foreign };
-    return (await time.settle(importEntries(components, request, { timeoutMs: 9_000 }, 'own')))
+    return (await time.settle(importEntries(components, request, { timeoutMs: 9_000 }, clusterId)))
       .outcomes[0];
   };
   const threshold = () => cluster.gcThresholdOf('replica0', 7);
@@ -129,6 +129,27 @@ describe("another cluster's export", () => {
 });
 
 describe("the cluster's own export", () => {
+  it('keeps its order around an import of older records, here and in another cluster', async () => {
+    const { cluster, entryOf, load, collect, exportFirst, get } = await start();
+    await cluster.put('replica0', 7, 'deleted');
+    const first = await exportFirst();
+    await cluster.delete('replica0', 7);
+    await collect();
+    await load(entryOf(8, textValue('imported')));
+    const second = await exportFirst();
+    assert.deepEqual([await load(first), await get()], [KEPT, 'imported']);
+    for (const entries of [
+      [first, second],
+      [second, first],
+    ]) {
+      const third = await start();
+      third.time.skip(2 * hourMs, 4_000);
+      await third.time.advance(5_000);
+      for (const entry of entries) await third.load(entry, false, 'third');
+      assert.equal(await third.get(), 'imported');
+    }
+  });
+
   it('does not undo a collected delete, even of a key that was restored from elsewhere', async () => {
     const { cluster, entryOf, load, collect, exportFirst, get } = await start(0);
     await load(entryOf(8, textValue('ada')));

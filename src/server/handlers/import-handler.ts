@@ -17,6 +17,7 @@ import { isThresholdVersion } from '../../model/version.ts';
 import type { KeyedRecord } from '../../model/versioned-value.ts';
 import { entryFromWire } from '../../wire/entry-proto.ts';
 import type { NewValue, SentProposal } from '../coordinator/batch/batch-writer.ts';
+import { raisedPrefixOf } from '../protocol/import-decision.ts';
 import {
   type Batch,
   type ImportComponents,
@@ -40,9 +41,11 @@ export async function importEntries(
   const records = request.entries.map(entryFromWire);
   const hasRepeats = new Set(records.map(({ key }) => bytesToMapKey(key))).size < records.length;
   if (request.asNew) return { outcomes: await importAsNew(batch, records, hasRepeats) };
+  const raisedPrefix = raisedPrefixOf(clusterId);
   const sourced = records.map(({ key, record }, index) => {
     const source = request.entries[index]?.clusterId || clusterId;
-    return { key, record, isForeign: request.foreign === true || source !== clusterId };
+    const isForeign = request.foreign === true || source !== clusterId;
+    return { key, record, raisedPrefix: isForeign ? raisedPrefix : undefined };
   });
   return restoreRecords(batch, sourced, hasRepeats);
 }

@@ -43,8 +43,8 @@ import {
 } from './import-batch.ts';
 
 interface ExportedRecord extends KeyedRecord {
-  /** Whether another cluster exported the record. */
-  readonly isForeign: boolean;
+  /** Set if another cluster exported the record, so that its version may be raised. */
+  readonly raisedPrefix: string | undefined;
 }
 
 interface PlannedRecord extends KeyedRecord {
@@ -86,10 +86,10 @@ export async function restoreRecords(
     return write(batch, planned);
   };
   const isRefused = (outcome: Outcome, index: number): boolean =>
-    outcome === Outcome.BELOW_FLOOR && records[index]?.isForeign === true;
+    outcome === Outcome.BELOW_FLOOR && records[index]?.raisedPrefix !== undefined;
   let outcomes = await store(noThresholds);
   try {
-    // Reading a key that has a record does not reveal the threshold, and a GC round may have raised it.
+    // The first pass learns the threshold only from absent keys, so replicas may have refused others.
     while (outcomes.some(isRefused)) {
       if (batch.clock.monotonicMs() >= batch.deadlineMs) throw new QuorateError('WRITE_TIMEOUT');
       outcomes = await store(await batch.coordinator.readGcThresholds(timeLeftMs(batch) / 8));
@@ -121,17 +121,19 @@ async function plan(
   const { partitioner } = batch.ring.current;
   const timeMs = batch.hybridClock.timeAt(batch.clock.realtimeMs());
   const decide = (
-    { key, record, isForeign }: ExportedRecord,
+    { key, record, raisedPrefix }: ExportedRecord,
     current: VersionedValue | undefined,
   ): PlannedRecord => {
     // Such a version would block writes to the key until the clocks catch up.
     const isAhead = isTooFarAhead(laterClock(madeAt(record), record.version.clock), timeMs);
-    const found = isAhead ? 'ahead' : decideImport(record, current);
-    const decision = found === 'collected' && isForeign ? 'write' : found;
+    const found = isAhead ? 'ahead' : decideImport(record, current, raisedPrefix);
+    const decision = found === 'collected' && raisedPrefix ? 'write' : found;
     if (decision !== 'write') return { key, record, decision, stored: record, isRaised: false };
     const plain = asPlainRecord(record);
-    const threshold = isForeign ? known.of(partitioner.tokenOf(key)) : 0n;
-    const stored = withStorableVersion(plain, current?.version, threshold);
+    const threshold = known.of(partitioner.tokenOf(key));
+    const stored = raisedPrefix
+      ? withStorableVersion(plain, current?.version, threshold, raisedPrefix)
+      : plain;
     if (stored !== plain) reached('import: version is raised to the GC threshold');
     return { key, record, decision, stored, isRaised: stored !== plain };
   };

@@ -11,8 +11,7 @@ import {
 } from '../../model/version.ts';
 import { madeAt, type Value, type VersionedValue } from '../../model/versioned-value.ts';
 
-const raisedPrefix = `${importedPrefix}at.`;
-const raisedNode = /^imported\.at\.([0-9a-f]{16})\.(.+)$/;
+const anyRaisedPrefix = /^imported\.at\.[0-9a-f]+\./;
 const nodeLengthMax = 63;
 
 export type ImportDecision =
@@ -27,9 +26,11 @@ export type ImportDecision =
   /** The cluster holds another value under the same version. */
   | 'conflict';
 
+/** @param raisedPrefix set if the record is from another cluster; see {@link raisedPrefixOf}. */
 export function decideImport(
   exported: VersionedValue,
   current: VersionedValue | undefined,
+  raisedPrefix?: string,
 ): ImportDecision {
   if (current === undefined) return 'write';
   if (isSameWrite(exported, current)) {
@@ -37,13 +38,13 @@ export function decideImport(
     return exported.origin === undefined ? 'present' : 'superseded';
   }
   const { version } = asPlainRecord(exported);
-  const order = compareOriginals(version, current.version);
+  const order = compareImported(version, current.version, raisedPrefix);
   if (order === 0) {
     const isEdited = exported.origin === undefined && !isSameValue(exported.value, current.value);
     return isEdited ? 'conflict' : 'present';
   }
   // A conditional version has the clock of the start of its chain, so its write time decides.
-  if (order > 0 && (current.origin === undefined || originalOf(version).clock > madeAt(current)))
+  if (order > 0 && (current.origin === undefined || version.clock > madeAt(current)))
     return 'write';
   return isThresholdVersion(current.version) ? 'collected' : 'superseded';
 }
@@ -58,7 +59,7 @@ export function asPlainRecord(record: VersionedValue): VersionedValue {
   if (version.number === undefined) return record;
   const position = version.number.toString(16);
   const content = value && `${value.kind} ${value.expireTimeMs} ${murmur3(value.bytes)}`;
-  const hash = (murmur3(Buffer.from(content ?? '')) >>> 0).toString(16);
+  const hash = hexHash(content ?? '');
   const node = `${importedPrefix}${position.length.toString(16)}${position}.${hash}`;
   return { version: { clock: laterClock(madeAt(record), version.clock + 1n), node }, value };
 }
@@ -66,41 +67,47 @@ export function asPlainRecord(record: VersionedValue): VersionedValue {
 /**
  * Gives a plain record the lowest version that replaces `current` and is not below the GC threshold.
  * Every put since the threshold therefore still wins. The node name holds the original version, as in
- * `imported.at.01a28332561d0000.db1`, so that repeated imports and several exports keep their order.
+ * `imported.at.5e1f09c2.01a28332561d0000.db1`, so that repeated imports and several exports keep their order.
  */
 export function withStorableVersion(
   record: VersionedValue,
   current: Version | undefined,
   threshold: bigint,
+  raisedPrefix: string,
 ): VersionedValue {
   if (record.version.clock >= threshold && compareVersions(record.version, current) > 0)
     return record;
-  const node = raisedNodeOf(record.version);
+  const node = raisedNodeOf(record.version, raisedPrefix);
   const clock = laterClock(threshold, current?.clock ?? 0n);
   const isNewer = compareVersions({ clock, node }, current) > 0;
   return { version: { clock: isNewer ? clock : clock + 1n, node }, value: record.value };
 }
 
-function raisedNodeOf(version: Version): string {
-  const { clock, node } = originalOf(version);
-  const name = `${raisedPrefix}${clock.toString(16).padStart(16, '0')}.${node}`;
+/** Starts the node name of every version that the cluster with this ID has raised. */
+export function raisedPrefixOf(clusterId: string): string {
+  return `${importedPrefix}at.${hexHash(clusterId)}.`;
+}
+
+/** These names sort like the versions from which they are made. */
+function raisedNodeOf({ clock, node }: Version, raisedPrefix: string): string {
+  const name = `${raisedPrefix}${clock.toString(16).padStart(16, '0')}.${node.replace(anyRaisedPrefix, '')}`;
   if (name.length <= nodeLengthMax) return name;
-  const hash = (murmur3(Buffer.from(node)) >>> 0).toString(16);
+  const hash = hexHash(node);
   return name.slice(0, nodeLengthMax - hash.length) + hash;
 }
 
-/** The version that a record had before {@link withStorableVersion}. */
-function originalOf(version: Version): Version {
-  const [, clock, node] = (version.number === undefined && raisedNode.exec(version.node)) || [];
-  return node === undefined ? version : { clock: BigInt(`0x${clock}`), node };
+/** Compares another cluster's version with the original of a version that this cluster has raised. */
+function compareImported(version: Version, current: Version, raisedPrefix?: string): number {
+  const isRaised =
+    raisedPrefix && current.number === undefined && current.node.startsWith(raisedPrefix);
+  const comparable = isRaised
+    ? { clock: current.clock, node: raisedNodeOf(version, raisedPrefix) }
+    : version;
+  return compareVersions(comparable, current);
 }
 
-function compareOriginals(left: Version, right: Version): number {
-  if (isThresholdVersion(right)) return compareVersions(left, right);
-  const [first, second] = [originalOf(left), originalOf(right)];
-  // A long node name is shortened when its version is raised.
-  const isSameRoot = first.clock === second.clock && raisedNodeOf(left) === raisedNodeOf(right);
-  return isSameRoot && right.number === undefined ? 0 : compareVersions(first, second);
+function hexHash(text: string): string {
+  return (murmur3(Buffer.from(text)) >>> 0).toString(16);
 }
 
 /** Whether two values are equal. An expired value whose bytes were dropped matches any bytes. */
