@@ -109,6 +109,18 @@ describe('a lease that may still have a holder', () => {
     assert.equal((await take()).applied, false);
   });
 
+  it('can be renewed while a takeover waits for it', async () => {
+    const { cluster, time } = await start(1);
+    const client = await time.settle(connectClient(cluster));
+    const { version } = await time.settle(client.put(key, 1, { ifAbsent: true, ttlMs: 9_000 }));
+    time.wallOffsetMs = 9_100;
+    const takeover = client.put(key, 2, { ifAbsent: true });
+    await time.advance(50);
+    const renewal = client.put(key, 1, { ifVersion: version ?? '', ttlMs: 9_000 });
+    assert.equal((await time.settle(renewal, 100)).applied, true);
+    assert.equal((await time.settle(takeover)).applied, false);
+  });
+
   it('never passes its expired value to the caller', async () => {
     const { cluster, time, take, count, boot } = await start();
     await take();

@@ -39,7 +39,7 @@ export class LeaseRepair {
   start(): void {
     this.#context.leases.onLate((lease) => {
       this.#askAtMs.set(lease, lease.expiresAtMs);
-      // A ring change may soon take the lease from the replicas that know about it.
+      // Ask at once, because a ring change may be about to remove the replicas whose timers have ended.
       this.#task.start(1);
     });
   }

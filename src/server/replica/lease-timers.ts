@@ -28,7 +28,7 @@ interface LeaseTimer {
 }
 
 const sweepSizeMin = 1_024;
-/** Coordinators wait for a timer that outlasts its expiry time by less than this. */
+/** A timer counts as late if it outlasts its expiry time by this much. Rounding explains less. */
 const lateMsMin = 500;
 
 /**

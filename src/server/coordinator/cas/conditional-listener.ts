@@ -21,6 +21,6 @@ export interface ConditionalListener {
   readonly onBallotCached: (cached: CachedBallot) => void;
   /** A replica has promised a greater ballot, so another coordinator is writing the key. */
   readonly onPreempted: (ballot: Version) => void;
-  /** The outcome depends on an unresponsive replica, so the next queued write may start. */
+  /** The write waits for an unresponsive replica or a lease, so the next queued write may start. */
   readonly onBlocked: () => void;
 }

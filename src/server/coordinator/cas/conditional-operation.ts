@@ -429,6 +429,7 @@ export class ConditionalOperation {
     if (!hasTime || !endsSoon(lease, this.#context.clock.realtimeMs()))
       return this.#end({ isApplied: false, current });
     this.#enter('backoff');
+    this.#listener.onBlocked();
     this.#acceptors.wakeIn(leasePollMs, () => this.#prepare());
   }
 

@@ -1,6 +1,6 @@
 /**
- * Carries lease timers across a graceful restart. After the checksum and format number of
- * shutdown-file.ts comes the JSON array `[wall time, boot ID, uptime, [[key, time left], …]]`. Times
+ * Carries lease timers across a graceful restart. After the checksum of shutdown-file.ts and a
+ * format byte comes the JSON array `[wall time, boot ID, uptime, [[key, time left], …]]`. Times
  * are in milliseconds, keys are Latin-1, and an unknown boot ID is empty.
  */
 import { join } from 'node:path';
