@@ -27,6 +27,8 @@ export const capabilities = [
   'odd-weak-clocks',
   // The replica prepares, accepts and stores the records of an import in batches.
   'import-batches',
+  // The change log tells a lagging watch of purged tombstones, so GC need not wait for the watch's node.
+  'purge-aware-change-log',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

@@ -44,6 +44,22 @@ describe('tombstone GC', () => {
     assert.equal(await cluster.get('replica3', 7, 'ALL'), undefined);
   });
 
+  it("does not hide a delete from a paused node's watch", async () => {
+    const { cluster, time, untilStored } = await start();
+    const client = await time.settle(connectClient(cluster, { coordinator: 'replica3' }));
+    await cluster.put('replica0', 33, 'old', 'ALL');
+    const mirror = client.mirror('!');
+    await time.settle(mirror.ready);
+    assert.equal(mirror.get('!'), 'old');
+    cluster.host('replica3').pause();
+    // The pending polls end before the delete.
+    await time.advance(5_500);
+    await cluster.delete('replica0', 33, 'ALL');
+    await untilStored(0);
+    cluster.host('replica3').resume();
+    await time.until(() => mirror.get('!') === undefined, 10_000, 100);
+  });
+
   it('collects every token but that of a running lease', async () => {
     const { cluster, time, untilStored, warnings } = await start({
       nodes: 3,
@@ -105,6 +121,27 @@ describe('overdue GC appears in the status of every node', () => {
       assert.equal(await warnings(), '');
     });
   }
+
+  it('and names corrupt records', async () => {
+    const { cluster, time, warnings } = await start();
+    const key = Uint8Array.of(8);
+    await cluster.put('replica0', 8, 'x', 'ALL');
+    await time.advance(5_000);
+    const client = await time.settle(connectClient(cluster));
+    await time.settle(client.delete(Uint8Array.of(8, 1)));
+    cluster.disk('replica1').flipRecord(key, 1);
+    assert.throws(() => cluster.engine('replica1').parts.storage.get(key));
+    await time.advance(15_000);
+    assert.match(await warnings(), /GC is overdue.*replica1 has corrupt records/);
+  });
+
+  it('and names a leader that starts no round', async () => {
+    const { cluster, time, warnings } = await start();
+    await time.settle(cluster.engine('replica0').parts.tombstoneGc.stop());
+    await cluster.delete('replica0', 7, 'ALL');
+    await time.advance(25_000);
+    assert.match(await warnings(), /GC is overdue.*replica0 has not completed a round/);
+  });
 
   it('and names a slow disk', async () => {
     const { cluster, time, warnings } = await start();

@@ -17,6 +17,8 @@ interface DueToken {
 
 /** Long enough for a node to restart and catch up. */
 const graceMsMax = 10 * 60 * 1_000;
+/** Without a known cause, allows for the leader's scan interval and a long copy step. */
+const unexplainedGraces = 3;
 /** Every heartbeat reads the report, and finding the cause scans hints and leases. */
 const cacheMs = 1_000;
 
@@ -54,7 +56,7 @@ export class OverdueGc {
     for (const due of this.#due) if (tokens.has(due.token)) due.roundProblem = problem;
   }
 
-  /** Empty unless GC is overdue for a known reason. */
+  /** Empty unless GC is overdue. */
   report(): GcHealth {
     const nowMs = this.#context.clock.monotonicMs();
     if (nowMs >= this.#cached.untilMs)
@@ -65,12 +67,17 @@ export class OverdueGc {
   #healthAt(nowMs: number): GcHealth {
     const graceMs = Math.min(graceMsMax, this.#context.tombstoneAgeMs);
     const overdue = this.#waiting().filter(({ sinceMs }) => nowMs - sinceMs >= graceMs);
-    if (overdue.length === 0) return {};
+    const [first] = overdue;
+    if (first === undefined) return {};
     const gcProblem =
       this.#problemOf(TokenSet.of(overdue.map(({ token }) => token))) ??
       overdue.find(({ roundProblem }) => roundProblem)?.roundProblem;
     const gcOverdueMs = Math.round(nowMs - Math.min(...overdue.map(({ sinceMs }) => sinceMs)));
-    return gcProblem === undefined ? {} : { gcOverdueMs, gcProblem };
+    if (gcProblem !== undefined) return { gcOverdueMs, gcProblem };
+    if (gcOverdueMs < unexplainedGraces * graceMs) return {};
+    const [leader] = this.#context.ring.current.preferenceList(first.token);
+    const advice = 'check the other warnings and its log, and use one --tombstone-age on all nodes';
+    return { gcOverdueMs, gcProblem: `${leader} has not completed a round; ${advice}` };
   }
 
   #waiting(): readonly DueToken[] {

@@ -3,6 +3,7 @@ import type { RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { readClock } from '../../runtime/clock.ts';
 import { BackgroundTask } from '../process/background-task.ts';
+import type { Storage } from '../storage/records/storage.ts';
 import { type GcParticipant, ringChangeProblem } from './gc-participant.ts';
 import { availabilityProblem, GcRound, type GcRoundContext } from './gc-round.ts';
 import { type GcScanContext, gcScan } from './gc-scan.ts';
@@ -12,6 +13,7 @@ import { OverdueGc } from './overdue-gc.ts';
 /** Dependencies of {@link TombstoneGc}. */
 export interface TombstoneGcContext extends GcScanContext, GcRoundContext {
   readonly ring: RingKeeper;
+  readonly storage: Storage;
   readonly participant: Pick<GcParticipant, 'joinProblem' | 'recovery'>;
 }
 
@@ -38,9 +40,9 @@ const attemptsMax = 3;
  * lazily, but responds as if they were already gone.
  *
  * The first node in a token's preference list leads the rounds that raise its threshold to F. A
- * round needs all of the token's replicas, and no other node. Another node's hints and requests
- * below F are refused like any late write. No acknowledged write is lost that way, because step 3
- * copies it from the replica that acknowledged it.
+ * round needs all of the token's replicas, and a clock that a majority of the nodes confirms.
+ * Other nodes take no part: their hints and requests below F are refused like any late write. No
+ * acknowledged write is lost that way, because step 3 copies it from the replica that acknowledged it.
  *
  * 1. **Join**: each replica ends other rounds for these tokens, confirms that it has no hint below F
  *    and no dirty mark for them, and reports its thresholds. Let G be a token's highest threshold.
@@ -97,7 +99,10 @@ export class TombstoneGc {
     });
     this.overdue = new OverdueGc(
       context,
-      (tokens) => this.#clusterProblem(tokens) ?? context.participant.joinProblem(tokens),
+      (tokens) =>
+        this.#clusterProblem(tokens) ??
+        corruptionProblem(context) ??
+        context.participant.joinProblem(tokens),
     );
     const intervalMs = Math.max(context.gcTiming.pollMs, context.tombstoneAgeMs / scansPerAge);
     this.#scanIntervalMs = Math.min(scanIntervalMsMax, intervalMs);
@@ -219,8 +224,10 @@ export class TombstoneGc {
 
   /** Why no round can start for some of the tokens, with the remedy. */
   #clusterProblem(tokens: TokenSet): string | undefined {
-    const { clock, clockMonitor, node, replicas, ring } = this.#context;
-    const nodes = new Set(tokens.tokens().flatMap((token) => ring.current.preferenceList(token)));
+    const { capabilities, clock, clockMonitor, node, replicas, ring } = this.#context;
+    const nodes = capabilities.allSupport('purge-aware-change-log')
+      ? new Set(tokens.tokens().flatMap((token) => ring.current.preferenceList(token)))
+      : ring.current.nodes;
     const unavailable = availabilityProblem(replicas, [...nodes].sort());
     if (unavailable !== undefined) return unavailable;
     // The replica sets must stay fixed for the whole round.
@@ -228,4 +235,10 @@ export class TombstoneGc {
     if (clockMonitor.isConfirmedByMajority(readClock(clock))) return undefined;
     return `a majority of the nodes has not confirmed the clock of ${node}; start the missing nodes or correct the clocks`;
   }
+}
+
+/** The copy step cannot complete while a replica has a corrupt record. */
+function corruptionProblem({ node, storage }: TombstoneGcContext): string | undefined {
+  if (storage.corrupt.size === 0) return undefined;
+  return `${node} has corrupt records that await repair; if its log says that other replicas lost them too, restart it with --accept-lost-records`;
 }

@@ -172,7 +172,11 @@ export class RecentChanges {
       if (!isWithin(range, mapKey)) continue;
       const key = mapKeyToBytes(mapKey);
       const version = this.#log.versionAt(number);
-      if (isHeld && !this.#isHeld(key, version)) continue;
+      if (isHeld && !this.#isHeld(key, version)) {
+        // No later entry reports a key whose tombstone was purged, so the poller must compare the range.
+        if (this.#isPurged(key)) return this.#changesSince(range, undefined, isHeld);
+        continue;
+      }
       changes.push({ key, version });
       bytes += key.length;
     }
@@ -193,6 +197,15 @@ export class RecentChanges {
       if (compareVersions(storage.newestVersionOf(key), version) === 0) return true;
       // The newest version may be unflushed, and its flush may fail.
       return compareVersions(storage.versionOf(key), version) === 0;
+    } catch (error: unknown) {
+      if (!isCorruptionError(error)) throw error;
+      return false;
+    }
+  }
+
+  #isPurged(key: Uint8Array): boolean {
+    try {
+      return this.#context.storage.versionOf(key) === undefined;
     } catch (error: unknown) {
       if (!isCorruptionError(error)) throw error;
       return false;

@@ -487,7 +487,12 @@ describe('the frame codec', () => {
         mark: 5n,
         news: {
           entries: 7n,
-          health: { ...health, storageProblem: undefined },
+          health: {
+            ...health,
+            storageProblem: undefined,
+            gcOverdueMs: undefined,
+            gcProblem: undefined,
+          },
           versionTimeMsMin: 8n,
           hints: [{ ...backlog, count: 2n, sinceMs: 9n }],
           activity: [],
