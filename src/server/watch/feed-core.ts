@@ -22,6 +22,8 @@ import type { KnownKeys } from './known-keys.ts';
  * earlier generation, because it may have seen a newer version through another node.
  */
 export class FeedCore {
+  /** The watchers that receive the results of their reads even if they were notified before. */
+  readonly rereaders = new Set<number>();
   readonly #quorumsOf: (mapKey: string) => readonly Quorum[];
   readonly #known: KnownKeys;
   /** Keys with a report or a request to read them, oldest first. */
@@ -237,9 +239,10 @@ export class FeedCore {
     this.#known.set(mapKey, next, found.isPresent);
     if (isChanged && generation < this.#generation) this.want('newcomers', mapKey, nowMs);
     this.#settleReports(reading, found.version, nowMs);
-    if (isSent) return { after: notified, upTo: generation, others: [] };
-    const others = wantedBy.filter((by): by is number => typeof by === 'number' && by > notified);
-    return { after: generation, upTo: generation, others };
+    const others = wantedBy
+      .filter((by) => typeof by === 'number')
+      .filter((by) => (by > notified ? !isSent : this.rereaders.has(by)));
+    return { after: isSent ? notified : generation, upTo: generation, others };
   }
 
   /** Whether a result, which is not older than the known state, is an event for every watcher. */

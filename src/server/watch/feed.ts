@@ -266,6 +266,15 @@ export class Feed {
     return listed.filter((one) => this.#core.checkListed(watcher, one.mapKey, one.version, nowMs));
   }
 
+  /** Emits the state of some keys to a watcher, even if it has been emitted before. */
+  async reread(watcher: number, mapKeys: readonly string[]): Promise<void> {
+    const nowMs = this.#context.clock.monotonicMs();
+    this.#core.rereaders.add(watcher);
+    for (const mapKey of mapKeys) this.#core.want(watcher, mapKey, nowMs);
+    await this.settled(watcher);
+    this.#core.rereaders.delete(watcher);
+  }
+
   /** Resolves when all reads for the watcher have completed, or the feed has ended. */
   settled(watcher: number): Promise<void> {
     if (this.#isEnded || this.#core.wantsOf(watcher) === 0) return Promise.resolve();

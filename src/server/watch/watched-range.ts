@@ -7,6 +7,7 @@ import type { FeedContext } from './feed-context.ts';
 import type { Audience } from './feed-core.ts';
 import { unreadable } from './missed-keys.ts';
 import type { SendPacer } from './send-pacer.ts';
+import type { WatchBacklog } from './watch-backlog.ts';
 import { decodePosition, encodePosition, type WatchPosition } from './watch-position.ts';
 import { bytesOf, type Watcher } from './watcher.ts';
 
@@ -156,6 +157,8 @@ export class WatchedRange {
         // A restart makes the client discard all earlier events, so it needs a new generation.
         if (isActive()) this.#start(watcher, 'lost', true);
       }
+      if (isActive() && watcher.backlog)
+        return await this.#sendBacklog(watcher, watcher.backlog, isActive);
     } finally {
       this.#starting.delete(generation);
     }
@@ -170,6 +173,7 @@ export class WatchedRange {
     const { generation } = watcher;
     const { coordinator, pacer } = this.#context;
     const query = { range, level: 'QUORUM', limit: undefined } as const;
+    watcher.isInSnapshot = true;
     for await (const listed of coordinator.list({
       ...query,
       isKeysOnly: false,
@@ -177,10 +181,50 @@ export class WatchedRange {
     })) {
       await pacer.pace(bytesOf(listed));
       if (!isActive()) return;
-      this.#tell(watcher, this.feed.checkListed(generation, listed));
+      const sent = this.feed.checkListed(generation, listed);
+      this.#tell(watcher, sent);
       await this.feed.settled(generation);
+      if (isActive() && watcher.backlog?.isComplete === false) {
+        // The events of the page's other keys may have been discarded.
+        const mapKeys = listed.filter((one) => !sent.includes(one)).map(({ mapKey }) => mapKey);
+        await this.#reread(watcher, watcher.backlog, mapKeys);
+      }
       await watcher.taken();
     }
+    if (isActive()) watcher.isInSnapshot = false;
+  }
+
+  /**
+   * Sends the backlog in passes, at the client's pace, until it is empty. Each pass ends with the
+   * position at which it began. The first one completes the snapshot.
+   */
+  async #sendBacklog(watcher: Watcher, backlog: WatchBacklog, isActive: () => boolean) {
+    let isFirst = true;
+    do {
+      this.#tell(watcher, []);
+      const position = this.#position();
+      for (const { mapKeys, deletions } of backlog.pass()) {
+        // Queued changes are newer than these deletions, so they must not be sent first.
+        if (deletions.length > 0)
+          watcher.tell(events({ changes: deletions, position: watcher.position }));
+        await this.#reread(watcher, backlog, mapKeys);
+        await watcher.taken();
+        if (!isActive()) return;
+      }
+      if (!backlog.isComplete) return this.#start(watcher, 'lost', true);
+      watcher.position = position;
+      watcher.tell(events({ position, isCurrent: isFirst }));
+      isFirst = false;
+    } while (!backlog.isEmpty);
+    watcher.dropBacklog();
+    watcher.isCurrent = true;
+  }
+
+  async #reread(watcher: Watcher, backlog: WatchBacklog, mapKeys: readonly string[]) {
+    backlog.rereading = new Set(mapKeys);
+    await this.feed.reread(watcher.generation, mapKeys);
+    if (watcher.backlog === backlog) this.#tell(watcher, []);
+    backlog.rereading = new Set();
   }
 
   #position(): Uint8Array {
@@ -201,7 +245,7 @@ export class WatchedRange {
 
   /** Sends changes to a watcher that is catching up, after its queued ones to keep them in order. */
   #tell(watcher: Watcher, own: readonly KeyedResult[]): void {
-    const changes = [...this.#queuedFor(watcher), ...own];
+    const changes = watcher.admit(this.#queuedFor(watcher), own);
     watcher.offered = this.#queued.length;
     if (changes.length > 0) watcher.tell(events({ changes, position: watcher.position }));
   }
@@ -232,7 +276,7 @@ export class WatchedRange {
     const all = events({ changes: this.#queued.map(({ change }) => change), position });
     for (const watcher of this.#watchers) {
       const { isCurrent } = watcher;
-      const changes = this.#queuedFor(watcher);
+      const changes = watcher.admit(this.#queuedFor(watcher));
       watcher.offered = 0;
       if (isCurrent && changes.length === all.changes.length) watcher.tell(all);
       else if (changes.length > 0) {

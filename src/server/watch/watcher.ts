@@ -4,12 +4,14 @@ import { PackedRecord } from '../../model/packed-records.ts';
 import type { KeyedResult, WatchEvents } from '../../model/range-request.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
 import type { SendPacer } from './send-pacer.ts';
+import { WatchBacklog } from './watch-backlog.ts';
 import type { WatchBufferQuota } from './watch-buffer-quota.ts';
 
 /**
  * Buffers the undelivered events of one client. A fast client receives the same batch objects as
  * the other watchers. For a slow client, events are coalesced to the newest per key. If even those
- * exceed the limit, the buffer is dropped and the whole range is sent again.
+ * exceed the limit, the buffer is dropped and the whole range is sent again. During a snapshot,
+ * the buffer becomes a {@link WatchBacklog} instead.
  */
 export class Watcher {
   /** See FeedCore; 0 until it has joined. */
@@ -22,6 +24,9 @@ export class Watcher {
   offered = 0;
   /** Whether the buffer overflowed, so that the watch must restart. */
   isOverrun = false;
+  /** Whether the range's current contents are being sent. */
+  isInSnapshot = false;
+  #backlog: WatchBacklog | undefined;
   #waiting: WatchEvents | undefined;
   /** The newest change per key, once more than one batch is waiting. */
   #newest: Map<string, KeyedResult> | undefined;
@@ -44,6 +49,31 @@ export class Watcher {
 
   get isOver(): boolean {
     return this.#isOver;
+  }
+
+  get backlog(): WatchBacklog | undefined {
+    return this.#backlog;
+  }
+
+  /**
+   * Moves live changes to the backlog, if there is one.
+   *
+   * @param own later results that were read for this watcher, which are never postponed.
+   * @returns the changes to send now.
+   */
+  admit(live: readonly KeyedResult[], own: readonly KeyedResult[] = []): readonly KeyedResult[] {
+    const backlog = this.#backlog;
+    if (backlog === undefined) return own.length === 0 ? live : [...live, ...own];
+    const changes = [...live.filter((change) => !backlog.defer(change)), ...own];
+    for (const { key } of changes) backlog.delete(bytesToMapKey(key));
+    this.#holdBacklog(backlog);
+    return changes;
+  }
+
+  /** Returns to buffering changes with their values. */
+  dropBacklog(): void {
+    this.#quota.release(this.#backlog);
+    this.#backlog = undefined;
   }
 
   tell(events: WatchEvents): void {
@@ -126,6 +156,7 @@ export class Watcher {
   }
 
   #drop(): void {
+    this.dropBacklog();
     this.#quota.release(this.#held);
     this.#take();
   }
@@ -152,8 +183,22 @@ export class Watcher {
   }
 
   #overrun(): void {
+    const waiting = this.#waiting;
+    const buffered = this.isInSnapshot && this.#backlog === undefined ? this.#newest : undefined;
     this.#drop();
-    this.isOverrun = true;
+    if (buffered === undefined) {
+      this.isOverrun = true;
+      return;
+    }
+    if (waiting?.isRestart) this.tell(waiting);
+    this.#backlog = new WatchBacklog(buffered);
+    this.#holdBacklog(this.#backlog);
+  }
+
+  #holdBacklog(backlog: WatchBacklog): void {
+    this.#quota.release(backlog);
+    if (this.#quota.hold(backlog, () => backlog.bytes)) return;
+    this.end(QuorateError.overloaded({}, quotaExceededMessage));
   }
 }
 
