@@ -94,7 +94,10 @@ const pageSize = 10_000;
 const bufferedPageSize = 256;
 const importTimeoutMs = 10_000;
 
-/** A client for a single node. It never retries; each error indicates whether a retry is safe. */
+/**
+ * A client for a single node. It resumes interrupted exports and entry listings, but retries no other
+ * call; each error indicates whether a retry is safe.
+ */
 export class NodeClient {
   /** The coordinator's address, as `host:port`. */
   readonly target: string;
