@@ -90,6 +90,7 @@ describe('a salvage', () => {
     const { entries, salvage } = await salvageFrom(cluster, ['replica0'], exported);
     assert.deepEqual(valuesOf(entries), valuesOf(exported));
     assert.equal(salvage.counts.export, 4);
+    assert.doesNotMatch([...salvage.warnings()].join(), /may have been deleted/);
     assert.match([...salvage.warnings()].join(), /replica0 has 2 corrupt records/);
   });
 
@@ -145,6 +146,40 @@ describe('a salvage', () => {
       valuesOf((await salvageFrom(cluster, ['replica1'], exported)).entries);
     assert.deepEqual(await merged(older), { 2: 'first' });
     assert.deepEqual(await merged(newer), { 2: 'second', 3: 'new' });
+  });
+
+  it('rejects a blank node, but not a restored node that reports no ID', async () => {
+    const cluster = await start(3, [1]);
+    const exported = await exportOf(cluster, 'replica0');
+    const snapshots = await cluster.time.settle(takeSnapshots(cluster));
+    await keepOnly(cluster);
+    cluster.restore('replica1', snapshots?.get('replica1'));
+    await keepOnly(cluster, 'replica1');
+    const { entries } = await salvageFrom(cluster, ['replica1'], exported, false);
+    assert.deepEqual(valuesOf(entries), { 1: 'old' });
+    const blank = new OperatedCluster({ nodes: 3 });
+    await keepOnly(blank, 'replica1');
+    for (const withCoverage of [true, false]) {
+      const salvaged = salvageFrom(blank, ['replica1'], exported, withCoverage);
+      await assert.rejects(salvaged, /replica1 is not a survivor/);
+    }
+  });
+
+  it('warns of keys deleted before a restore, if the survivor was rebuilt since', async () => {
+    const cluster = await start(3, [1, 2]);
+    const exported = await exportOf(cluster, 'replica0');
+    await purge(cluster, Uint8Array.of(1));
+    const snapshots = await cluster.time.settle(takeSnapshots(cluster));
+    await keepOnly(cluster);
+    for (const node of cluster.names) cluster.restore(node, snapshots?.get(node));
+    await keepOnly(cluster, ...cluster.names);
+    cluster.kill('replica2');
+    cluster.wipe('replica2');
+    await cluster.time.settle(cluster.boot('replica2'));
+    const { rebuild } = cluster.engine('replica2').parts;
+    await cluster.time.until(() => rebuild?.status().isOver === true, 300_000, 500);
+    const { salvage } = await salvageFrom(cluster, ['replica2'], exported);
+    assert.match([...salvage.warnings()].join(), /took 1 key from the export .* snapshot restore/);
   });
 
   it('rejects inputs from different clusters, and an unsorted export', async () => {

@@ -61,6 +61,16 @@ export class SurvivorCursor {
     this.#assigned = tokensOf(cluster.node, newest);
   }
 
+  /**
+   * On the first page: whether the node claims to be a replica although it started on an empty directory
+   * and never joined. Old releases may report no ID despite having data, so records count too.
+   */
+  get isBlank(): boolean {
+    const { batch, cluster, coverage } = this;
+    if (cluster.clusterId || coverage?.snapshotClusterId || cluster.rebuild) return false;
+    return batch.key === undefined && this.corruptCount === 0;
+  }
+
   async nextPage(): Promise<void> {
     const { entries, nextPageToken, coverage }: EntryPage = (await this.#pages.next()).value;
     const { cluster } = this;

@@ -79,6 +79,7 @@ function coverageOf(
       .keys()
       .filter((key) => isWithin(key, range))
       .map(asBuffer),
+    versionBaselineMs: clockToMs(ring.current.versionBaseline),
   };
 }
 
