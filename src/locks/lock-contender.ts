@@ -187,7 +187,8 @@ export class LockContender {
   /** @returns whether the write was applied. */
   async #tryLock(waiter: LockWaiter, replaced?: Holding): Promise<boolean> {
     const { clock } = this.#context;
-    const { label, ttlMs } = waiter;
+    const { label } = waiter;
+    const ttlMs = waiter.firstTermMs?.() ?? waiter.ttlMs;
     const grant = await create(this.#context, this.#key, { label, ttlMs, replaced });
     if (!grant.isCreated) return false;
     this.#see(grant.version);

@@ -6,6 +6,8 @@ import type { TicketOwner } from './lock-queue.ts';
 /** The settings of one wait for a lock. */
 export interface WaitOptions extends Pick<TicketOwner, 'waiterId'> {
   readonly ttlMs: number;
+  /** The TTL of a lease that is granted now, until its first renewal. Defaults to `ttlMs`. */
+  readonly firstTermMs?: () => number;
   /** How long to keep trying while the cluster does not respond. */
   readonly retryForMs: number;
   /** Replaces the name of this process in the holder ID. */

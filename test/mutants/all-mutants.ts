@@ -11,7 +11,7 @@ import { importMutants, procedureMutants } from './procedure-mutants.ts';
 import { ringMutants } from './ring-mutants.ts';
 import { storageMutants, storageScenarioMutants } from './storage-mutants.ts';
 import { watchMutants, watchScenarioPlants } from './watch-mutants.ts';
-import { workloadMutants } from './workload-mutants.ts';
+import { workloadMutants, workloadScenarioMutants } from './workload-mutants.ts';
 
 /** Mutants that the simulator must detect. */
 export const simulatorMutants: readonly Mutant[] = [
@@ -34,4 +34,5 @@ export const scenarioMutants: readonly ScenarioPlant[] = [
   ...listScenarioPlants,
   ...livenessScenarioMutants,
   ...storageScenarioMutants,
+  ...workloadScenarioMutants,
 ];

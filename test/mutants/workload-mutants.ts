@@ -1,5 +1,5 @@
 import type { Profile } from '../simulation/profile.ts';
-import type { Mutant } from './mutants.ts';
+import type { Mutant, ScenarioPlant } from './mutants.ts';
 
 const incrementBatch = 'src/server/coordinator/cas/increment-batch.js';
 
@@ -109,5 +109,19 @@ export const workloadMutants: readonly Mutant[] = [
       },
     ],
     profile: locking,
+  },
+];
+
+export const workloadScenarioMutants: readonly ScenarioPlant[] = [
+  {
+    name: 'states the full validity of a lease that has a short first term',
+    edits: [
+      {
+        file: 'src/server/locks/locks.js',
+        find: 'isPrompt() ? options.ttlMs',
+        replace: 'false ? options.ttlMs',
+      },
+    ],
+    test: ['test/scenarios/lock-service.test.js', 'excludes others for as long as'],
   },
 ];

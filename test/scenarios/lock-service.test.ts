@@ -60,6 +60,42 @@ describe('a lease from LockService', () => {
     assert.equal(await get('lock:a'), undefined);
   });
 
+  for (const [name, kind] of Object.entries({ lock: 1, leadership: 2 } as const)) {
+    it(`blocks a ${name} for only 5 s if it is granted after a wait and never renewed`, async () => {
+      const { time, at, acquire } = await start();
+      const request = { kind, ttl: durationToWire(60_000) };
+      const first = await time.settle(acquire(0, request));
+      const waiting = acquire(1, request);
+      await time.advance(600);
+      const [lost] = await time.settle(Promise.all([waiting, at(0).release(first.lease)]));
+      const next = await time.settle(acquire(2, request), 5_500);
+      assert.ok(next.token > lost.token);
+      assert.equal((await time.settle(at(1).renew(lost.lease))).held, false);
+    });
+  }
+
+  it('excludes others for as long as its grant or first renewal states', async () => {
+    const { time, at, acquire } = await start();
+    let { lease } = await time.settle(acquire(0));
+    const renewalsNeeded = new Set<boolean>();
+    // Some of these writes start before half a second has passed, and end after it.
+    for (const waitMs of [0, 440, 460, 470, 480, 490, 500, 2_000]) {
+      const waiting = acquire(1, { ttl: durationToWire(10_000) });
+      await time.advance(waitMs);
+      const [grant] = await time.settle(Promise.all([waiting, at(0).release(lease)]));
+      lease = grant.lease;
+      const needsRenewal = grant.validFor === undefined;
+      renewalsNeeded.add(needsRenewal);
+      if (needsRenewal) await time.advance(4_000);
+      const { validFor } = needsRenewal ? await time.settle(at(2).renew(lease)) : grant;
+      assert.equal(durationToMs(validFor), 8_500);
+      await time.advance(7_500);
+      assert.equal((await time.settle(acquire(0, { noWait: true }))).acquired, false);
+      await time.settle(at(2).renew(lease));
+    }
+    assert.equal(renewalsNeeded.size, 2);
+  });
+
   it('cannot renew or release the lock of its successor', async () => {
     const { time, at, acquire } = await start();
     const request = { ttl: durationToWire(2_000), label: 'same', waiterId: 'same' };

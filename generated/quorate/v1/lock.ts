@@ -97,7 +97,8 @@ export interface AcquireResponse {
   /**
    * How long the caller may work, counted from when it sent this request. Unset if the call
    * took more than half a second, because the lease may expire before the caller reads this
-   * response: then call Renew before starting to work.
+   * response: then call Renew at once, and before starting to work. Until that renewal, the lease
+   * may last only 5 s.
    */
   validFor: Duration | undefined;
 }
@@ -634,9 +635,10 @@ export const LockServiceService = {
    * Waits for the lock, sends one response and ends. Waiters for a lock are served roughly in
    * arrival order.
    *
-   * A lease that is granted but not received blocks the lock until its TTL has passed. To limit the
-   * wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms ahead of a
-   * deadline, whereas a cancellation can cross the grant. There is no default deadline.
+   * A lease that is granted but not received blocks the lock: for at most 5 s if the call had waited
+   * for over half a second, otherwise for its TTL. To limit the wait, prefer a deadline to a
+   * cancellation: the node stops waiting up to 100 ms ahead of a deadline, whereas a cancellation
+   * can cross the grant. There is no default deadline.
    */
   acquire: {
     path: "/quorate.v1.LockService/Acquire" as const,
@@ -674,9 +676,10 @@ export interface LockServiceServer extends UntypedServiceImplementation {
    * Waits for the lock, sends one response and ends. Waiters for a lock are served roughly in
    * arrival order.
    *
-   * A lease that is granted but not received blocks the lock until its TTL has passed. To limit the
-   * wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms ahead of a
-   * deadline, whereas a cancellation can cross the grant. There is no default deadline.
+   * A lease that is granted but not received blocks the lock: for at most 5 s if the call had waited
+   * for over half a second, otherwise for its TTL. To limit the wait, prefer a deadline to a
+   * cancellation: the node stops waiting up to 100 ms ahead of a deadline, whereas a cancellation
+   * can cross the grant. There is no default deadline.
    */
   acquire: handleServerStreamingCall<AcquireRequest, AcquireResponse>;
   /** Extends a lease by its TTL. Call it after about a third of `valid_for`. */
@@ -690,9 +693,10 @@ export interface LockServiceClient extends Client {
    * Waits for the lock, sends one response and ends. Waiters for a lock are served roughly in
    * arrival order.
    *
-   * A lease that is granted but not received blocks the lock until its TTL has passed. To limit the
-   * wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms ahead of a
-   * deadline, whereas a cancellation can cross the grant. There is no default deadline.
+   * A lease that is granted but not received blocks the lock: for at most 5 s if the call had waited
+   * for over half a second, otherwise for its TTL. To limit the wait, prefer a deadline to a
+   * cancellation: the node stops waiting up to 100 ms ahead of a deadline, whereas a cancellation
+   * can cross the grant. There is no default deadline.
    */
   acquire(request: AcquireRequest, options?: Partial<CallOptions>): ClientReadableStream<AcquireResponse>;
   acquire(

@@ -23,6 +23,12 @@ const unavailableMsMax = 2_000;
  * a wait, so after a longer one it must prove with a renewal that the lease has not expired unread.
  */
 const promptMsMax = 500;
+/**
+ * The TTL of a grant that states no validity. Its caller renews before working, so this only bounds
+ * how long a grant that was never received blocks the lock. It allows for a slow write, and for a
+ * renewal that is retried at another node.
+ */
+const firstTermMsMax = 5_000;
 /** Long enough for the tickets of cancelled waiters to be taken over or removed. */
 const stopMsMax = 2_000;
 
@@ -59,16 +65,18 @@ export class Locks {
     const { clock, openWork, process: node } = this.#context;
     const key = textOf(keyBytes);
     const startMs = clock.monotonicMs();
+    // Never turns true again, so a lease with a short first term never states a validity.
+    const isPrompt = () => clock.monotonicMs() - startMs <= promptMsMax;
     const slot = this.#quota.admit(key);
     try {
       const grant = await acquire(this.#context, key, {
         signal,
         retryForMs: unavailableMsMax,
         onHeld: mayWait ? slot.wait : () => busy,
+        firstTermMs: () => (isPrompt() ? options.ttlMs : Math.min(options.ttlMs, firstTermMsMax)),
         ...options,
       });
-      const isPrompt = clock.monotonicMs() - startMs <= promptMsMax;
-      return { grant, validForMs: isPrompt ? validityMsOf(options.ttlMs) : undefined };
+      return { grant, validForMs: isPrompt() ? validityMsOf(options.ttlMs) : undefined };
     } catch (error: unknown) {
       if (error === busy) return { grant: undefined, validForMs: undefined };
       if (!openWork.signal.aborted) throw error;
