@@ -56,12 +56,12 @@ export class Operator {
 
   /** Removes a node, which is the oldest more often than not. */
   async shrink(): Promise<void> {
-    const node = this.#pickLeaver();
+    const node = await this.#pickLeaver();
     await this.#remove(node, 'leave', { node });
   }
 
   async replace(): Promise<void> {
-    const replaced = this.#pickLeaver();
+    const replaced = await this.#pickLeaver();
     await this.#remove(replaced, 'replace', { replaced, node: await this.#startNewNode() });
   }
 
@@ -102,7 +102,9 @@ export class Operator {
     this.#faults.boot(node);
   }
 
-  #pickLeaver(): string {
+  async #pickLeaver(): Promise<string> {
+    // The ring is unknown while every node is down.
+    await this.#until('waiting for a node', () => this.#cluster.joined.length > 0);
     const { nodes } = this.#cluster.ring;
     return this.#random.pick([nodes[0] ?? '', this.#random.pick(nodes)]);
   }

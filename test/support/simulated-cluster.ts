@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import type { Release } from '../../src/model/capabilities.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import { everything } from '../../src/model/key-range.ts';
@@ -171,6 +172,7 @@ export class SimulatedCluster {
 
   /** Kills a node and removes its machine for good. */
   retire(node: string): void {
+    assert.ok(this.#names.includes(node), `${node} is retired only once`);
     if (!this.host(node).isDead) this.kill(node);
     this.#names.splice(this.#names.indexOf(node), 1);
   }
