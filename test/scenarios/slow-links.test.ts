@@ -14,6 +14,16 @@ describe('a conditional write over a link with a round trip of 300 ms', () => {
     assert.ok((await cluster.writeIf('replica0', 7, add, { timeoutMs: 1_000 })).isApplied);
   });
 
+  it('overlaps the first fsync of an idle coordinator with the prepare phase', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
+    cluster.network.delayMs = () => 150;
+    cluster.disk('replica0').fileSystem.slownessMs = 300;
+    const startMs = cluster.time.nowMs;
+    assert.ok((await cluster.writeIf('replica0', 7, add)).isApplied);
+    const tookMs = cluster.time.nowMs - startMs;
+    assert.ok(tookMs < 4 * 300, `took ${tookMs} ms`);
+  });
+
   it('does not treat a ballot from a minute ago as contention', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
     cluster.network.delayMs = () => 150;

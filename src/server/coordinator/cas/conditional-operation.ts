@@ -180,6 +180,8 @@ export class ConditionalOperation {
     this.#prepared = core;
     this.#proposer = core.proposer;
     this.#enter('prepare');
+    // The accept phase waits for this fsync, so it overlaps the round trip.
+    if (!this.#forcesPromise) this.#context.writeGuard.cover(this.#plan.token, clock, () => {});
     this.#acceptors.ask(
       this.#acceptors.nodes,
       (node) => ({ isValueWanted: node === nearest, ...request }),
