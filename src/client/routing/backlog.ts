@@ -11,12 +11,18 @@
  * Jacobson 2012), queueing delay is the evidence of saturation: nothing is rejected unless the
  * latest delay, excluding the round trip, exceeds a quarter of the new call's time. This admits
  * bursts.
+ *
+ * A call can also be slow because the node waits for distant replicas. Unlike a queue, that does not
+ * delay every call, so while few calls are pending, the delay is that of the fastest recent call.
  */
 export class Backlog {
   /** The lowest latency seen, which approximates the network round trip. */
   #latencyMsMin: number;
   /** Latency of the latest call, including queueing. */
   #waitedMs = 0;
+  /** The lowest latencies of the current and the previous rate sample. */
+  #fastestMs = Number.POSITIVE_INFINITY;
+  #fastestBeforeMs = Number.POSITIVE_INFINITY;
   #responsesPerMs: number | undefined;
   /** Start of the current rate sample. */
   #sinceMs: number | undefined;
@@ -43,6 +49,7 @@ export class Backlog {
     if (waitedMs !== undefined) {
       this.#latencyMsMin = Math.min(this.#latencyMsMin, waitedMs);
       this.#waitedMs = waitedMs;
+      this.#fastestMs = Math.min(this.#fastestMs, waitedMs);
     }
     if (pending < pendingMin) this.clear();
     else this.#count(responses, nowMs);
@@ -65,12 +72,12 @@ export class Backlog {
    * @param pending number of calls ahead of it, including abandoned ones.
    */
   isTooLongFor(withinMs: number, pending: number): boolean {
-    if (
-      pending < pendingMin ||
-      this.#waitedMs - this.#latencyMsMin <= withinMs * saturationFraction
-    ) {
-      return false;
-    }
+    if (pending < pendingMin) return false;
+    const latencyMs =
+      pending < manyPending
+        ? Math.min(this.#waitedMs, this.#fastestMs, this.#fastestBeforeMs)
+        : this.#waitedMs;
+    if (latencyMs - this.#latencyMsMin <= withinMs * saturationFraction) return false;
     return this.waitMs(pending) > withinMs * waitFractionMax;
   }
 
@@ -93,6 +100,8 @@ export class Backlog {
   #startSample(nowMs: number): void {
     this.#sinceMs = nowMs;
     this.#responses = 0;
+    this.#fastestBeforeMs = this.#fastestMs;
+    this.#fastestMs = Number.POSITIVE_INFINITY;
   }
 }
 
@@ -101,6 +110,8 @@ const waitFractionMax = 1 / 2;
 const saturationFraction = 1 / 4;
 /** With fewer outstanding calls, the estimate is too coarse to use. */
 const pendingMin = 16;
+/** From this many outstanding calls on, waiting for a whole slow sample would admit too many more. */
+const manyPending = 512;
 /** Spans several response batches, which a busy node sends every 10 to 50 ms. */
 const sampleMsMin = 100;
 /** Keeps the sampling error near 25% for slow nodes. */

@@ -42,6 +42,16 @@ describe('a backlog', () => {
     assert.equal(backlog.isTooLongFor(2_000, 10_000), true);
   });
 
+  it('does not mistake distant replicas for queueing, but sheds for a slow node', () => {
+    const shedsAt = (fastestMs: number) => {
+      const backlog = new Backlog(2);
+      for (let tick = 0; tick < 100; tick++)
+        backlog.noteResponse(1, tick % 4 === 0 ? fastestMs : 1_200, 24, tick * 50);
+      return backlog.isTooLongFor(2_000, 24);
+    };
+    assert.deepEqual([300, 1_100].map(shedsAt), [false, true]);
+  });
+
   it('ignores a few pending calls and resets once drained', () => {
     assert.equal(late().isTooLongFor(20, 15), false);
     const done = late();
