@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ReadinessProbe } from '../../src/server/handlers/readiness-probe.ts';
 import type { Engine } from '../../src/server/node/engine.ts';
+import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 /** A cluster with the Helm chart's readiness probe, and one DNS cache per node. */
@@ -62,6 +63,31 @@ describe('relative readiness', () => {
     assert.deepEqual(cluster.readyNodes(), cluster.names.slice(0, 4));
     await cluster.put('replica3', 7, 'x');
   });
+
+  for (const [behavior, isSlow, ready] of [
+    ['removes a node with slow links', (ends: string[]) => ends.includes('replica0'), 1],
+    ['keeps every node while all links are slow', () => true, 0],
+  ] as const) {
+    it(`${behavior} once conditional writes time out`, async () => {
+      const cluster = await ProbedCluster.create(3);
+      const { names, network, time } = cluster;
+      const unavailability = () =>
+        cluster.engine('replica0').parts.healthMonitor.unavailability('QUORUM')?.code;
+      network.delayMs = (...ends) => (isSlow(ends) ? 400 : 1);
+      await time.advance(5_000);
+      assert.equal(unavailability(), undefined);
+      const clients = await time.settle(
+        Promise.all(names.map((coordinator) => connectClient(cluster, { coordinator }))),
+      );
+      await time.settle(Promise.allSettled(clients.map((client, key) => client.increment(key))));
+      await time.advance(3_000);
+      assert.equal(unavailability(), 'WRITE_TIMEOUT');
+      assert.deepEqual(cluster.readyNodes(), names.slice(ready));
+      network.delayMs = () => 1;
+      await time.advance(3_000);
+      assert.equal(unavailability(), undefined);
+    });
+  }
 
   it('removes a node that reaches fewer replicas than its peers', async () => {
     const cluster = await ProbedCluster.create(6);

@@ -1,3 +1,4 @@
+import { timeoutMsDefault } from '../../base/limits.ts';
 import { QuorateError, type QuorateErrorCode } from '../../base/quorate-error.ts';
 import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
 import {
@@ -34,7 +35,10 @@ const measureEveryMs = 5_000;
 const warnedLeadMsMin = 60_000;
 /** Paxos repair resolves fewer keys than this before the next heartbeat. */
 const reportedDoubtsMin = 64;
+/** A conditional write takes three round trips, so a longer one leaves it no time to spare. */
+const roundTripMsMax = timeoutMsDefault / 4;
 const readKinds: readonly RequestKind[] = ['get', 'list', 'watch'];
+const conditionalKinds: readonly RequestKind[] = ['cas', 'increment'];
 
 /**
  * Determines which kinds of requests fail through this node. It predicts failures from the state
@@ -209,13 +213,32 @@ export class HealthMonitor implements StorageHealth {
     const mayWrite =
       (isLinearizable(level) ? verdict !== 'apart' : verdict === 'agrees') &&
       !clocks.monitor.isAheadOfAll();
+    const isTooSlow = this.#isTooSlow(quorums, now.monotonicMs);
+    const predictReplicas = (kind: RequestKind): QuorateErrorCode | undefined => {
+      if (!(kind === 'delete' ? mayDelete : hasSpace))
+        return hasDisks ? 'DISK_FULL' : 'NOT_ENOUGH_REPLICAS';
+      return isTooSlow && conditionalKinds.includes(kind) ? 'WRITE_TIMEOUT' : undefined;
+    };
     return (kind) => {
       if (readKinds.includes(kind)) return undefined;
       if (isRefusing) return 'NODE_NOT_READY';
       if (!mayWrite || (kind === 'ttl' && !isTrusted)) return 'CLOCK_SKEW';
-      if (kind === 'delete' ? mayDelete : hasSpace) return undefined;
-      return hasDisks ? 'DISK_FULL' : 'NOT_ENOUGH_REPLICAS';
+      return predictReplicas(kind);
     };
+  }
+
+  /**
+   * Whether conditional writes time out because some quorum needs a slow link. Latency alone proves
+   * nothing, since clients may use longer timeouts.
+   */
+  #isTooSlow(quorums: readonly Quorum[], nowMs: number): boolean {
+    const { links, node } = this.#context;
+    if (!conditionalKinds.some((kind) => this.#failures.has(kind, 'WRITE_TIMEOUT', nowMs)))
+      return false;
+    const isNear = (replica: string) =>
+      links.replicaStatusOf(replica).servesReads &&
+      (replica === node || (links.linkTo(replica)?.roundTripMs ?? Infinity) <= roundTripMsMax);
+    return !isMet(quorums, isNear);
   }
 
   /** The quorums of all token ranges, cached because every heartbeat needs them. */

@@ -40,6 +40,12 @@ export class RecentFailures {
     return undefined;
   }
 
+  /** Whether a request of this kind has failed with this code, even once. */
+  has(kind: RequestKind, code: QuorateErrorCode, nowMs: number): boolean {
+    const lastMs = this.#timesMs.get(kind)?.get(code)?.at(-1);
+    return lastMs !== undefined && nowMs - lastMs < windowMs;
+  }
+
   clear(): void {
     this.#timesMs.clear();
   }

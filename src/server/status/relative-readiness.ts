@@ -44,6 +44,7 @@ const sharedCauses: readonly QuorateErrorCode[] = [
   'NOT_ENOUGH_REPLICAS',
   'DISK_FULL',
   'CLOCK_SKEW',
+  'WRITE_TIMEOUT',
 ];
 
 /** Why a node that has just started is not back in the quorum; `undefined` if it is. */
