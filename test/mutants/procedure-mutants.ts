@@ -33,8 +33,8 @@ export const procedureMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/handlers/import-handler.js',
-        find: 'source !== clusterId',
-        replace: 'false',
+        find: 'named === clusterId',
+        replace: 'true',
       },
     ],
   },
@@ -159,5 +159,12 @@ export const importMutants: readonly ScenarioPlant[] = [
     name: 'salvages keys whose tombstones were purged',
     edits: [{ file: 'src/cli/backup/salvage-core.js', find: '< deletedBeforeMs', replace: '< 0' }],
     test: ['test/scenarios/salvage.test.js', 'keeps the changes since the export'],
+  },
+  {
+    name: 'lets an import undo a delete from before a snapshot restore',
+    edits: [
+      { file: 'src/server/handlers/restore-records.js', find: '< completeUntilMs', replace: '< 0' },
+    ],
+    test: ['test/scenarios/salvage.test.js', 'imports a newer export whole'],
   },
 ];

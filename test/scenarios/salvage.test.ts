@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ImportEntriesResponse_Outcome as Outcome } from '../../generated/quorate/v1/cluster.ts';
 import { keyBytes } from '../../src/cli/backup/formats/import-item.ts';
 import { Salvage } from '../../src/cli/backup/salvage.ts';
-import type { EntryResult } from '../../src/client/transport/responses.ts';
+import { type EntryResult, importedEntry } from '../../src/client/transport/responses.ts';
 import { byteOrderedPartitioner } from '../../src/model/partitioner.ts';
 import { takeSnapshots } from '../simulation/backups.ts';
 import { OperatedCluster } from '../simulation/operated-cluster.ts';
 import { collect, exportOf, salvageFrom, survivorOf } from '../simulation/salvages.ts';
 import { textValue } from '../support/simulated-cluster.ts';
-import { checkpointMs } from '../support/simulated-disk.ts';
+import { checkpointMs, type FolderCopy } from '../support/simulated-disk.ts';
 
 /** A cluster without repair, in which each key has the value `old`. */
 async function start(nodes: number, keys: readonly number[]): Promise<OperatedCluster> {
@@ -90,7 +91,7 @@ describe('a salvage', () => {
     const { entries, salvage } = await salvageFrom(cluster, ['replica0'], exported);
     assert.deepEqual(valuesOf(entries), valuesOf(exported));
     assert.equal(salvage.counts.export, 4);
-    assert.doesNotMatch([...salvage.warnings()].join(), /may have been deleted/);
+    assert.doesNotMatch([...salvage.warnings()].join(), /presumed/);
     assert.match([...salvage.warnings()].join(), /replica0 has 2 corrupt records/);
   });
 
@@ -165,23 +166,6 @@ describe('a salvage', () => {
     }
   });
 
-  it('warns of keys deleted before a restore, if the survivor was rebuilt since', async () => {
-    const cluster = await start(3, [1, 2]);
-    const exported = await exportOf(cluster, 'replica0');
-    await purge(cluster, Uint8Array.of(1));
-    const snapshots = await cluster.time.settle(takeSnapshots(cluster));
-    await keepOnly(cluster);
-    for (const node of cluster.names) cluster.restore(node, snapshots?.get(node));
-    await keepOnly(cluster, ...cluster.names);
-    cluster.kill('replica2');
-    cluster.wipe('replica2');
-    await cluster.time.settle(cluster.boot('replica2'));
-    const { rebuild } = cluster.engine('replica2').parts;
-    await cluster.time.until(() => rebuild?.status().isOver === true, 300_000, 500);
-    const { salvage } = await salvageFrom(cluster, ['replica2'], exported);
-    assert.match([...salvage.warnings()].join(), /took 1 key from the export .* snapshot restore/);
-  });
-
   it('rejects inputs from different clusters, and an unsorted export', async () => {
     const cluster = await start(1, [1, 2]);
     const exported = await exportOf(cluster, 'replica0');
@@ -199,5 +183,75 @@ describe('a salvage', () => {
       /cluster b, not a/,
     );
     await assert.rejects(salvageFrom(cluster, ['replica0'], exported.reverse()), /out of order/);
+  });
+});
+
+describe('a cluster that was restored from snapshots', () => {
+  /** Key 1 is purged before the snapshots, and key 3 is written after the early ones. */
+  async function backedUp() {
+    const cluster = await start(3, [1, 2]);
+    const older = await exportOf(cluster, 'replica0');
+    await purge(cluster, Uint8Array.of(1));
+    const early = await cluster.time.settle(takeSnapshots(cluster));
+    await cluster.put('replica0', 3, 'new', 'ALL');
+    const newer = await exportOf(cluster, 'replica0');
+    await cluster.time.advance(60_000);
+    const late = await cluster.time.settle(takeSnapshots(cluster));
+    await keepOnly(cluster);
+    return { cluster, older, newer, early, late };
+  }
+
+  /** Restores the cluster, and then rebuilds replica2. */
+  async function restoreAll(
+    cluster: OperatedCluster,
+    snapshotOf: (node: string) => FolderCopy | undefined,
+  ) {
+    for (const node of cluster.names) cluster.restore(node, snapshotOf(node));
+    await keepOnly(cluster, ...cluster.names);
+    cluster.kill('replica2');
+    cluster.wipe('replica2');
+    await cluster.time.settle(cluster.boot('replica2'));
+    const { rebuild } = cluster.engine('replica2').parts;
+    await cluster.time.until(() => rebuild?.status().isOver === true, 300_000, 500);
+  }
+
+  it('gives every node the time of the earliest snapshot, for good', async () => {
+    const { cluster, early, late } = await backedUp();
+    const lateMs = cluster.host('replica0').realtimeMs() - 30_000;
+    await restoreAll(cluster, (node) => (node === 'replica1' ? early : late)?.get(node));
+    for (const node of ['replica0', 'replica2']) {
+      await keepOnly(cluster, node);
+      assert.ok((cluster.engine(node).parts.snapshotTime.ms ?? lateMs) < lateMs, node);
+    }
+  });
+
+  it('is salvaged from a rebuilt node without the keys deleted before the snapshots', async () => {
+    const { cluster, older, newer, early } = await backedUp();
+    await restoreAll(cluster, (node) => early?.get(node));
+    await keepOnly(cluster, 'replica2');
+    const merged = async (exported: EntryResult[]) =>
+      valuesOf((await salvageFrom(cluster, ['replica2'], exported)).entries);
+    assert.deepEqual(await merged(older), { 2: 'old' });
+    assert.deepEqual(await merged(newer), { 2: 'old', 3: 'new' });
+  });
+
+  it('imports a newer export whole, and an older one without undoing a delete', async () => {
+    const { cluster, older, newer, early } = await backedUp();
+    await restoreAll(cluster, (node) => early?.get(node));
+    const load = async (exported: readonly EntryResult[], node: string) => {
+      const entries = exported.map(importedEntry);
+      const request = { entries, asNew: false, overwrite: false, dryRun: false };
+      const { outcomes } = await cluster.time.settle(
+        cluster.ask(node, (handlers) => handlers.importEntries(request, { timeoutMs: 9_000 })),
+      );
+      return outcomes;
+    };
+    for (const node of ['replica0', 'replica2'])
+      assert.deepEqual(await load(older, node), [Outcome.BELOW_FLOOR, Outcome.STORED]);
+    assert.deepEqual(await load(newer, 'replica2'), [Outcome.STORED, Outcome.STORED]);
+    assert.deepEqual(valuesOf(await exportOf(cluster, 'replica1')), { 2: 'old', 3: 'new' });
+    // 0.3.0 stored such a file, which may be from any cluster.
+    const unnamed = older.map(({ clusterId: _, ...entry }) => entry);
+    assert.deepEqual(await load(unnamed, 'replica0'), [Outcome.STORED, Outcome.STORED]);
   });
 });

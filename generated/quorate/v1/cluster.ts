@@ -543,12 +543,11 @@ export interface EntryCoverage {
   snapshotClusterId?:
     | string
     | undefined;
-  /** An upper bound on the write times in that snapshot, in Unix milliseconds; unset if unknown. */
-  snapshotTimeMs?:
-    | number
-    | undefined;
-  /** When the cluster was created or last restored from snapshots, in Unix milliseconds, or 0. */
-  versionBaselineMs?: number | undefined;
+  /**
+   * If the cluster was restored from snapshots, when the first one was taken, in Unix milliseconds.
+   * The node has every live record that was acknowledged before then.
+   */
+  snapshotTimeMs?: number | undefined;
 }
 
 /** A stored record and its key. */
@@ -2999,14 +2998,7 @@ export const ListEntriesResponse: MessageFns<ListEntriesResponse> = {
 };
 
 function createBaseEntryCoverage(): EntryCoverage {
-  return {
-    tokens: [],
-    gcThresholdsMs: [],
-    corruptKeys: [],
-    snapshotClusterId: undefined,
-    snapshotTimeMs: undefined,
-    versionBaselineMs: undefined,
-  };
+  return { tokens: [], gcThresholdsMs: [], corruptKeys: [], snapshotClusterId: undefined, snapshotTimeMs: undefined };
 }
 
 export const EntryCoverage: MessageFns<EntryCoverage> = {
@@ -3033,9 +3025,6 @@ export const EntryCoverage: MessageFns<EntryCoverage> = {
     }
     if (message.snapshotTimeMs !== undefined) {
       writer.uint32(41).double(message.snapshotTimeMs);
-    }
-    if (message.versionBaselineMs !== undefined) {
-      writer.uint32(49).double(message.versionBaselineMs);
     }
     return writer;
   },
@@ -3113,14 +3102,6 @@ export const EntryCoverage: MessageFns<EntryCoverage> = {
             message.snapshotTimeMs = reader.double();
             continue;
           }
-          case 6: {
-            if (tag !== 49) {
-              break;
-            }
-
-            message.versionBaselineMs = reader.double();
-            continue;
-          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3143,7 +3124,6 @@ export const EntryCoverage: MessageFns<EntryCoverage> = {
     message.corruptKeys = object.corruptKeys?.map((e) => e) || [];
     message.snapshotClusterId = object.snapshotClusterId ?? undefined;
     message.snapshotTimeMs = object.snapshotTimeMs ?? undefined;
-    message.versionBaselineMs = object.versionBaselineMs ?? undefined;
     return message;
   },
 };

@@ -49,7 +49,7 @@ function visibleEntry({ entry, thresholdMs }: KeyCopy): ImportedEntry | undefine
 }
 
 /** A conditional version has the clock of the start of its chain, so such a record has a write time. */
-export function writeTimeOf({ version, writeTimeMs }: ImportedEntry): number {
+function writeTimeOf({ version, writeTimeMs }: ImportedEntry): number {
   return writeTimeMs ?? clockToMs(parseVersion(version)?.clock ?? 0n);
 }
 

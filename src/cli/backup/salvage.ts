@@ -6,7 +6,7 @@ import { formatKey } from '../../server/config/key-spelling.ts';
 import { usageError } from '../framework/exit-code.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { keyBytes, noVersion } from './formats/import-item.ts';
-import { type KeyCopy, salvageKey, writeTimeOf } from './salvage-core.ts';
+import { salvageKey } from './salvage-core.ts';
 import { BatchCursor, type Survivor, SurvivorCursor } from './salvage-sources.ts';
 
 type Batch = readonly ImportedEntry[];
@@ -20,7 +20,6 @@ export class Salvage {
   #clusterIds: readonly string[] = [];
   #lastExportedKey: Uint8Array = new Uint8Array();
   #isExportAnonymous = false;
-  #possiblyRevived = 0;
 
   constructor(survivors: readonly Survivor[]) {
     const newest = survivors
@@ -79,9 +78,7 @@ export class Salvage {
     }
     const presumed = this.counts['presumed-deleted'];
     if (presumed > 0)
-      yield `presumed ${countOf(presumed, 'key')} deleted: a restored snapshot or an old release cannot tell a deleted key from a write that it missed`;
-    if (this.#possiblyRevived > 0)
-      yield `took ${countOf(this.#possiblyRevived, 'key')} from the export that may have been deleted: a surviving replica lacks them, and they predate the cluster's creation or last snapshot restore, which discards GC thresholds; use a later export, or compare with a salvage without --export`;
+      yield `presumed ${countOf(presumed, 'key')} deleted: a cluster restored from snapshots, or an old release, cannot tell a deleted key from a write that it missed`;
     if (this.#isExportAnonymous)
       yield "the export does not name its cluster; make sure that it is from the survivors' cluster";
   }
@@ -121,18 +118,8 @@ export class Salvage {
       return undefined;
     }
     this.counts[kept === exported ? 'export' : 'survivors']++;
-    if (kept === exported && this.#mayRevive(kept, copies)) this.#possiblyRevived++;
     // Without any ID, the new cluster would skip records below its own GC threshold.
     return { ...kept, token, clusterId: this.#clusterIds[0] ?? 'unknown' };
-  }
-
-  /** A node that joined or rebuilt after a snapshot restore knows nothing of the deletes purged before it. */
-  #mayRevive(exported: ImportedEntry, copies: readonly KeyCopy[]): boolean {
-    if (exported.value === undefined) return false;
-    return copies.some(({ entry, isReplica }, index) => {
-      const baselineMs = this.#survivors[index]?.coverage?.versionBaselineMs ?? 0;
-      return isReplica && entry === undefined && writeTimeOf(exported) < baselineMs;
-    });
   }
 
   /** A restored node has no ID until its cluster forms, and may then get one that differs from its snapshot's. */

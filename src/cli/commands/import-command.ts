@@ -27,7 +27,7 @@ export const importCommand = defineCommand({
     overwrite: toggle('for new writes: also replace existing values'),
     dryRun: toggle('for new writes: only count, without writing anything'),
     foreign: toggle(
-      'treat the export as that of another cluster; for files from 0.3.0 or earlier, or from before a snapshot restore',
+      'treat the export as that of another cluster; for files from 0.3.0 or earlier, or newer than the snapshots that the cluster was restored from',
     ),
     verify: toggle('only check the file; needs no cluster'),
     ...inputFlags,
@@ -86,7 +86,7 @@ const newerKept =
   'quorate: some keys have a newer value or tombstone, which was kept; --as-new brings back deleted values';
 
 const possiblyDeleted =
-  'quorate: this cluster may have deleted the skipped keys; --as-new brings them back, and --foreign imports a file from another cluster or from before a snapshot restore';
+  'quorate: this cluster may have deleted the skipped keys; --as-new brings them back, and --foreign imports a file from another cluster, or one that is newer than the snapshots that this cluster was restored from';
 
 interface Job {
   readonly clock: Clock;

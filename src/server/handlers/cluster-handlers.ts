@@ -49,7 +49,7 @@ import { type SnapshotWriter, snapshot } from './snapshot-handler.ts';
 /** The components that ClusterService uses. */
 export interface ClusterComponents
   extends RingComponents,
-    Pick<ListEntriesComponents, 'bootstrap' | 'gcThresholds'> {
+    Pick<ListEntriesComponents, 'bootstrap' | 'gcThresholds' | 'snapshotTime'> {
   readonly clockMonitor: ClockMonitor;
   readonly coordinator: Coordinator;
   readonly healthMonitor: HealthMonitor;

@@ -15,6 +15,7 @@ import { firstMessageOf } from '../../wire/entry-proto.ts';
 import type { BatchResult, BatchWriter, SentProposal } from '../coordinator/batch/batch-writer.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
+import type { SnapshotTime } from '../storage/state/snapshot-time.ts';
 
 export interface ImportComponents {
   readonly clock: Clock;
@@ -24,6 +25,7 @@ export interface ImportComponents {
     'get' | 'probeEmptyRange' | 'readGcThresholds' | 'write' | 'writeBatch' | 'writeIf'
   >;
   readonly ring: RingView;
+  readonly snapshotTime?: Pick<SnapshotTime, 'ms'>;
 }
 
 export interface Batch extends ImportComponents {

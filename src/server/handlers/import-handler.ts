@@ -28,7 +28,7 @@ import {
   writeInBulk,
   writeRemaining,
 } from './import-batch.ts';
-import { restoreRecords } from './restore-records.ts';
+import { type RecordSource, restoreRecords } from './restore-records.ts';
 
 /** Stores records under their own versions, or their values as new writes. */
 export async function importEntries(
@@ -41,13 +41,15 @@ export async function importEntries(
   const records = request.entries.map(entryFromWire);
   const hasRepeats = new Set(records.map(({ key }) => bytesToMapKey(key))).size < records.length;
   if (request.asNew) return { outcomes: await importAsNew(batch, records, hasRepeats) };
-  const raisedPrefix = raisedPrefixOf(clusterId);
+  const sourceOf = (named: string | undefined): RecordSource => {
+    if (request.foreign === true) return 'foreign';
+    if (!named) return 'unknown';
+    return named === clusterId ? 'own' : 'foreign';
+  };
   const sourced = records.map(({ key, record }, index) => {
-    const source = request.entries[index]?.clusterId || clusterId;
-    const isForeign = request.foreign === true || source !== clusterId;
-    return { key, record, raisedPrefix: isForeign ? raisedPrefix : undefined };
+    return { key, record, source: sourceOf(request.entries[index]?.clusterId) };
   });
-  return restoreRecords(batch, sourced, hasRepeats);
+  return restoreRecords({ raisedPrefix: raisedPrefixOf(clusterId), ...batch }, sourced, hasRepeats);
 }
 
 async function importAsNew(

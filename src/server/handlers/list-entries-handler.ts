@@ -10,10 +10,10 @@ import type { RingView } from '../../model/ring.ts';
 import { clockToMs } from '../../model/version.ts';
 import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { withNumberKey } from '../../wire/key-proto.ts';
-import type { LinkSet } from '../peers/link-set.ts';
 import type { Rebuild } from '../repair/rebuild.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
+import type { SnapshotTime } from '../storage/state/snapshot-time.ts';
 import type { Bootstrap } from '../topology/bootstrap.ts';
 import { withLazyEntries } from './record-scans.ts';
 
@@ -21,9 +21,9 @@ export interface ListEntriesComponents {
   readonly node: string;
   readonly bootstrap: Pick<Bootstrap, 'isBootstrapped'>;
   readonly gcThresholds: Pick<GcThresholdStore, 'gcThresholdOf'>;
-  readonly links: Pick<LinkSet, 'isJoined'>;
   readonly rebuild: Pick<Rebuild, 'status'> | undefined;
   readonly ring: RingView;
+  readonly snapshotTime: Pick<SnapshotTime, 'ms'>;
   readonly storage: Storage;
 }
 
@@ -39,17 +39,15 @@ export function* listEntries(
   let remaining = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
   let start: Uint8Array = request.pageToken;
   while (remaining > 0) {
-    // The scan may find a corrupt record, after which the storage no longer reports its newest clock.
-    const snapshot = snapshotClusterId && {
-      snapshotClusterId,
-      snapshotTimeMs: snapshotTimeMs(components),
-    };
     const limit = Math.min(remaining, sliceEntriesMax);
     const slice = firstMessageOf(storage.range({ start, limit, bytesMax: sliceBytesMax }));
     const last = slice.at(-1);
     const next = last && firstKeyFrom(storage, keyAfter(last.key));
     const coverage = request.withCoverage
-      ? { ...coverageOf(components, { start, end: next }), ...snapshot }
+      ? {
+          ...coverageOf(components, { start, end: next }),
+          ...snapshotOf(components, snapshotClusterId),
+        }
       : undefined;
     yield withLazyEntries({ nextPageToken: Buffer.from(next ?? []), coverage }, () => {
       const entries = slice.map((keyed) => entryToWire(keyed, ring.current));
@@ -79,14 +77,14 @@ function coverageOf(
       .keys()
       .filter((key) => isWithin(key, range))
       .map(asBuffer),
-    versionBaselineMs: clockToMs(ring.current.versionBaseline),
   };
 }
 
-/** A restored node stores nothing until its cluster forms, and that sets a new version baseline. */
-function snapshotTimeMs({ links, ring, storage }: ListEntriesComponents): number | undefined {
-  const newest = storage.newestClock();
-  if (newest === undefined) return undefined;
-  const { versionBaseline } = ring.current;
-  return clockToMs(links.isJoined && versionBaseline < newest ? versionBaseline : newest);
+function snapshotOf(
+  { ring, snapshotTime }: ListEntriesComponents,
+  snapshotClusterId: string | undefined,
+): Pick<EntryCoverage, 'snapshotClusterId' | 'snapshotTimeMs'> {
+  // Releases up to 0.3.0 recorded only the time of the restore, as the version baseline.
+  const restoredMs = snapshotClusterId && clockToMs(ring.current.versionBaseline);
+  return { snapshotClusterId, snapshotTimeMs: snapshotTime.ms ?? (restoredMs || undefined) };
 }

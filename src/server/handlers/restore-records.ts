@@ -4,7 +4,8 @@
  *
  * Replicas refuse versions below the GC threshold. Such a record is skipped if it may be from this
  * cluster, whose purged tombstones may have deleted it. Another cluster's record is stored at the
- * threshold instead, so that GC cannot make a restore incomplete.
+ * threshold instead, so that GC cannot make a restore incomplete. After a snapshot restore, which
+ * discards the thresholds, the time of the snapshots protects this cluster's deletes; see SnapshotTime.
  */
 
 import {
@@ -12,9 +13,16 @@ import {
   ImportEntriesResponse_Outcome as Outcome,
 } from '../../../generated/quorate/v1/cluster.ts';
 import { bytesToMapKey, compareBytes, keyAfter } from '../../base/bytes.ts';
+import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
-import { formatVersion, laterClock, thresholdVersion } from '../../model/version.ts';
+import {
+  clockToMs,
+  formatVersion,
+  isThresholdVersion,
+  laterClock,
+  thresholdVersion,
+} from '../../model/version.ts';
 import {
   type KeyedRecord,
   madeAt,
@@ -42,9 +50,16 @@ import {
   writeRemaining,
 } from './import-batch.ts';
 
+/** The cluster that exported a record. Files from 0.3.0 and earlier do not name it. */
+export type RecordSource = 'own' | 'foreign' | 'unknown';
+
 interface ExportedRecord extends KeyedRecord {
-  /** Set if another cluster exported the record, so that its version may be raised. */
-  readonly raisedPrefix: string | undefined;
+  readonly source: RecordSource;
+}
+
+interface RestoreBatch extends Batch {
+  /** Starts the node name of the versions that this cluster raises. */
+  readonly raisedPrefix: string;
 }
 
 interface PlannedRecord extends KeyedRecord {
@@ -68,7 +83,7 @@ const raisedWarning =
 
 /** @param hasRepeats whether a key occurs more than once. */
 export async function restoreRecords(
-  batch: Batch,
+  batch: RestoreBatch,
   records: readonly ExportedRecord[],
   hasRepeats: boolean,
 ): Promise<ImportEntriesResponse> {
@@ -86,7 +101,7 @@ export async function restoreRecords(
     return write(batch, planned);
   };
   const isRefused = (outcome: Outcome, index: number): boolean =>
-    outcome === Outcome.BELOW_FLOOR && records[index]?.raisedPrefix !== undefined;
+    outcome === Outcome.BELOW_FLOOR && records[index]?.source === 'foreign';
   let outcomes = await store(noThresholds);
   try {
     // The first pass learns the threshold only from absent keys, so replicas may have refused others.
@@ -113,27 +128,25 @@ async function write(batch: Batch, planned: readonly PlannedRecord[]): Promise<O
 
 /** @param known lower bounds on the GC thresholds, from before any key is read. */
 async function plan(
-  batch: Batch,
+  batch: RestoreBatch,
   records: readonly ExportedRecord[],
   known: GcThresholds,
 ): Promise<readonly PlannedRecord[]> {
   const thresholds = await thresholdsIfEmpty(batch, records);
   const { partitioner } = batch.ring.current;
   const timeMs = batch.hybridClock.timeAt(batch.clock.realtimeMs());
-  const decide = (
-    { key, record, raisedPrefix }: ExportedRecord,
-    current: VersionedValue | undefined,
-  ): PlannedRecord => {
+  const decide = (exported: ExportedRecord, current: VersionedValue | undefined): PlannedRecord => {
+    const { key, record, source } = exported;
     // Such a version would block writes to the key until the clocks catch up.
     const isAhead = isTooFarAhead(laterClock(madeAt(record), record.version.clock), timeMs);
-    const found = isAhead ? 'ahead' : decideImport(record, current, raisedPrefix);
-    const decision = found === 'collected' && raisedPrefix ? 'write' : found;
+    const decision = isAhead ? 'ahead' : decideBySource(batch, exported, current);
     if (decision !== 'write') return { key, record, decision, stored: record, isRaised: false };
     const plain = asPlainRecord(record);
     const threshold = known.of(partitioner.tokenOf(key));
-    const stored = raisedPrefix
-      ? withStorableVersion(plain, current?.version, threshold, raisedPrefix)
-      : plain;
+    const stored =
+      source === 'foreign'
+        ? withStorableVersion(plain, current?.version, threshold, batch.raisedPrefix)
+        : plain;
     if (stored !== plain) reached('import: version is raised to the GC threshold');
     return { key, record, decision, stored, isRaised: stored !== plain };
   };
@@ -148,6 +161,22 @@ async function plan(
       decide(keyed, await readCurrent(batch, keyed.key, allDeadlineMs)),
     ),
   );
+}
+
+function decideBySource(
+  { raisedPrefix, snapshotTime }: RestoreBatch,
+  { record, source }: ExportedRecord,
+  current: VersionedValue | undefined,
+): ImportDecision {
+  if (source === 'foreign') {
+    const decision = decideImport(record, current, raisedPrefix);
+    return decision === 'collected' ? 'write' : decision;
+  }
+  // A write that began just before the snapshots may be missing from them. GC purges nothing so recent.
+  const completeUntilMs = (snapshotTime?.ms ?? 0) - requestLifeMsMax;
+  const isAbsent = current === undefined || isThresholdVersion(current.version);
+  const isPurged = source === 'own' && isAbsent && clockToMs(madeAt(record)) < completeUntilMs;
+  return isPurged ? 'collected' : decideImport(record, current);
 }
 
 /** An export is sorted, so each batch of a restore usually covers a range that is still empty. */

@@ -24,6 +24,7 @@ import { GcVotes } from '../storage/state/gc-votes.ts';
 import type { NodeState } from '../storage/state/node-state.ts';
 import { RestoreMarker } from '../storage/state/restore-marker.ts';
 import { ScrubProgress } from '../storage/state/scrub-progress.ts';
+import { SnapshotTime } from '../storage/state/snapshot-time.ts';
 import type { StateFile } from '../storage/state/state-file.ts';
 import type { StoredRing } from '../storage/state/stored-ring.ts';
 import { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
@@ -53,6 +54,7 @@ export interface Disk {
   readonly comparedAt: StoredTimestamps;
   readonly scrubProgress: ScrubProgress;
   readonly restoreMarker: RestoreMarker;
+  readonly snapshotTime: SnapshotTime;
   readonly ownData: OwnData;
   readonly peerData: PeerDataStore;
   readonly writeGuard: WriteGuard;
@@ -164,6 +166,7 @@ export async function openDisk(
     comparedAt: new StoredTimestamps(tables, 'compared-at'),
     scrubProgress: new ScrubProgress(tables),
     restoreMarker: new RestoreMarker(tables),
+    snapshotTime: new SnapshotTime(tables),
     ownData: new DurableOwnData(
       state,
       dataId,

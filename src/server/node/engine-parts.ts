@@ -37,7 +37,7 @@ import { StorageWatchdog } from './storage-watchdog.ts';
 
 /** The components of an engine, constructed but not started. */
 export interface EngineParts
-  extends Pick<Disk, 'ring' | 'storage' | 'gcThresholds' | 'backlog'>,
+  extends Pick<Disk, 'ring' | 'storage' | 'gcThresholds' | 'backlog' | 'snapshotTime'>,
     Pick<EngineContext, 'membership'>,
     ReplicaParts,
     ClusterParts,
@@ -118,8 +118,9 @@ export function createEngineParts(wiring: Wiring): EngineParts {
   const streaming = createStreamingParts(wiring, local, cluster, lazy);
   const repair = createRepairParts(wiring, local, cluster, streaming);
   const requests = createRequestParts(wiring, local, cluster);
-  const { ring, storage, gcThresholds, backlog } = wiring.disk;
-  const given = { ring, storage, gcThresholds, backlog, membership: wiring.network.membership };
+  const { ring, storage, gcThresholds, backlog, snapshotTime } = wiring.disk;
+  const { membership } = wiring.network;
+  const given = { ring, storage, gcThresholds, backlog, snapshotTime, membership };
   const parts: EngineParts = {
     ...given,
     ...local,
@@ -188,13 +189,14 @@ function createClusterParts(
   { clocks, clockMonitor, hybridClock, replica }: ReplicaParts,
   lazy: LazyParts,
 ): ClusterParts {
-  const { ring, ownData, peerData, restoreMarker } = disk;
+  const { ring, ownData, peerData, restoreMarker, snapshotTime } = disk;
   const links = new LinkSet({
     ...context,
     ring,
     ownData,
     peerData,
     restoreMarker,
+    snapshotTime,
     hybridClock,
     clockMonitor,
     dialerOf: network.dialerOf,

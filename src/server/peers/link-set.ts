@@ -7,6 +7,7 @@ import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { ReplicaStatus } from '../protocol/replica-messages.ts';
 import { missingRingSupport } from '../ring/ring-capabilities.ts';
+import type { SnapshotTime } from '../storage/state/snapshot-time.ts';
 import { ClusterJoining, type ClusterJoiningContext } from './cluster-joining.ts';
 import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
 import {
@@ -46,6 +47,7 @@ export interface LinkSetContext
   readonly onHeartbeatStats?: (heartbeatStats: HeartbeatStats) => void;
   readonly ownData: OwnData;
   readonly peerData: PeerDataStore;
+  readonly snapshotTime?: Pick<SnapshotTime, 'ms' | 'learn'>;
   readonly dialerOf: (node: string) => FrameDialer;
   /** Overrides the announced release, to simulate a mixed-version cluster. */
   readonly release?: Release | undefined;
@@ -304,6 +306,7 @@ export class LinkSet {
   }
 
   #hello(): Hello {
+    const snapshotTimeMs = this.#context.snapshotTime?.ms;
     return {
       protocolVersion,
       clusterName: this.#context.clusterName,
@@ -317,6 +320,7 @@ export class LinkSet {
       status: this.#context.service.status,
       release: this.#release,
       ...((this.#hasSnapshotData || this.#context.restoreMarker?.isSet) && { isRestored: true }),
+      ...(snapshotTimeMs !== undefined && { snapshotTimeMs }),
       ...(this.#release.capabilities.includes('founding-baseline') && {
         versionBaseline: this.#context.ring.current.versionBaseline,
       }),
@@ -400,14 +404,15 @@ export class LinkSet {
   }
 
   #onWelcome(welcome: Hello, replaced: readonly string[]): void {
-    const { clock, membership, ownData, peerData } = this.#context;
-    const { node, incarnation, data, release } = welcome;
+    const { clock, membership, ownData, peerData, snapshotTime } = this.#context;
+    const { node, incarnation, data, release, snapshotTimeMs } = welcome;
     this.#welcomeAheadMs.set(node, welcome.clockMs - clock.realtimeMs());
     const known = peerData.knownOf(node);
     const learned = learnData(data, known);
     if (learned !== undefined && learned !== known) peerData.remember(node, learned);
     this.#hasFormerData ||= replaced.length > 0;
     if (ownData.origin.isRebuilding) ownData.addReplaced(replaced);
+    if (snapshotTimeMs !== undefined) snapshotTime?.learn(snapshotTimeMs);
     this.#accepted.set(node, incarnation);
     this.capabilities.record(node, release);
     peerData.rememberCapabilities(node, release?.capabilities ?? []);

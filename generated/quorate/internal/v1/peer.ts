@@ -175,6 +175,11 @@ export interface Hello {
     | undefined;
   /** Whether the node's data comes from a snapshot, or the node is taking part in a restore. */
   isRestored: boolean;
+  /**
+   * If the cluster was restored from snapshots, when the first one was taken, in Unix milliseconds.
+   * Version 0.3.0 and earlier omit it.
+   */
+  snapshotTimeMs?: number | undefined;
 }
 
 /** The software that a node runs. */
@@ -1570,6 +1575,7 @@ function createBaseHello(): Hello {
     release: undefined,
     versionBaseline: undefined,
     isRestored: false,
+    snapshotTimeMs: undefined,
   };
 }
 
@@ -1647,6 +1653,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.isRestored !== false) {
       writer.uint32(152).bool(message.isRestored);
+    }
+    if (message.snapshotTimeMs !== undefined) {
+      writer.uint32(161).double(message.snapshotTimeMs);
     }
     return writer;
   },
@@ -1818,6 +1827,14 @@ export const Hello: MessageFns<Hello> = {
             message.isRestored = reader.bool();
             continue;
           }
+          case 20: {
+            if (tag !== 161) {
+              break;
+            }
+
+            message.snapshotTimeMs = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1861,6 +1878,7 @@ export const Hello: MessageFns<Hello> = {
       ? BigInt(object.versionBaseline)
       : undefined;
     message.isRestored = object.isRestored ?? false;
+    message.snapshotTimeMs = object.snapshotTimeMs ?? undefined;
     return message;
   },
 };

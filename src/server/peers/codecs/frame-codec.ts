@@ -312,6 +312,7 @@ function helloFromWire(wire: WireHello): Hello {
     ...(wire.release && { release: wire.release }),
     ...(wire.versionBaseline !== undefined && { versionBaseline: wire.versionBaseline }),
     ...(wire.isRestored && { isRestored: true }),
+    ...(wire.snapshotTimeMs !== undefined && { snapshotTimeMs: wire.snapshotTimeMs }),
   };
 }
 

@@ -34,6 +34,8 @@ export interface Hello {
   readonly versionBaseline?: bigint;
   /** Set if the sender's data comes from a snapshot, or it is taking part in a restore. */
   readonly isRestored?: true;
+  /** See `SnapshotTime`. Absent from version 0.3.0 and earlier. */
+  readonly snapshotTimeMs?: number;
 }
 
 /** The identity of a node's data directory; see `data-history.ts`. */

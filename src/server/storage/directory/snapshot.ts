@@ -15,6 +15,7 @@ import { DiskStateFile, type StateFormat } from '../state/disk-state-file.ts';
 import { thresholdsKey } from '../state/gc-threshold-store.ts';
 import { type NodeState, nodeStateFormat, noProvenance } from '../state/node-state.ts';
 import { RestoreMarker } from '../state/restore-marker.ts';
+import { SnapshotTime } from '../state/snapshot-time.ts';
 import { noStoredRing, ringFormat } from '../state/stored-ring.ts';
 import { checkpointChanges } from '../tables/journaled-tables.ts';
 import { metaChanges } from '../tables/meta-rows.ts';
@@ -118,7 +119,7 @@ export function snapshotBytes(files: FileSystem, directory: string): number {
 export async function restoreSnapshot(
   components: DiskComponents,
   directory: string,
-  { snapshotMs: _, ...identity }: DirectoryIdentity,
+  { snapshotMs = 0, ...identity }: DirectoryIdentity,
 ): Promise<DirectoryIdentity> {
   const { files } = components;
   const statePath = join(directory, stateFileName);
@@ -133,7 +134,8 @@ export async function restoreSnapshot(
   createJournal(files, directory, dataId);
   files.flushFolder(directory);
   const restored = { ...identity, dataId };
-  await writeIdentity(components, join(directory, dataFileName), restored);
+  const marks = [RestoreMarker.change, SnapshotTime.change(snapshotMs)];
+  await writeIdentity(components, join(directory, dataFileName), restored, marks);
   reached('restore: snapshot is converted');
   return restored;
 }
@@ -156,6 +158,7 @@ async function writeIdentity(
   components: DiskComponents,
   path: string,
   identity: DirectoryIdentity,
+  otherChanges: readonly TableChange[] = [],
 ): Promise<void> {
   const tables = components.files.openDatabase(components, path);
   const peers: Uint8Array[] = [];
@@ -170,10 +173,10 @@ async function writeIdentity(
     if (identity.snapshotMs === undefined) resetPaxosState(tables);
     tables.writeNow([
       ...metaChanges(metaKeys.identity, encodeIdentity(identity)),
-      // GC thresholds from snapshots taken at different times would be inconsistent.
+      // GC thresholds from snapshots taken at different times would be inconsistent; see SnapshotTime.
       { table: 'meta', key: thresholdsKey, value: undefined },
       ...checkpointChanges(undefined),
-      ...(identity.snapshotMs === undefined ? [RestoreMarker.change] : []),
+      ...otherChanges,
       ...peers.map((key) => ({ table: 'meta', key, value: undefined }) as const),
     ]);
   } finally {
