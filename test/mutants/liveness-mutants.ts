@@ -43,8 +43,8 @@ export const livenessMutants: readonly Mutant[] = [
     mode: 'aged',
     edits: [
       {
-        file: 'src/server/coordinator/cas/conditional-operation.js',
-        find: 'this.#isOwn(newest.record)',
+        file: 'src/server/coordinator/cas/conditional-core.js',
+        find: 'this.isOwn(newest.record)',
         replace: 'false',
       },
     ],

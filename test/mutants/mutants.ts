@@ -520,6 +520,7 @@ const votingWithKills: Partial<Profile> = {
 };
 
 const conditional = 'src/server/coordinator/cas/conditional-operation.js';
+const conditionalCore = 'src/server/coordinator/cas/conditional-core.js';
 const prepare = 'src/server/coordinator/cas/prepare-core.js';
 const acceptor = 'src/server/replica/key-acceptor.js';
 
@@ -541,9 +542,9 @@ export const paxosMutants: readonly Mutant[] = [
     firstSeed: 4,
     edits: [
       {
-        file: conditional,
-        find: 'core.step(this.#own?.version, ',
-        replace: 'core.step(undefined, ',
+        file: conditionalCore,
+        find: 'prepared.step(this.#own?.version, ',
+        replace: 'prepared.step(undefined, ',
       },
     ],
     profile: votingWithCuts,
@@ -552,9 +553,9 @@ export const paxosMutants: readonly Mutant[] = [
     name: 'gives a conditional write a fresh version instead of the successor of its base',
     edits: [
       {
-        file: conditional,
+        file: conditionalCore,
         find: 'version: versionAfter(base.version),',
-        replace: 'version: { clock: made, node: this.#context.node, number: 1 },',
+        replace: 'version: { clock: made, node: this.#clocks.node, number: 1 },',
       },
     ],
     profile: voting,
@@ -675,7 +676,7 @@ export interface ScenarioPlant {
 export const scenarioPlants: readonly ScenarioPlant[] = [
   {
     name: 'rejects a conditional write from a cached result that a put has superseded',
-    edits: [{ file: conditional, find: 'if (isNewest)', replace: 'if (true)' }],
+    edits: [{ file: conditional, find: 'if (isNewest &&', replace: 'if (true &&' }],
     test: [
       'test/server/coordinator/cas/conditional-operation.test.js',
       'caches no result that a put has superseded',
@@ -688,7 +689,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         file: conditional,
         find: 'store.start(stored);',
         replace:
-          'store.start(stored); if (this.#isOwn(record) && isOpen()) this.#succeed(record, undefined);',
+          'store.start(stored); if (this.#core.isOwn(record) && isOpen()) this.#enter(this.#core.afterCommit(record));',
       },
     ],
     test: [
@@ -786,10 +787,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'fails a condition based on a partial write',
     edits: [
       {
-        file: conditional,
-        find: 'return this.#confirmUnmet(base);\n        this.#forcesPromise = true;',
+        file: conditionalCore,
+        find: "{ kind: 'read', unmet: step.base }",
         replace:
-          'return this.#end({ isApplied: false, current: { record: base.record, expireTimeMs: undefined, explanation: undefined } });\n        this.#forcesPromise = true;',
+          "{ kind: 'done', result: { isApplied: false, current: { record: step.base.record } } }",
       },
     ],
     test: [

@@ -1,94 +1,65 @@
 import { assert } from '../../../base/assert.ts';
-import type { QuorateErrorCode, QuorateErrorDetails } from '../../../base/quorate-error.ts';
-import { reached } from '../../../base/rare-paths.ts';
-import { isPresent } from '../../../model/condition.ts';
-import type {
-  ConditionalRequest,
-  ConditionalResult,
-  Explanation,
-  ReadResult,
-} from '../../../model/request.ts';
-import { compareVersions, type Version, versionAfter } from '../../../model/version.ts';
-import { abridged, madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
+import type { Version } from '../../../model/version.ts';
+import { abridged } from '../../../model/versioned-value.ts';
 import { Proposer } from '../../paxos/proposer.ts';
-import type { NodeMap } from '../../protocol/node-set.ts';
 import { byVersion, type Proposal } from '../../protocol/paxos-messages.ts';
 import { isStale, type ReplicaReply } from '../../protocol/replica-messages.ts';
-import { expectsStaleVersion, raiseRecord } from '../../protocol/version-baseline.ts';
 import type { OperationContext } from '../plan/context.ts';
-import { expireTimeAfter, expiryUnknown, trustedTimeMs } from '../plan/expiry.ts';
 import { isCutOff, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import { ReadOperation } from '../quorum/read-operation.ts';
 import { WriteOperation } from '../quorum/write-operation.ts';
 import { Acceptance, promisedIn } from './acceptance.ts';
 import { AcceptorGroup } from './acceptor-group.ts';
-import { attemptOf, earlierAttemptOf, recordOfAttempt } from './attempts.ts';
 import { CasBackoff } from './cas-backoff.ts';
-import { applyChange, incrementProblem, type Outcome, type WriteOutcome } from './change.ts';
-import { conditionalError, forgottenMessage } from './conditional-error.ts';
+import { ConditionalCore, type IdentifiedRequest } from './conditional-core.ts';
+import { conditionalError } from './conditional-error.ts';
 import type { ConditionalListener } from './conditional-listener.ts';
-import { requiresLiveValue, withdrawalOf } from './expire.ts';
+import type {
+  AcceptPhase,
+  CommitPhase,
+  FailedPhase,
+  Phase,
+  ReadPhase,
+} from './conditional-phase.ts';
 import { newestLocalBase } from './newest-local-base.ts';
-import { OwnBallots } from './own-ballots.ts';
-import { nextPaxosClock } from './paxos-clock.ts';
-import { type Base, type CachedBallot, PrepareCore } from './prepare-core.ts';
-import {
-  endsSoon,
-  isBlockedByLease,
-  leasePollMs,
-  presumedRunning,
-  writeTimeOf,
-} from './takeover.ts';
+import { CoordinatorClocks, nextPaxosClock } from './paxos-clock.ts';
+import { type CachedBallot, PrepareCore } from './prepare-core.ts';
+import { leasePollMs } from './takeover.ts';
 
 /** Multiplies the hedging delay of reads, because an accept includes an fsync. */
 const acceptDelayFactor = 2;
 
-type Phase = 'new' | 'prepare' | 'accept' | 'commit' | 'read' | 'backoff' | 'done';
+/** The latest ballot of a write. */
+interface Round {
+  readonly proposer: Proposer<Proposal>;
+  /** Ring epoch in which the ballot was promised. */
+  readonly epoch: number;
+  /** The prepare replies, and the monotonic time of the request; absent for a cached ballot. */
+  readonly prepare?: { readonly replies: PrepareCore; readonly sentAtMs: number };
+}
 
 /**
- * Runs one conditional write as a Paxos proposer.
- *
- * 1. **prepare**: a majority promises a ballot and reports its newest record, the base. PrepareCore
- *    selects the next step. The cached ballot of the key's last write skips this phase.
- * 2. **accept**: if the condition holds, propose the new record with the version directly after the
- *    base. Once a majority accepts it, the record is chosen, whichever nodes fail.
- * 3. **commit**: replicate the record like any existing version, hints included, and only then
- *    respond.
- *
- * If the condition fails, a **read** that reuses the prepare replies confirms the result. A failed
- * ballot is retried after a **backoff**.
- *
- * A write applies at most once: after its first accept request it is bound to that version until it
- * is certain never to take effect there.
+ * Runs one conditional write as a Paxos proposer: sends the requests and sets the timers of each
+ * phase that ConditionalCore selects. `conditional-phase.ts` describes the phases.
  */
 export class ConditionalOperation {
   readonly #context: OperationContext;
-  readonly #request: ConditionalRequest & { readonly requestId: string };
-  #plan: ReplicaPlan;
+  readonly #request: IdentifiedRequest;
+  readonly #core: ConditionalCore;
   readonly #acceptors: AcceptorGroup;
-  readonly #listener: ConditionalListener;
-  #phase: Phase = 'new';
-  #expireTimeMs: number | undefined;
-  /** Wall time at which the replicas were last queried; expiry is evaluated against it. */
-  #judgedAtMs: number | undefined;
-  /** Monotonic time of the last prepare. */
-  #askedAtMs = 0;
-  /** The record that this request has proposed and that may still take effect. */
-  #own: VersionedValue | undefined;
-  #ownBallots = new OwnBallots(true);
-  #prepared: PrepareCore | undefined;
-  #proposer: Proposer<Proposal> | undefined;
-  #greaterBallot: Version | undefined;
-  /** Ring epoch in which the current ballot was promised. */
-  #epoch = 0;
-  #forcesPromise: boolean;
   readonly #backoff: CasBackoff;
+  readonly #listener: ConditionalListener;
+  #plan: ReplicaPlan;
+  #round: Round | undefined;
+  /** The greatest ballot that has preempted this write. */
+  #greaterBallot: Version | undefined;
   #isUncontended = false;
+  #isFinished = false;
 
   /** @param deadlineMs monotonic; queueing may have used part of the timeout. */
   constructor(
     context: OperationContext,
-    request: ConditionalRequest & { readonly requestId: string },
+    request: IdentifiedRequest,
     plan: ReplicaPlan,
     deadlineMs: number,
     listener: ConditionalListener,
@@ -96,10 +67,10 @@ export class ConditionalOperation {
     this.#context = context;
     this.#request = request;
     this.#plan = plan;
+    this.#core = new ConditionalCore(request, new CoordinatorClocks(context, deadlineMs));
     this.#acceptors = new AcceptorGroup(context, plan, deadlineMs, () =>
-      this.#fail('WRITE_TIMEOUT'),
+      this.#enter({ kind: 'failed', code: 'WRITE_TIMEOUT' }),
     );
-    this.#forcesPromise = request.forcesPromise ?? false;
     this.#listener = listener;
     this.#backoff = new CasBackoff(context);
   }
@@ -109,44 +80,38 @@ export class ConditionalOperation {
    * @param isUncontended whether the key appears uncontended.
    */
   start(cached: CachedBallot | undefined, isUncontended: boolean): void {
-    assert(this.#phase === 'new', 'a conditional write starts only once');
-    this.#isUncontended = isUncontended;
-    const { attempt, change } = this.#request;
-    if (change.ttlMs !== undefined) {
-      // An increment's attempt carries the old counter's expiry, which a new counter must not
-      // inherit.
-      const earlier = change.kind === 'write' ? attempt?.expireTimeMs : undefined;
-      this.#expireTimeMs = earlier ?? expireTimeAfter(this.#context, change.ttlMs);
-      if (this.#expireTimeMs === undefined) return this.#failUntrustedClock();
-    }
-    if (attempt !== undefined) this.#own = recordOfAttempt(attempt, change, this.#expireTimeMs);
-    if (cached === undefined || attempt !== undefined || this.#forcesPromise) this.#prepare();
-    else this.#proposeWithCachedBallot(cached);
-  }
-
-  /** Abandons the previous phase. @returns a check for whether the new phase is still current. */
-  #enter(phase: Phase): () => boolean {
-    assert(this.#phase !== 'done', 'a finished conditional write stays finished');
-    this.#phase = phase;
-    return this.#acceptors.begin();
-  }
-
-  #finish(): void {
-    assert(this.#phase !== 'done', 'a conditional write reports one outcome');
-    this.#phase = 'done';
-    this.#acceptors.end();
-  }
-
-  /** Skips the prepare phase by reusing the promises given to the key's last write. */
-  #proposeWithCachedBallot({ ballot, base, epoch }: CachedBallot): void {
     const { nodes } = this.#acceptors;
-    this.#judgedAtMs = trustedTimeMs(this.#context);
-    const newest = newestLocalBase(this.#context, nodes, this.#plan.key, base);
-    const outcome = this.#outcomeOn(presumedRunning(this.#plan.key, newest));
-    if (outcome.kind !== 'write' || this.#isOwn(newest.record)) return this.#prepare();
-    this.#proposer = new Proposer(ballot, this.#plan.quorums, nodes, byVersion);
-    this.#epoch = epoch;
-    this.#write(newest, outcome);
+    const { key, quorums } = this.#plan;
+    this.#isUncontended = isUncontended;
+    const first = this.#core.start(
+      cached && (() => newestLocalBase(this.#context, nodes, key, cached.base)),
+    );
+    if (cached !== undefined && first.kind === 'accept') {
+      const proposer = new Proposer(cached.ballot, quorums, nodes, byVersion);
+      this.#round = { proposer, epoch: cached.epoch };
+    }
+    this.#enter(first);
+  }
+
+  #enter(phase: Phase): void {
+    assert(!this.#isFinished, 'a conditional write reports one outcome');
+    switch (phase.kind) {
+      case 'prepare':
+        return this.#prepare();
+      case 'accept':
+        return this.#accept(phase);
+      case 'commit':
+        return this.#commit(phase);
+      case 'read':
+        return this.#read(phase);
+      case 'backoff':
+        return phase.cause === 'lease' ? this.#awaitLease() : this.#retry();
+      case 'done':
+        this.#finish();
+        return this.#listener.onResult(phase.result);
+      case 'failed':
+        return this.#fail(phase);
+    }
   }
 
   #prepare(): void {
@@ -155,42 +120,39 @@ export class ConditionalOperation {
       this.#plan = plan;
       this.#acceptors.follow(plan);
     }
-    this.#epoch = this.#plan.ringEpoch;
-    this.#greaterBallot = this.#proposer?.greaterBallot ?? this.#greaterBallot;
+    this.#greaterBallot = this.#round?.proposer.greaterBallot ?? this.#greaterBallot;
     if (this.#greaterBallot !== undefined) this.#listener.onPreempted(this.#greaterBallot);
     const clock = nextPaxosClock(this.#context, this.#greaterBallot?.clock);
     if (clock === undefined) return this.#retry();
+    const { key, ringEpoch: epoch, token } = this.#plan;
+    const { nodes } = this.#acceptors;
     const ballot = { clock, node: this.#context.node };
-    this.#judgedAtMs = trustedTimeMs(this.#context);
-    this.#askedAtMs = this.#context.clock.monotonicMs();
-    const { change } = this.#request;
-    const own = this.#own;
-    const sendsCondition = own === undefined && !this.#forcesPromise && change.kind === 'write';
     const request = {
       operation: 'prepare',
-      epoch: this.#epoch,
-      key: this.#plan.key,
+      epoch,
+      key,
       ballot,
-      condition: sendsCondition ? change.condition : undefined,
-      judgedAtMs: this.#judgedAtMs,
-      attempt: own && earlierAttemptOf(own, this.#request.attempt),
+      ...this.#core.beginPrepare(),
     } as const;
-    const [nearest] = this.#acceptors.nodes;
-    const core = new PrepareCore(this.#plan, this.#acceptors.nodes, ballot);
-    this.#prepared = core;
-    this.#proposer = core.proposer;
-    this.#enter('prepare');
+    const replies = new PrepareCore(this.#plan, nodes, ballot);
+    const sentAtMs = this.#context.clock.monotonicMs();
+    this.#round = { proposer: replies.proposer, epoch, prepare: { replies, sentAtMs } };
+    this.#acceptors.begin();
     // The accept phase waits for this fsync, so it overlaps the round trip.
-    if (!this.#forcesPromise) this.#context.writeGuard.cover(this.#plan.token, clock, () => {});
+    if (!this.#core.forcesPromise) this.#context.writeGuard.cover(token, clock, () => {});
     this.#acceptors.ask(
-      this.#acceptors.nodes,
-      (node) => ({ isValueWanted: node === nearest, ...request }),
+      nodes,
+      (node) => ({ isValueWanted: node === nodes[0], ...request }),
       (node, reply) => {
         if (this.#restartIfRingChanged(reply)) return;
-        if (reply.outcome === 'prepared') core.add(node, reply);
-        else core.addFailure(node, promisedIn(reply));
+        if (reply.outcome === 'prepared') replies.add(node, reply);
+        else replies.addFailure(node, promisedIn(reply));
       },
-      () => this.#advance(core),
+      () => {
+        const next = this.#core.afterPrepare(replies);
+        if (next === undefined) this.#awaitReplies(replies.proposer);
+        else this.#enter(next);
+      },
     );
   }
 
@@ -205,149 +167,47 @@ export class ConditionalOperation {
     return hasRingChanged;
   }
 
-  #advance(core: PrepareCore): void {
-    assert(this.#phase === 'prepare', 'promises are evaluated only in the prepare phase');
-    const step = core.step(this.#own?.version, this.#ownBallots.fate());
-    switch (step.kind) {
-      case 'wait':
-        return this.#awaitReplies(core.proposer);
-      case 'again':
-        return this.#retry();
-      case 'unpromised':
-        return this.#onUnpromised(step.base);
-      case 'finish':
-        return this.#propose(step.record);
-      case 'repeat':
-        return this.#repropose(step.base);
-      case 'applied':
-        return this.#confirm(this.#own);
-      case 'forgotten':
-        return this.#failForgotten();
-      case 'judge':
-        return this.#evaluate(step.base);
-    }
-  }
-
-  /** The condition failed at some replicas, but they may be stale. */
-  #onUnpromised(base: Base): void {
-    if (this.#outcomeOn(base).kind === 'unmet') return this.#confirmUnmet(base);
-    this.#forcesPromise = true;
-    this.#prepare();
-  }
-
-  #evaluate(base: Base): void {
-    this.#own = undefined;
-    if (this.#isOwn(base.record)) return this.#confirm(base.record);
-    const outcome = this.#outcomeOn(base);
-    if (outcome.kind === 'write') this.#write(base, outcome);
-    else if (outcome.kind === 'expiry-unknown') this.#failUntrustedClock();
-    else this.#confirmUnmet(base);
-  }
-
-  #isOwn(record: VersionedValue | undefined): boolean {
-    const id = record?.origin?.requestId;
-    const { attempt, requestId } = this.#request;
-    return id !== undefined && (id === requestId || id === attempt?.requestId);
-  }
-
-  #outcomeOn(base: Base): Outcome {
-    const { change } = this.#request;
-    const atMs = requiresLiveValue(change) ? trustedTimeMs(this.#context) : this.#judgedAtMs;
-    return applyChange(change, base, atMs, this.#expireTimeMs);
-  }
-
-  /** Proposes the new record as the successor of `base`. */
-  #write(base: Base, { value, keyAbsentSince }: WriteOutcome): void {
-    const made = this.#writeTimeAfter(base);
-    if (made === undefined) return this.#retry();
-    const origin = { madeAt: made, requestId: this.#request.requestId, keyAbsentSince };
-    const record = { version: versionAfter(base.version), value, origin };
-    this.#own = raiseRecord(record, this.#context.ring.current.versionBaseline);
-    this.#ownBallots = new OwnBallots(false);
-    this.#propose(this.#own);
-  }
-
-  #writeTimeAfter({ record }: Base): bigint | undefined {
-    const clock = nextPaxosClock(this.#context, record && madeAt(record));
-    const realtimeMs = this.#context.clock.realtimeMs();
-    const elapsedMs = this.#request.timeoutMs - this.#acceptors.leftMs;
-    return clock && writeTimeOf(this.#request, clock, realtimeMs, this.#expireTimeMs, elapsedMs);
-  }
-
-  /** Proposes the record of the earlier attempt again. */
-  #repropose(base: Base): void {
-    const baseline = this.#context.ring.current.versionBaseline;
-    if (expectsStaleVersion(this.#request.change, base.version, baseline))
-      return this.#evaluate(base);
-    const own = this.#own;
-    if (own?.origin === undefined) return this.#prepare();
-    const isExpired = isPresent(base.record, trustedTimeMs(this.#context)) === false;
-    if (isExpired && requiresLiveValue(this.#request.change))
-      return this.#propose(withdrawalOf(own));
-    // A client that got no response does not know the write time and sends the version's clock.
-    // With that time the record would seem older than its base, and a GC threshold could reject it.
-    if (own.origin.madeAt <= own.version.clock) {
-      const made = this.#writeTimeAfter(base);
-      if (made === undefined) return this.#retry();
-      this.#own = { ...own, origin: { ...own.origin, madeAt: made } };
-    }
-    reached('cas: repeats an earlier attempt');
-    this.#propose(this.#own ?? own);
-  }
-
-  /** Starts the accept phase under the current ballot. */
-  #propose(record: VersionedValue): void {
-    const proposer = this.#proposer;
-    assert(proposer !== undefined, 'a proposal has a ballot');
-    const isOpen = this.#enter('accept');
+  #accept(phase: AcceptPhase): void {
+    const round = this.#round;
+    assert(round !== undefined, 'a proposal has a ballot');
+    const isOpen = this.#acceptors.begin();
     // Persist the ballot's clock first, so that a restart cannot reuse it for another record.
-    this.#context.writeGuard.cover(this.#plan.token, proposer.ballot.clock, (isCovered) => {
+    this.#context.writeGuard.cover(this.#plan.token, round.proposer.ballot.clock, (isCovered) => {
       if (!isOpen()) return;
-      if (isCovered) this.#askToAccept(record, proposer);
-      else this.#fail('REPLICA_FAILURE');
+      if (isCovered) this.#askToAccept(phase, round);
+      else this.#enter({ kind: 'failed', code: 'REPLICA_FAILURE' });
     });
   }
 
-  #askToAccept(record: VersionedValue, proposer: Proposer<Proposal>): void {
-    const promised = { ballot: proposer.ballot, epoch: this.#epoch };
+  #askToAccept({ record, ballots }: AcceptPhase, { proposer, epoch, prepare }: Round): void {
+    const chosenIn = { ballot: proposer.ballot, epoch };
     const { key } = this.#plan;
-    const request = { operation: 'accept', ...promised, key, proposal: record } as const;
-    const ballots = this.#isOwn(record) ? this.#ownBallots : new OwnBallots(false);
+    const request = { operation: 'accept', ...chosenIn, key, proposal: record } as const;
     new Acceptance(request, {
       own: this.#context.node,
       plan: this.#plan,
       acceptors: this.#acceptors,
       hedgeAfterMs: this.#context.hedgingDelay.ms * acceptDelayFactor,
       proposer,
-      isUncontended: this.#isUncontended && this.#prepared === undefined,
+      isUncontended: this.#isUncontended && prepare === undefined,
       ballots,
       isOver: (reply) => this.#restartIfRingChanged(reply),
-      isLateMajorityRelevant: () => ballots === this.#ownBallots,
+      isLateMajorityRelevant: () => this.#core.isBoundTo(ballots),
       onDecisive: this.#listener.onDecisive,
       onOutcome: (outcome, stored) => {
-        if (outcome === 'reached') this.#commit(record, promised, stored);
+        if (outcome === 'reached') this.#enter({ kind: 'commit', record, chosenIn, stored });
         else if (outcome === 'pending') this.#awaitReplies(proposer);
         // A cached ballot was merely outdated, so no backoff is needed.
-        else if (this.#prepared === undefined) this.#prepare();
+        else if (prepare === undefined) this.#prepare();
         else this.#retry();
       },
     }).start();
   }
 
-  /**
-   * Commits a chosen record, which may belong to another request.
-   *
-   * @param stored the replies of the replicas that have already stored it.
-   */
-  #commit(
-    record: VersionedValue,
-    promised: Omit<CachedBallot, 'base'>,
-    stored: NodeMap<ReplicaReply>,
-  ): void {
-    const isOpen = this.#enter('commit');
+  #commit({ record, chosenIn, stored }: CommitPhase): void {
+    const isOpen = this.#acceptors.begin();
     const { key, level } = this.#plan;
     const { isExplained } = this.#request;
-    const base = { version: record.version, record, hasFullValue: true };
     this.#listener.onStore(stored.size > 0);
     const store = new WriteOperation(
       this.#context,
@@ -356,10 +216,11 @@ export class ConditionalOperation {
       {
         onResult: ({ explanation }, isNewest) => {
           if (!isOpen()) return;
-          if (!this.#isOwn(record)) return this.#onOtherCommitted(base);
-          if (isNewest)
-            this.#listener.onBallotCached({ base: { ...base, ...abridged(record) }, ...promised });
-          this.#succeed(record, explanation);
+          if (isNewest && this.#core.isOwn(record)) {
+            const base = { version: record.version, ...abridged(record) };
+            this.#listener.onBallotCached({ base, ...chosenIn });
+          }
+          this.#enter(this.#core.afterCommit(record, explanation));
         },
         onError: () => {
           if (isOpen()) this.#retry();
@@ -370,69 +231,26 @@ export class ConditionalOperation {
     store.start(stored);
   }
 
-  /** Another request's proposal is committed and becomes the base. */
-  #onOtherCommitted(base: Base): void {
-    reached('cas: completes the proposal of another request');
-    // No other record can be chosen for that version.
-    if (compareVersions(this.#own?.version, base.version) === 0) this.#own = undefined;
-    if (this.#own !== undefined) return this.#retry();
-    const outcome = this.#outcomeOn(presumedRunning(this.#plan.key, base));
-    if (outcome.kind === 'write') this.#write(base, outcome);
-    else this.#prepare();
-  }
-
-  /** Reads the key, reusing the prepare replies. */
-  #read(onResult: (result: ReadResult) => void): void {
-    const isOpen = this.#enter('read');
+  #read(phase: ReadPhase): void {
+    const prepare = this.#round?.prepare;
+    assert(prepare !== undefined, 'a read follows a prepare');
+    const isOpen = this.#acceptors.begin();
     const { key, level } = this.#plan;
     const read = new ReadOperation(
       this.#context,
       { key, level, isExplained: this.#request.isExplained, timeoutMs: this.#acceptors.leftMs },
       this.#plan,
       (result) => {
-        if (isOpen()) onResult(result);
+        if (isOpen()) this.#enter(this.#core.afterRead(phase, result));
       },
       ({ code, details, message }) => {
         if (!isOpen()) return;
         if (code === 'REPLICA_FAILURE') return this.#retry();
-        this.#fail(code === 'READ_TIMEOUT' ? 'WRITE_TIMEOUT' : code, details, message);
+        const writeCode = code === 'READ_TIMEOUT' ? 'WRITE_TIMEOUT' : code;
+        this.#enter({ kind: 'failed', code: writeCode, details, message });
       },
     );
-    read.resume(this.#prepared?.readReplies() ?? [], this.#askedAtMs);
-  }
-
-  /** Before reporting success, a read makes the record or a successor visible to later reads. */
-  #confirm(record: VersionedValue | undefined): void {
-    this.#own = record;
-    this.#read(({ explanation }) => this.#succeed(record, explanation));
-  }
-
-  #confirmUnmet(base: Base): void {
-    this.#read((read) => this.#onRead(read, base));
-  }
-
-  /** Evaluates a failed condition again, now against the result of a linearizable read. */
-  #onRead(current: ReadResult, prepared: Base): void {
-    const { record, explanation } = current;
-    const { change } = this.#request;
-    if (this.#isOwn(record)) return this.#succeed(record, explanation);
-    if (isBlockedByLease(this.#request, prepared, current))
-      return this.#awaitLease(prepared, current);
-    // The read has already evaluated expiry.
-    const base = { version: record?.version, record, hasFullValue: true };
-    if (applyChange(change, base, 0, undefined).kind !== 'unmet') return this.#prepare();
-    if (change.kind === 'write') return this.#end({ isApplied: false, current });
-    this.#fail('NOT_A_NUMBER', {}, incrementProblem(record?.value));
-  }
-
-  /** Retries a takeover briefly. A failure reports the key as absent, and never its expired value. */
-  #awaitLease(lease: Base, current: ReadResult): void {
-    const hasTime = this.#acceptors.leftMs > this.#request.timeoutMs / 2;
-    if (!hasTime || !endsSoon(lease, this.#context.clock.realtimeMs()))
-      return this.#end({ isApplied: false, current });
-    this.#enter('backoff');
-    this.#listener.onBlocked();
-    this.#acceptors.wakeIn(leasePollMs, () => this.#prepare());
+    read.resume(prepare.replies.readReplies(), prepare.sentAtMs);
   }
 
   /** Waits for more replies, but only briefly once an acceptor has refused. */
@@ -442,7 +260,7 @@ export class ConditionalOperation {
     const untilHalfMs = this.#acceptors.leftMs - this.#request.timeoutMs / 2;
     const delayMs = untilHalfMs < 0 ? waitMs : Math.min(waitMs, untilHalfMs + 1);
     this.#acceptors.wakeIn(delayMs, () => {
-      if (this.#shouldFailEarly()) return this.#fail('REPLICA_FAILURE');
+      if (this.#shouldFailEarly()) return this.#enter({ kind: 'failed', code: 'REPLICA_FAILURE' });
       if (delayMs < waitMs) return this.#awaitReplies(proposer, waitMs - delayMs);
       // Without a refusal the replies are merely slow, and a new ballot would be no faster.
       if (proposer.isOpposed) this.#retry();
@@ -453,11 +271,18 @@ export class ConditionalOperation {
   /** Backs off, since another coordinator may be writing the key, then tries a greater ballot. */
   #retry(): void {
     const { isStuck } = this.#backoff;
-    const isBlocked = isStuck && this.#ownBallots.fate() === 'open';
-    if (this.#shouldFailEarly(isStuck && !isBlocked)) return this.#fail('REPLICA_FAILURE');
-    this.#enter('backoff');
+    const isBlocked = isStuck && this.#core.isUndecided;
+    if (this.#shouldFailEarly(isStuck && !isBlocked))
+      return this.#enter({ kind: 'failed', code: 'REPLICA_FAILURE' });
+    this.#acceptors.begin();
     if (isBlocked) this.#listener.onBlocked();
     this.#acceptors.wakeIn(this.#backoff.nextDelayMs(isBlocked), () => this.#prepare());
+  }
+
+  #awaitLease(): void {
+    this.#acceptors.begin();
+    this.#listener.onBlocked();
+    this.#acceptors.wakeIn(leasePollMs, () => this.#prepare());
   }
 
   /** Whether to fail early, while the client still has time to try another node. */
@@ -466,37 +291,20 @@ export class ConditionalOperation {
     return isLost && this.#acceptors.leftMs < this.#request.timeoutMs / 2;
   }
 
-  #succeed(record: VersionedValue | undefined, explanation: Explanation | undefined): void {
-    assert(record !== undefined, 'an applied write has a record');
-    this.#end({ isApplied: true, record, explanation });
-  }
-
-  #end(result: ConditionalResult): void {
-    this.#finish();
-    this.#listener.onResult(result);
-  }
-
-  #failUntrustedClock(): void {
-    this.#fail('CLOCK_SKEW', {}, expiryUnknown(this.#context.node));
-  }
-
-  #failForgotten(): void {
-    reached('cas: outcome of an attempt is forgotten');
-    // Omit the attempt, because a retry cannot learn more.
-    this.#fail('WRITE_TIMEOUT', { attempt: '' }, forgottenMessage);
-  }
-
-  #fail(code: QuorateErrorCode, details: QuorateErrorDetails = {}, message?: string): void {
-    const own = this.#own;
-    const { attempt, change, requestId } = this.#request;
+  #fail({ code, details = {}, message }: FailedPhase): void {
     const progress = {
       plan: this.#plan,
       acceptors: this.#acceptors.nodes,
-      responders: this.#prepared?.answers().map(([node]) => node) ?? [],
-      mayHaveApplied: own !== undefined,
-      attempt: own && attemptOf(own, change, requestId, attempt),
+      responders: this.#round?.prepare?.replies.answers().map(([node]) => node) ?? [],
+      mayHaveApplied: this.#core.mayHaveApplied,
+      attempt: this.#core.attempt,
     };
     this.#finish();
     this.#listener.onError(conditionalError(progress, code, details, message));
+  }
+
+  #finish(): void {
+    this.#isFinished = true;
+    this.#acceptors.end();
   }
 }

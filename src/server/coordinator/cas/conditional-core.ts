@@ -1,0 +1,271 @@
+import { assert } from '../../../base/assert.ts';
+import { reached } from '../../../base/rare-paths.ts';
+import { isPresent } from '../../../model/condition.ts';
+import type { ConditionalRequest, Explanation, ReadResult } from '../../../model/request.ts';
+import { compareVersions, versionAfter } from '../../../model/version.ts';
+import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
+import type { VoteRequest } from '../../protocol/paxos-messages.ts';
+import { expectsStaleVersion, raiseRecord } from '../../protocol/version-baseline.ts';
+import { expiryUnknown } from '../plan/expiry.ts';
+import { attemptOf, earlierAttemptOf, recordOfAttempt } from './attempts.ts';
+import { applyChange, incrementProblem, type Outcome, type WriteOutcome } from './change.ts';
+import { forgottenMessage } from './conditional-error.ts';
+import type { Phase, ReadPhase } from './conditional-phase.ts';
+import { requiresLiveValue, withdrawalOf } from './expire.ts';
+import { OwnBallots } from './own-ballots.ts';
+import type { Base, PrepareCore } from './prepare-core.ts';
+import { endsSoon, isBlockedByLease, presumedRunning, writeTimeOf } from './takeover.ts';
+
+export type IdentifiedRequest = ConditionalRequest & { readonly requestId: string };
+
+/** The coordinator's clocks, as one conditional write sees them. */
+export interface WriteClocks {
+  readonly node: string;
+  readonly versionBaseline: bigint;
+  readonly realtimeMs: number;
+  /** The wall time; `undefined` if the local clock is not trusted. */
+  readonly trustedMs: number | undefined;
+  /** Time until the request's deadline. */
+  readonly leftMs: number;
+  /** When a value written now expires; `undefined` if the local clock is not trusted. */
+  expiryAfter(ttlMs: number): number | undefined;
+  /** A new hybrid clock above `after`; `undefined` while none can be issued. */
+  next(after: bigint | undefined): bigint | undefined;
+}
+
+type PrepareRequest = Extract<VoteRequest, { readonly operation: 'prepare' }>;
+
+const prepare: Phase = { kind: 'prepare' };
+const backoff: Phase = { kind: 'backoff', cause: 'ballot' };
+
+/**
+ * Selects the phases and the outcome of one conditional write. Pure: ConditionalOperation does the
+ * I/O, and PrepareCore evaluates the replies to each prepare.
+ *
+ * If the condition holds, the new record takes the version directly after its base. A write applies
+ * at most once: after its first accept request it is bound to that version until it is certain never
+ * to take effect there.
+ */
+export class ConditionalCore {
+  readonly #request: IdentifiedRequest;
+  readonly #clocks: WriteClocks;
+  #expireTimeMs: number | undefined;
+  /** Wall time at which the replicas were last queried; expiry is evaluated against it. */
+  #judgedAtMs: number | undefined;
+  /** The record that this request has proposed and that may still take effect. */
+  #own: VersionedValue | undefined;
+  #ownBallots = new OwnBallots(true);
+  #forcesPromise: boolean;
+
+  constructor(request: IdentifiedRequest, clocks: WriteClocks) {
+    this.#request = request;
+    this.#clocks = clocks;
+    this.#forcesPromise = request.forcesPromise ?? false;
+  }
+
+  /** Whether replicas must promise a ballot even if the condition fails on their record. */
+  get forcesPromise(): boolean {
+    return this.#forcesPromise;
+  }
+
+  /** Whether the request's proposal still waits for an acceptor's reply. */
+  get isUndecided(): boolean {
+    return this.#ownBallots.fate() === 'open';
+  }
+
+  /** The token with which a client can retry safely; `undefined` if nothing may have been applied. */
+  get attempt(): string | undefined {
+    const { attempt, change, requestId } = this.#request;
+    return this.#own && attemptOf(this.#own, change, requestId, attempt);
+  }
+
+  get mayHaveApplied(): boolean {
+    return this.#own !== undefined;
+  }
+
+  /** Whether the request is still bound to the record that was proposed under these ballots. */
+  isBoundTo(ballots: OwnBallots): boolean {
+    return ballots === this.#ownBallots;
+  }
+
+  isOwn(record: VersionedValue | undefined): boolean {
+    const id = record?.origin?.requestId;
+    const { attempt, requestId } = this.#request;
+    return id !== undefined && (id === requestId || id === attempt?.requestId);
+  }
+
+  /**
+   * The first phase. With a cached ballot it is an accept, which reuses that ballot's promises.
+   *
+   * @param cachedBase returns the newest known record; given only if a ballot is cached.
+   */
+  start(cachedBase: (() => Base) | undefined): Phase {
+    const { attempt, change, key } = this.#request;
+    if (change.ttlMs !== undefined) {
+      // An increment's attempt carries the old counter's expiry, which a new counter must not inherit.
+      const earlier = change.kind === 'write' ? attempt?.expireTimeMs : undefined;
+      this.#expireTimeMs = earlier ?? this.#clocks.expiryAfter(change.ttlMs);
+      if (this.#expireTimeMs === undefined) return this.#untrustedClock();
+    }
+    if (attempt !== undefined) this.#own = recordOfAttempt(attempt, change, this.#expireTimeMs);
+    if (cachedBase === undefined || attempt !== undefined || this.#forcesPromise) return prepare;
+    this.#judgedAtMs = this.#clocks.trustedMs;
+    const newest = cachedBase();
+    const outcome = this.#outcomeOn(presumedRunning(key, newest));
+    if (outcome.kind !== 'write' || this.isOwn(newest.record)) return prepare;
+    return this.#write(newest, outcome);
+  }
+
+  /** Call when a prepare is sent. @returns the fields that depend on the request's progress. */
+  beginPrepare(): Pick<PrepareRequest, 'condition' | 'judgedAtMs' | 'attempt'> {
+    const { attempt, change } = this.#request;
+    const own = this.#own;
+    const sendsCondition = own === undefined && !this.#forcesPromise && change.kind === 'write';
+    this.#judgedAtMs = this.#clocks.trustedMs;
+    return {
+      condition: sendsCondition ? change.condition : undefined,
+      judgedAtMs: this.#judgedAtMs,
+      attempt: own && earlierAttemptOf(own, attempt),
+    };
+  }
+
+  /** Call after each prepare reply. @returns `undefined` while more replies are needed. */
+  afterPrepare(prepared: PrepareCore): Phase | undefined {
+    const step = prepared.step(this.#own?.version, this.#ownBallots.fate());
+    switch (step.kind) {
+      case 'wait':
+        return undefined;
+      case 'again':
+        return backoff;
+      case 'unpromised':
+        // The condition failed at some replicas, but they may be stale.
+        if (this.#outcomeOn(step.base).kind === 'unmet') return { kind: 'read', unmet: step.base };
+        this.#forcesPromise = true;
+        return prepare;
+      case 'finish':
+        return this.#accept(step.record);
+      case 'repeat':
+        return this.#repropose(step.base);
+      case 'applied':
+        return this.#confirm(this.#own);
+      case 'forgotten':
+        reached('cas: outcome of an attempt is forgotten');
+        // Omit the attempt, because a retry cannot learn more.
+        return {
+          kind: 'failed',
+          code: 'WRITE_TIMEOUT',
+          details: { attempt: '' },
+          message: forgottenMessage,
+        };
+      case 'judge':
+        return this.#evaluate(step.base);
+    }
+  }
+
+  /** Call once a majority has stored a chosen record. Another request's record becomes the base. */
+  afterCommit(record: VersionedValue, explanation: Explanation | undefined): Phase {
+    if (this.isOwn(record)) return applied(record, explanation);
+    reached('cas: completes the proposal of another request');
+    // No other record can be chosen for that version.
+    if (compareVersions(this.#own?.version, record.version) === 0) this.#own = undefined;
+    if (this.#own !== undefined) return backoff;
+    const base = { version: record.version, record, hasFullValue: true };
+    const outcome = this.#outcomeOn(presumedRunning(this.#request.key, base));
+    return outcome.kind === 'write' ? this.#write(base, outcome) : prepare;
+  }
+
+  /** Evaluates a failed condition again, now against the result of a linearizable read. */
+  afterRead(phase: ReadPhase, current: ReadResult): Phase {
+    const { record, explanation } = current;
+    const { change } = this.#request;
+    if ('applied' in phase) return applied(phase.applied, explanation);
+    if (this.isOwn(record)) return applied(record, explanation);
+    if (isBlockedByLease(this.#request, phase.unmet, current))
+      return this.#awaitLease(phase.unmet, current);
+    // The read has already evaluated expiry.
+    const base = { version: record?.version, record, hasFullValue: true };
+    if (applyChange(change, base, 0, undefined).kind !== 'unmet') return prepare;
+    if (change.kind === 'write') return { kind: 'done', result: { isApplied: false, current } };
+    return { kind: 'failed', code: 'NOT_A_NUMBER', message: incrementProblem(record?.value) };
+  }
+
+  #evaluate(base: Base): Phase {
+    this.#own = undefined;
+    if (this.isOwn(base.record)) return this.#confirm(base.record);
+    const outcome = this.#outcomeOn(base);
+    if (outcome.kind === 'write') return this.#write(base, outcome);
+    return outcome.kind === 'unmet' ? { kind: 'read', unmet: base } : this.#untrustedClock();
+  }
+
+  #outcomeOn(base: Base): Outcome {
+    const { change } = this.#request;
+    const atMs = requiresLiveValue(change) ? this.#clocks.trustedMs : this.#judgedAtMs;
+    return applyChange(change, base, atMs, this.#expireTimeMs);
+  }
+
+  /** Proposes the new record as the successor of `base`. */
+  #write(base: Base, { value, keyAbsentSince }: WriteOutcome): Phase {
+    const made = this.#writeTimeAfter(base);
+    if (made === undefined) return backoff;
+    const origin = { madeAt: made, requestId: this.#request.requestId, keyAbsentSince };
+    const record = { version: versionAfter(base.version), value, origin };
+    this.#own = raiseRecord(record, this.#clocks.versionBaseline);
+    this.#ownBallots = new OwnBallots(false);
+    return this.#accept(this.#own);
+  }
+
+  #writeTimeAfter({ record }: Base): bigint | undefined {
+    const clock = this.#clocks.next(record && madeAt(record));
+    const { leftMs, realtimeMs } = this.#clocks;
+    const elapsedMs = this.#request.timeoutMs - leftMs;
+    return clock && writeTimeOf(this.#request, clock, realtimeMs, this.#expireTimeMs, elapsedMs);
+  }
+
+  /** Proposes the record of the earlier attempt again. */
+  #repropose(base: Base): Phase {
+    const { change } = this.#request;
+    if (expectsStaleVersion(change, base.version, this.#clocks.versionBaseline))
+      return this.#evaluate(base);
+    const own = this.#own;
+    if (own?.origin === undefined) return prepare;
+    const isExpired = isPresent(base.record, this.#clocks.trustedMs) === false;
+    if (isExpired && requiresLiveValue(change)) return this.#accept(withdrawalOf(own));
+    // A client that got no response does not know the write time and sends the version's clock.
+    // With that time the record would seem older than its base, and a GC threshold could reject it.
+    if (own.origin.madeAt <= own.version.clock) {
+      const made = this.#writeTimeAfter(base);
+      if (made === undefined) return backoff;
+      this.#own = { ...own, origin: { ...own.origin, madeAt: made } };
+    }
+    reached('cas: repeats an earlier attempt');
+    return this.#accept(this.#own ?? own);
+  }
+
+  #accept(record: VersionedValue): Phase {
+    const ballots = this.isOwn(record) ? this.#ownBallots : new OwnBallots(false);
+    return { kind: 'accept', record, ballots };
+  }
+
+  #confirm(record: VersionedValue | undefined): Phase {
+    assert(record !== undefined, 'an applied write has a record');
+    this.#own = record;
+    return { kind: 'read', applied: record };
+  }
+
+  /** Retries a takeover briefly. A failure reports the key as absent, and never its expired value. */
+  #awaitLease(lease: Base, current: ReadResult): Phase {
+    const hasTime = this.#clocks.leftMs > this.#request.timeoutMs / 2;
+    if (hasTime && endsSoon(lease, this.#clocks.realtimeMs))
+      return { kind: 'backoff', cause: 'lease' };
+    return { kind: 'done', result: { isApplied: false, current } };
+  }
+
+  #untrustedClock(): Phase {
+    return { kind: 'failed', code: 'CLOCK_SKEW', message: expiryUnknown(this.#clocks.node) };
+  }
+}
+
+function applied(record: VersionedValue | undefined, explanation: Explanation | undefined): Phase {
+  assert(record !== undefined, 'an applied write has a record');
+  return { kind: 'done', result: { isApplied: true, record, explanation } };
+}
