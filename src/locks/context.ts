@@ -19,6 +19,8 @@ export interface RecipeContext {
 /** Linearizable access to keys with JSON values. */
 export interface ConditionalKeys {
   getEntry(key: string): Promise<StoredEntry>;
+  /** A possibly stale entry, if one is available without a round trip. */
+  guessEntry?(key: string): StoredEntry | undefined;
   put(
     key: string,
     value: unknown,

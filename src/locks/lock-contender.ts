@@ -118,8 +118,9 @@ export class LockContender {
     const startMs = this.#context.clock.monotonicMs();
     // Most locks are free at the first attempt. Later, a get does not delay the holder's renewals
     // as a failing conditional write would.
-    const mayBeFree = isFirst || (await this.#readIsFree());
-    if (mayBeFree) await queue?.read();
+    const seemsNext = this.#seemsNext(isFirst);
+    const mayBeFree = isFirst || seemsNext || (await this.#readIsFree());
+    if (mayBeFree && !seemsNext) await queue?.read();
     const { first } = this.#waiters;
     if (first === undefined) {
       if (this.#waiters.size > 0) await this.#release.wait(retryMsMax);
@@ -135,6 +136,19 @@ export class LockContender {
     this.#waiters.rejectWith((waiter) => waiter.onHeld?.());
     if (this.#waiters.size === 0) return;
     await this.#release.wait(Math.min(await this.#publish(), this.#busyPollMs()));
+  }
+
+  /**
+   * Whether the local replica shows a free lock and no earlier waiter, which saves two reads. The write
+   * verifies the lock. A lagging replica can only let a waiter pass a ticket that it has not received.
+   */
+  #seemsNext(isFirst: boolean): boolean {
+    const { first } = this.#waiters;
+    const lock = this.#context.keys.guessEntry?.(this.#key);
+    if (first === undefined || lock === undefined) return false;
+    if (!isFirst && lock.value !== undefined) return false;
+    const queue = this.#queue;
+    return queue === undefined || (queue.readLocally() && queue.ticketsBefore(first).length === 0);
   }
 
   async #readIsFree(): Promise<boolean> {

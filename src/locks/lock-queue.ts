@@ -45,6 +45,8 @@ export class LockQueue {
   #state = empty;
   /** `undefined` if the key was absent. */
   #version: string | undefined;
+  /** The version of the view, even if the key was absent. Versions sort as text. */
+  #newestVersion = '';
   #changedAtMs = 0;
   /** How often the first ticket has left while the lock did not change. */
   #abandonedTurns = 0;
@@ -63,6 +65,14 @@ export class LockQueue {
   async read(): Promise<void> {
     const entry = await this.#context.keys.getEntry(this.#key).catch(() => undefined);
     if (entry !== undefined) this.#adopt(entry);
+  }
+
+  /** Refreshes the view from the local replica. @returns false if there is none, or if it lags. */
+  readLocally(): boolean {
+    const entry = this.#context.keys.guessEntry?.(this.#key);
+    if (entry === undefined || entry.version < this.#newestVersion) return false;
+    this.#adopt(entry);
+    return true;
   }
 
   /** How much longer a free lock is reserved for earlier waiters; 0 if `owner` may take it. */
@@ -203,6 +213,7 @@ export class LockQueue {
     this.#state = { tickets, stalledMs: Math.max(stalledMs, this.#stallOf(tickets)) };
     if (version !== this.#version) this.#changedAtMs = this.#context.clock.monotonicMs();
     this.#version = value === undefined ? undefined : version;
+    this.#newestVersion = version;
   }
 
   /** The stall seen so far counts only while the same ticket is first. */

@@ -521,6 +521,9 @@ const votingWithKills: Partial<Profile> = {
 
 const conditional = 'src/server/coordinator/cas/conditional-operation.js';
 const conditionalCore = 'src/server/coordinator/cas/conditional-core.js';
+const acceptance = 'src/server/coordinator/cas/acceptance.js';
+const conditionalTest = 'test/server/coordinator/cas/conditional-operation.test.js';
+const shortcutsTest = 'test/scenarios/paxos-shortcuts.test.js';
 const prepare = 'src/server/coordinator/cas/prepare-core.js';
 const acceptor = 'src/server/replica/key-acceptor.js';
 
@@ -677,10 +680,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
   {
     name: 'rejects a conditional write from a cached result that a put has superseded',
     edits: [{ file: conditional, find: 'if (isNewest &&', replace: 'if (true &&' }],
-    test: [
-      'test/server/coordinator/cas/conditional-operation.test.js',
-      'caches no result that a put has superseded',
-    ],
+    test: [conditionalTest, 'caches no result that a put has superseded'],
   },
   {
     name: 'reports a write as applied before a majority has stored it',
@@ -692,10 +692,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
           'store.start(stored); if (this.#core.isOwn(record) && isOpen()) this.#enter(this.#core.afterCommit(record));',
       },
     ],
-    test: [
-      'test/server/coordinator/cas/conditional-operation.test.js',
-      'responds only once a majority has stored',
-    ],
+    test: [conditionalTest, 'responds only once a majority has stored'],
   },
   {
     name: 'joins a clock query that was already sent',
@@ -712,15 +709,86 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'marks a vote as decisive although the coordinator has not accepted',
     edits: [
       {
-        file: 'src/server/coordinator/cas/acceptance.js',
+        file: acceptance,
         find: 'this.#hasAcceptedLocally && this.#completesMajority(node);',
         replace: 'this.#completesMajority(node);',
       },
     ],
-    test: [
-      'test/server/coordinator/cas/conditional-operation.test.js',
-      'marks no request as decisive',
+    test: [conditionalTest, 'marks no request as decisive'],
+  },
+  {
+    name: 'forgets an acceptance when the repeated request is refused',
+    edits: [{ file: acceptance, find: 'strengthOf(first) > strengthOf(reply)', replace: 'false' }],
+    test: [conditionalTest, 'counts the acceptance of a plain request'],
+  },
+  {
+    name: 'abandons a proposal that another coordinator may have seen',
+    edits: [
+      {
+        file: acceptance,
+        find: 'this.#isAskingLocally && isRefusal(reply)',
+        replace: 'isRefusal(reply)',
+      },
     ],
+    test: [conditionalTest, 'stays bound to its proposal'],
+  },
+  {
+    name: 'acknowledges a repeated accept before the fsync of the first',
+    edits: [
+      { file: acceptor, find: 'return storage.accepting(key, record.version);', replace: '' },
+    ],
+    test: [shortcutsTest, 'votes only once its proposal is durable'],
+  },
+  {
+    name: 'skips the fsync of a decisive accept under a new ballot',
+    edits: [
+      { file: acceptor, find: 'compareVersions(before?.ballot, ballot) === 0', replace: 'true' },
+    ],
+    test: [shortcutsTest, 'persists the new ballot'],
+  },
+  {
+    name: 'counts a withheld promise as a promise',
+    edits: [
+      {
+        file: prepare,
+        find: 'this.addFailure(node);',
+        replace: 'this.add(node, { ...reply, isPromised: true });',
+      },
+    ],
+    test: [conditionalTest, 'waits for a second promise'],
+  },
+  {
+    name: 'reports a key as absent because the local replica lags',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/expire.js',
+        find: 'guess?.record?.value ?',
+        replace: 'guess ?',
+      },
+    ],
+    test: [shortcutsTest, 'sets the TTL of a key that it has missed'],
+  },
+  {
+    name: 'renews an expired lease from the local replica',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/local-record.js',
+        find: 'record = isLive ?',
+        replace: 'record = true ?',
+      },
+    ],
+    test: ['test/scenarios/lock-service.test.js', 'expires unless its holder renews it'],
+  },
+  {
+    name: 'takes a free lock although the local replica shows an earlier waiter',
+    edits: [
+      {
+        file: 'src/locks/lock-contender.js',
+        find: 'queue.readLocally() && queue.ticketsBefore(first).length === 0',
+        replace: 'true',
+      },
+    ],
+    test: [shortcutsTest, 'lets an earlier waiter go first'],
   },
   {
     name: 'skips the second differing subrange',
@@ -774,8 +842,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: acceptor,
-        find: 'storage.propose([{ key, ...proposal }]),',
-        replace: '(storage.propose([{ key, ...proposal }]), undefined),',
+        find: 'this.#persist(request),',
+        replace: '(this.#persist(request), undefined),',
       },
     ],
     test: [
@@ -793,10 +861,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
           "{ kind: 'done', result: { isApplied: false, current: { record: step.base.record } } }",
       },
     ],
-    test: [
-      'test/server/coordinator/cas/conditional-operation.test.js',
-      'completes a partial write before it reports',
-    ],
+    test: [conditionalTest, 'completes a partial write before it reports'],
   },
   {
     name: 'rebuilds a disk from one other replica',
@@ -979,10 +1044,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (true)',
       },
     ],
-    test: [
-      'test/server/coordinator/cas/conditional-operation.test.js',
-      'after the last write became visible',
-    ],
+    test: [conditionalTest, 'after the last write became visible'],
   },
   {
     name: 'marks no token dirty when a decisive reply is lost',
@@ -993,10 +1055,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (false)',
       },
     ],
-    test: [
-      'test/server/coordinator/cas/conditional-operation.test.js',
-      'if the decisive reply is lost',
-    ],
+    test: [conditionalTest, 'if the decisive reply is lost'],
   },
   {
     name: 'retries a member of a batch under the request id of the batch',

@@ -20,6 +20,7 @@ async function start() {
   /** Runs an Expire, and `between` after its read. */
   const expireAround = (between: () => Promise<unknown>, timeoutMs = 10_000) => {
     const keys = {
+      guess: () => undefined,
       get: async (request: Parameters<typeof coordinator.get>[0]) => {
         const result = await coordinator.get(request);
         await between();

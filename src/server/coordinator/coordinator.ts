@@ -29,6 +29,7 @@ import { readGcThresholds } from './batch/read-gc-thresholds.ts';
 import { acceptorsOf } from './cas/acceptor-group.ts';
 import { CasScheduler } from './cas/cas-scheduler.ts';
 import { expire } from './cas/expire.ts';
+import { guessLocally } from './cas/local-record.ts';
 import { type ListContext, ListOperation } from './list/list-operation.ts';
 import { type Comparison, PageReader } from './list/page-reader.ts';
 import type { CoordinatorContext, Operation, OperationContext } from './plan/context.ts';
@@ -128,6 +129,11 @@ export class Coordinator {
       request.onCancel?.(operation.canceller());
       operation.start();
     });
+  }
+
+  /** See {@link guessLocally}. */
+  guess(key: Uint8Array): ReadResult | undefined {
+    return guessLocally(this.#context, key);
   }
 
   /**

@@ -19,7 +19,7 @@ import type { Watches } from '../watch/watches.ts';
 
 /** The parts of the engine that the lock protocol uses. */
 export interface KeyComponents {
-  readonly coordinator: Pick<Coordinator, 'get' | 'writeIf'>;
+  readonly coordinator: Pick<Coordinator, 'get' | 'guess' | 'writeIf'>;
   readonly watches: Pick<Watches, 'watch'>;
 }
 
@@ -35,6 +35,11 @@ export class CoordinatorKeys implements ConditionalKeys {
 
   async getEntry(key: string): Promise<StoredEntry> {
     return entryOf(await this.#components.coordinator.get({ key: encodeText(key), ...quorum }));
+  }
+
+  guessEntry(key: string): StoredEntry | undefined {
+    const guess = this.#components.coordinator.guess(encodeText(key));
+    return guess && entryOf(guess);
   }
 
   put(

@@ -1,7 +1,7 @@
 import { asBuffer } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { acquire } from '../../locks/acquire.ts';
-import type { RecipeContext } from '../../locks/context.ts';
+import type { RecipeContext, StoredEntry } from '../../locks/context.ts';
 import {
   type Grant,
   type HeldValue,
@@ -97,7 +97,11 @@ export class Locks {
 
   /** @returns false if the lease had already ended. @throws QuorateError */
   release(lease: LeaseHandle, timeoutMs: number): Promise<boolean> {
-    return this.#within(timeoutMs, LockContender.release(this.#context, textOf(lease.key), lease));
+    const key = textOf(lease.key);
+    // Each renewal has changed the version.
+    const { version } = this.#guessHeld(key, lease.holder) ?? lease;
+    const holding = { holder: lease.holder, version };
+    return this.#within(timeoutMs, LockContender.release(this.#context, key, holding));
   }
 
   /** Ends all waits. Resolves once their tickets and undelivered leases are removed. Idempotent. */
@@ -111,13 +115,19 @@ export class Locks {
     const { keys } = this.#context;
     const key = textOf(keyBytes);
     // An expired value still matches its version, so the write alone would revive the lease.
-    const current = await keys.getEntry(key);
+    const current = this.#guessHeld(key, holder) ?? (await keys.getEntry(key));
     if (!isHeldBy(holder, current)) return { validForMs: undefined };
     const value: HeldValue = { holder };
     const { applied } = await writeAsHolder({ holder, version: current.version }, (ifVersion) =>
       keys.put(key, value, { ifVersion, ttlMs }),
     );
     return { validForMs: applied ? validityMsOf(ttlMs) : undefined };
+  }
+
+  /** The local replica's entry, if it is unexpired and names the holder. */
+  #guessHeld(key: string, holder: string): StoredEntry | undefined {
+    const guess = this.#context.keys.guessEntry?.(key);
+    return guess && isHeldBy(holder, guess) ? guess : undefined;
   }
 
   /** Ends a call by its deadline. The work continues, within the timeouts of its own requests. */

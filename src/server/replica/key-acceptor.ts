@@ -1,4 +1,5 @@
 import { decisiveMsMax } from '../../base/limits.ts';
+import { reached } from '../../base/rare-paths.ts';
 import { holds } from '../../model/condition.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { TokenSet } from '../../model/token-set.ts';
@@ -143,7 +144,7 @@ export class KeyAcceptor {
       // After a restart, attempts up to the durable bound count as forgotten. It must cover this
       // one.
       promises.cover(newestClock),
-      storage.propose([{ key, ...proposal }]),
+      this.#persist(request),
     ]);
     return durable.then(() => {
       const clockMs = clock.realtimeMs();
@@ -152,6 +153,22 @@ export class KeyAcceptor {
       const isLate = clockToMs(madeAt(record)) < this.#versionTimeMs() - decisiveMsMax;
       return request.isDecisive && !isLate ? this.#storeChosen(request, accepted) : accepted;
     }, failure);
+  }
+
+  /** A decisive request may repeat a plain one, whose fsync then serves both. */
+  #persist({
+    key,
+    ballot,
+    proposal: record,
+    isDecisive,
+  }: AcceptRequest): Promise<void> | undefined {
+    const { storage } = this.#context;
+    const before = isDecisive ? storage.proposalOf(key) : undefined;
+    const isRepeated =
+      isSameRequest(before, { ballot, record }) && compareVersions(before?.ballot, ballot) === 0;
+    if (!isRepeated) return storage.propose([{ key, ballot, record }]);
+    reached('cas: decisive request repeats an accept');
+    return storage.accepting(key, record.version);
   }
 
   /**

@@ -8,26 +8,35 @@ import type { ReplicaPlan } from '../plan/replica-plan.ts';
 import type { AcceptorGroup } from './acceptor-group.ts';
 import type { OwnBallots } from './own-ballots.ts';
 
+/** Which replicas an {@link Acceptance} asks first. */
+export type AcceptStrategy =
+  /** All of them at once, because another write may soon supersede the record. */
+  | 'broadcast'
+  /** The local replica, and then one peer: two fsyncs in sequence, and the fewest messages. */
+  | 'sequential'
+  /** The local replica and one peer at once: one fsync, for one more message. */
+  | 'overlapped';
+
 /** The inputs and callbacks of an {@link Acceptance}. */
 export interface AcceptanceOptions {
   /** The local node's name. */
   readonly own: string;
   readonly plan: ReplicaPlan;
   readonly acceptors: AcceptorGroup;
+  readonly strategy: AcceptStrategy;
+  /** Whether a peer has just responded, which makes it a better choice than a nearer one. */
+  readonly isResponsive: (node: string) => boolean;
   /** How long to wait for a single replica before asking all of them. */
   readonly hedgeAfterMs: number;
   readonly proposer: Proposer<Proposal>;
-  /**
-   * Whether the ballot is cached and the key appears uncontended. Otherwise another write may soon
-   * supersede the record.
-   */
-  readonly isUncontended: boolean;
   /** The earlier ballots under which this record was proposed. */
   readonly ballots: OwnBallots;
   /** Whether the reply aborts this phase because the key's replicas have changed. */
   readonly isOver: (reply: ReplicaReply) => boolean;
   /** Whether the request is still bound to this record, so that a late majority completes it. */
   readonly isLateMajorityRelevant: () => boolean;
+  /** If given, it ends the phase when the local replica refuses at once, before any peer is asked. */
+  readonly onOutdated: (() => void) | undefined;
   /** Called with `true` when a decisive request is sent, and with `false` when one is refused. */
   readonly onDecisive: (mayStore: boolean) => void;
   /**
@@ -43,11 +52,14 @@ type AcceptRequest = Extract<VoteRequest, { readonly operation: 'accept' }>;
 /**
  * The Paxos accept phase for one record and ballot.
  *
- * With a cached ballot and no contention, the local replica accepts first. If one more vote then
- * makes a majority, only the nearest other replica is asked, and its request is marked decisive:
- * its acceptance chooses the record, so it stores the record without waiting for a commit. The
- * remaining replicas receive only the commit. If this fast path is unavailable, fails or is slow,
- * all replicas are asked, and each request that would complete a majority is decisive.
+ * Once the local vote is durable, a request to a peer whose vote completes a majority is marked
+ * decisive. That peer's acceptance chooses the record, so it stores the record without waiting for a
+ * commit, which saves a round trip. The remaining replicas receive only the commit.
+ *
+ * To overlap the two fsyncs, the peer gets the request at once, and again as a decisive one when the
+ * local fsync ends. The repetition arrives about when the peer's fsync ends, and needs no other.
+ *
+ * If the local replica cannot complete a majority with one peer, or either is slow, all are asked.
  */
 export class Acceptance {
   readonly #request: AcceptRequest;
@@ -58,8 +70,15 @@ export class Acceptance {
   #unasked: readonly string[];
   /** The replicas that were sent a decisive request. */
   readonly #decisive: NodeSet;
+  /** The peer whose vote is awaited to complete a majority. */
+  #partner: string | undefined;
+  /** The peer that was asked twice, and the reply that has arrived first. */
+  #repeated: { readonly node: string; reply: ReplicaReply | undefined } | undefined;
   #hasAcceptedLocally = false;
+  #hasFailedLocally = false;
   #hasReplySinceAsking = false;
+  /** Whether the first request is being sent, and only to the local replica. */
+  #isAskingLocally = false;
 
   constructor(request: AcceptRequest, options: AcceptanceOptions) {
     this.#request = request;
@@ -71,18 +90,22 @@ export class Acceptance {
   }
 
   start(): void {
-    const { ballots, isUncontended, own, acceptors } = this.#options;
+    const { ballots, strategy, own, acceptors } = this.#options;
     ballots.add(this.#acceptances);
-    const mayDecide =
-      acceptors.nodes.includes(own) &&
-      acceptors.nodes.some((node) => this.#completesMajority(node));
-    this.#ask(isUncontended && mayDecide ? [own] : acceptors.nodes);
+    const mayDecide = acceptors.nodes.includes(own) && this.#nextPartner() !== undefined;
+    this.#isAskingLocally = strategy !== 'broadcast' && mayDecide;
+    this.#ask(this.#isAskingLocally ? [own] : acceptors.nodes);
   }
 
   /** Whether `node` and the local replica form a majority. */
   #completesMajority(node: string): boolean {
     const { own, plan } = this.#options;
     return node !== own && isMet(plan.quorums, (each) => each === node || each === own);
+  }
+
+  #nextPartner(): string | undefined {
+    const candidates = this.#unasked.filter((node) => this.#completesMajority(node));
+    return candidates.find(this.#options.isResponsive) ?? candidates[0];
   }
 
   #ask(nodes: readonly string[]): void {
@@ -97,22 +120,35 @@ export class Acceptance {
         this.#options.onDecisive(true);
         return { isDecisive: true, ...this.#request };
       },
-      (node, reply) => this.#onReply(node, reply),
+      (node, reply) => this.#onReply(node, this.#voteOf(node, reply)),
       () => this.#nextStep(),
-      (node, reply) => this.#onLateReply(node, reply),
+      (node, reply) => this.#onLateReply(node, this.#voteOf(node, reply)),
     );
   }
 
-  #onReply(node: string, reply: ReplicaReply): void {
-    const { proposer, isOver } = this.#options;
-    this.#count(node, reply);
+  /** A peer that was asked twice votes with the stronger of its replies, once both have arrived. */
+  #voteOf(node: string, reply: ReplicaReply): ReplicaReply | undefined {
+    const repeated = this.#repeated;
+    if (repeated?.node !== node) return reply;
+    const first = repeated.reply;
+    repeated.reply = reply;
+    return first && (strengthOf(first) > strengthOf(reply) ? first : reply);
+  }
+
+  #onReply(node: string, reply: ReplicaReply | undefined): void {
+    const { proposer, isOver, onOutdated } = this.#options;
     this.#hasReplySinceAsking = true;
+    if (reply === undefined) return;
+    this.#count(node, reply);
     if (reply.outcome !== 'ok') proposer.addRejection(node, promisedIn(reply));
     // The remaining replicas will never be asked under this ballot.
     if (isOver(reply)) for (const other of this.#unasked) this.#acceptances.fail(other);
+    // After a later refusal, such as a failed fsync, another coordinator may have seen the proposal.
+    else if (this.#isAskingLocally && isRefusal(reply)) onOutdated?.();
   }
 
-  #onLateReply(node: string, reply: ReplicaReply): void {
+  #onLateReply(node: string, reply: ReplicaReply | undefined): void {
+    if (reply === undefined) return;
     const { ballots, isLateMajorityRelevant, onOutcome } = this.#options;
     const isDecided = !isLateMajorityRelevant() || ballots.fate() === 'chosen';
     this.#count(node, reply);
@@ -124,29 +160,55 @@ export class Acceptance {
 
   #count(node: string, reply: ReplicaReply): void {
     const { ballots, own, onDecisive } = this.#options;
-    const isRefused = reply.outcome === 'refused' || reply.outcome === 'preempted';
-    if (isRefused && this.#decisive.has(node)) onDecisive(false);
+    if (isRefusal(reply) && this.#decisive.has(node)) onDecisive(false);
     ballots.count(this.#acceptances, node, reply);
-    if (reply.outcome !== 'ok') return;
-    if (node === own) this.#hasAcceptedLocally = true;
-    if (reply.version !== undefined) this.#stored.set(node, reply);
+    if (reply.outcome === 'ok' && reply.version !== undefined) this.#stored.set(node, reply);
+    if (node !== own) return;
+    this.#hasAcceptedLocally = reply.outcome === 'ok';
+    this.#hasFailedLocally = reply.outcome !== 'ok';
   }
 
   /** Runs after each batch of requests and after each reply. */
   #nextStep(): void {
+    this.#isAskingLocally = false;
     const { hedgeAfterMs, proposer, acceptors, onOutcome } = this.#options;
     const outcome = proposer.acceptanceOutcome();
-    const next = this.#hasAcceptedLocally
-      ? this.#unasked.find((node) => this.#completesMajority(node))
-      : undefined;
-    if (outcome !== 'pending' || this.#unasked.length === 0) onOutcome(outcome, this.#stored);
+    if (outcome !== 'pending') return onOutcome(outcome, this.#stored);
+    const next = this.#nextToAsk();
+    if (next.length > 0) this.#ask(next);
+    else if (this.#unasked.length === 0) onOutcome(outcome, this.#stored);
     else if (!this.#hasReplySinceAsking)
       acceptors.wakeIn(hedgeAfterMs, () => this.#ask(this.#unasked));
-    else this.#ask(next === undefined ? this.#unasked : [next]);
+  }
+
+  #nextToAsk(): readonly string[] {
+    const { strategy } = this.#options;
+    const partner = this.#partner;
+    if (this.#hasFailedLocally) return this.#unasked;
+    if (partner === undefined || this.#acceptances.hasFailed(partner)) {
+      if (!this.#hasAcceptedLocally && strategy === 'sequential') return [];
+      this.#partner = this.#nextPartner();
+      return this.#partner === undefined ? this.#unasked : [this.#partner];
+    }
+    const mayRepeat = this.#repeated === undefined && !this.#decisive.has(partner);
+    if (!mayRepeat || !this.#hasAcceptedLocally) return [];
+    this.#repeated = { node: partner, reply: undefined };
+    return [partner];
   }
 }
 
 /** The ballot that preempted the request, if any. */
 export function promisedIn(reply: ReplicaReply): Version | undefined {
   return reply.outcome === 'preempted' ? reply.promised : undefined;
+}
+
+/** Whether the replica has certainly not accepted the request. */
+function isRefusal({ outcome }: ReplicaReply): boolean {
+  return outcome === 'refused' || outcome === 'preempted';
+}
+
+/** Ranks replies: refused, unknown, accepted, stored. */
+function strengthOf(reply: ReplicaReply): number {
+  if (reply.outcome === 'ok') return reply.version === undefined ? 2 : 3;
+  return isRefusal(reply) ? 0 : 1;
 }

@@ -10,6 +10,7 @@ import { clockDriftMsMax } from '../../protocol/hybrid-clock.ts';
 import type { OperationContext } from '../plan/context.ts';
 import { trustedTimeMs } from '../plan/expiry.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
+import type { AcceptStrategy } from './acceptance.ts';
 import { AdvisoryLeases } from './advisory-leases.ts';
 import type { ConditionalListener } from './conditional-listener.ts';
 import { ConditionalOperation } from './conditional-operation.ts';
@@ -19,6 +20,8 @@ import { type LastWrite, rejectFromLastWrite } from './reject-from-last-write.ts
 
 /** Each entry holds a value of at most 1 KiB. */
 const cachedBallotsMax = 4_096;
+/** With more requests in flight, the CPU time of another message outweighs the latency of an fsync. */
+const overlappedInFlightMax = 2;
 
 /** The parts of the coordinator that the scheduler uses. */
 interface CasHost {
@@ -151,10 +154,15 @@ export class CasScheduler {
           onBlocked,
         },
       );
-      operation.start(lastWrite, !this.#leases.isContended(request.key));
+      operation.start(lastWrite, this.#strategyFor(request.key));
     } catch (error: unknown) {
       onError(QuorateError.from(error));
     }
+  }
+
+  #strategyFor(key: Uint8Array): AcceptStrategy {
+    if (this.#leases.isContended(key)) return 'broadcast';
+    return this.#host.inFlight() > overlappedInFlightMax ? 'sequential' : 'overlapped';
   }
 
   /**

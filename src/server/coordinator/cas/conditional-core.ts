@@ -116,6 +116,12 @@ export class ConditionalCore {
     return this.#write(newest, outcome);
   }
 
+  /** Unbinds the request from its first proposal, which no replica has accepted or will receive. */
+  abandonProposal(): void {
+    this.#own = undefined;
+    this.#ownBallots = new OwnBallots(false);
+  }
+
   /** Call when a prepare is sent. @returns the fields that depend on the request's progress. */
   beginPrepare(): Pick<PrepareRequest, 'condition' | 'judgedAtMs' | 'attempt'> {
     const { attempt, change } = this.#request;
@@ -141,7 +147,7 @@ export class ConditionalCore {
         // The condition failed at some replicas, but they may be stale.
         if (this.#outcomeOn(step.base).kind === 'unmet') return { kind: 'read', unmet: step.base };
         this.#forcesPromise = true;
-        return prepare;
+        return prepared.ignoreUnpromised() ? this.afterPrepare(prepared) : prepare;
       case 'finish':
         return this.#accept(step.record);
       case 'repeat':

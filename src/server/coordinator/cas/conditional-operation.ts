@@ -1,4 +1,5 @@
 import { assert } from '../../../base/assert.ts';
+import { reached } from '../../../base/rare-paths.ts';
 import type { Version } from '../../../model/version.ts';
 import { abridged } from '../../../model/versioned-value.ts';
 import { Proposer } from '../../paxos/proposer.ts';
@@ -8,7 +9,7 @@ import type { OperationContext } from '../plan/context.ts';
 import { isCutOff, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import { ReadOperation } from '../quorum/read-operation.ts';
 import { WriteOperation } from '../quorum/write-operation.ts';
-import { Acceptance, promisedIn } from './acceptance.ts';
+import { Acceptance, type AcceptStrategy, promisedIn } from './acceptance.ts';
 import { AcceptorGroup } from './acceptor-group.ts';
 import { CasBackoff } from './cas-backoff.ts';
 import { ConditionalCore, type IdentifiedRequest } from './conditional-core.ts';
@@ -21,7 +22,7 @@ import type {
   Phase,
   ReadPhase,
 } from './conditional-phase.ts';
-import { newestLocalBase } from './newest-local-base.ts';
+import { newestLocalBase } from './local-record.ts';
 import { CoordinatorClocks, nextPaxosClock } from './paxos-clock.ts';
 import { type CachedBallot, PrepareCore } from './prepare-core.ts';
 import { leasePollMs } from './takeover.ts';
@@ -53,7 +54,7 @@ export class ConditionalOperation {
   #round: Round | undefined;
   /** The greatest ballot that has preempted this write. */
   #greaterBallot: Version | undefined;
-  #isUncontended = false;
+  #strategy: AcceptStrategy = 'broadcast';
   #isFinished = false;
 
   /** @param deadlineMs monotonic; queueing may have used part of the timeout. */
@@ -77,12 +78,12 @@ export class ConditionalOperation {
 
   /**
    * @param cached the ballot of the key's last write, if it is reusable.
-   * @param isUncontended whether the key appears uncontended.
+   * @param strategy how to ask for acceptances, until a ballot fails.
    */
-  start(cached: CachedBallot | undefined, isUncontended: boolean): void {
+  start(cached: CachedBallot | undefined, strategy: AcceptStrategy): void {
     const { nodes } = this.#acceptors;
     const { key, quorums } = this.#plan;
-    this.#isUncontended = isUncontended;
+    this.#strategy = strategy;
     const first = this.#core.start(
       cached && (() => newestLocalBase(this.#context, nodes, key, cached.base)),
     );
@@ -120,8 +121,9 @@ export class ConditionalOperation {
       this.#plan = plan;
       this.#acceptors.follow(plan);
     }
-    this.#greaterBallot = this.#round?.proposer.greaterBallot ?? this.#greaterBallot;
-    if (this.#greaterBallot !== undefined) this.#listener.onPreempted(this.#greaterBallot);
+    const preempting = this.#round?.proposer.greaterBallot;
+    if (preempting !== undefined) this.#listener.onPreempted(preempting);
+    this.#greaterBallot = preempting ?? this.#greaterBallot;
     const clock = nextPaxosClock(this.#context, this.#greaterBallot?.clock);
     if (clock === undefined) return this.#retry();
     const { key, ringEpoch: epoch, token } = this.#plan;
@@ -189,19 +191,39 @@ export class ConditionalOperation {
       acceptors: this.#acceptors,
       hedgeAfterMs: this.#context.hedgingDelay.ms * acceptDelayFactor,
       proposer,
-      isUncontended: this.#isUncontended && prepare === undefined,
+      // After a prepare, overlapping sends fewer messages than a broadcast and waits no longer.
+      strategy: prepare && this.#strategy === 'sequential' ? 'overlapped' : this.#strategy,
+      isResponsive: (node) => prepare?.replies.hasReplied(node) ?? false,
       ballots,
       isOver: (reply) => this.#restartIfRingChanged(reply),
       isLateMajorityRelevant: () => this.#core.isBoundTo(ballots),
+      onOutdated: prepare ? undefined : () => this.#replaceOutdated(proposer),
       onDecisive: this.#listener.onDecisive,
       onOutcome: (outcome, stored) => {
         if (outcome === 'reached') this.#enter({ kind: 'commit', record, chosenIn, stored });
         else if (outcome === 'pending') this.#awaitReplies(proposer);
         // A cached ballot was merely outdated, so no backoff is needed.
-        else if (prepare === undefined) this.#prepare();
+        else if (prepare === undefined) this.#prepareAfterRefusals();
         else this.#retry();
       },
     }).start();
+  }
+
+  /**
+   * The local replica has refused the cached ballot, so no replica has the record. This is no sign of
+   * contention: coordinators that merely alternate invalidate each other's ballots too.
+   */
+  #replaceOutdated({ greaterBallot }: Proposer<Proposal>): void {
+    reached('cas: local replica refuses a cached ballot');
+    this.#core.abandonProposal();
+    this.#greaterBallot = greaterBallot;
+    this.#round = undefined;
+    this.#prepare();
+  }
+
+  #prepareAfterRefusals(): void {
+    this.#strategy = 'broadcast';
+    this.#prepare();
   }
 
   #commit({ record, chosenIn, stored }: CommitPhase): void {
@@ -270,6 +292,7 @@ export class ConditionalOperation {
 
   /** Backs off, since another coordinator may be writing the key, then tries a greater ballot. */
   #retry(): void {
+    this.#strategy = 'broadcast';
     const { isStuck } = this.#backoff;
     const isBlocked = isStuck && this.#core.isUndecided;
     if (this.#shouldFailEarly(isStuck && !isBlocked))

@@ -19,6 +19,7 @@ import type { VersionedValue } from '../../../model/versioned-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 
 interface Keys {
+  guess(key: Uint8Array): ReadResult | undefined;
   get(request: ReadRequest): Promise<ReadResult>;
   writeIf(request: ConditionalRequest): Promise<ConditionalResult>;
 }
@@ -32,7 +33,9 @@ export async function expire(
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const request = { key, level, isExplained };
   try {
-    let current = await keys.get({ timeoutMs, ...request });
+    const guess = keys.guess(key);
+    // A live guess is never returned: the write either replaces it or reports the current record.
+    let current = guess?.record?.value ? guess : await keys.get({ timeoutMs, ...request });
     while (current.record?.value !== undefined) {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0) throw new QuorateError('WRITE_TIMEOUT');

@@ -1,3 +1,4 @@
+import { reached } from '../../../base/rare-paths.ts';
 import { requiredAcks } from '../../../model/consistency-level.ts';
 import { compareVersions, isThresholdVersion, type Version } from '../../../model/version.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
@@ -64,7 +65,7 @@ export class PrepareCore {
   readonly proposer: Proposer<Proposal>;
   readonly #plan: ReplicaPlan;
   readonly #asked: readonly string[];
-  readonly #prepared: NodeMap<Prepared>;
+  #prepared: NodeMap<Prepared>;
   readonly #failed: NodeSet;
 
   /** @param asked the replicas that can take part. */
@@ -85,6 +86,30 @@ export class PrepareCore {
   addFailure(node: string, promised?: Version): void {
     this.#failed.add(node);
     this.proposer.addRefusal(node, promised);
+  }
+
+  hasReplied(node: string): boolean {
+    return this.#prepared.has(node);
+  }
+
+  /**
+   * Treats the replies without a promise as lost, so that a lagging replica costs no second prepare.
+   *
+   * @returns `false`, and changes nothing, unless the other replicas can still form a quorum.
+   */
+  ignoreUnpromised(): boolean {
+    const mayPromise = (node: string) =>
+      this.#prepared.get(node)?.isPromised ??
+      (this.#asked.includes(node) && !this.#failed.has(node));
+    if (!isMet(this.#plan.quorums, mayPromise)) return false;
+    reached('cas: lagging replica withholds its promise');
+    const answers = this.answers();
+    this.#prepared = new NodeMap(this.#plan.replicas);
+    for (const [node, reply] of answers) {
+      if (reply.isPromised) this.#prepared.set(node, reply);
+      else this.addFailure(node);
+    }
+    return true;
   }
 
   /** The replies so far, as replies to a read. A record without its full value is omitted. */

@@ -125,9 +125,10 @@ describe('a conditional write', () => {
       const { value } = before;
       write = writeIf({ kind: 'write', condition: { kind: 'present' }, value });
       for (const { reply } of replicas.take().slice(0, 2)) reply(promised(before));
-      const [first, second, ...others] = replicas.take();
-      first?.reply(replicas.holds(undefined));
-      second?.reply(superseded);
+      const [first, second] = replicas.take();
+      first?.reply(superseded);
+      second?.reply(replicas.holds(undefined));
+      const others = replicas.take();
       await replicas.time.advance(200);
       return others;
     };
@@ -148,7 +149,7 @@ describe('a conditional write', () => {
     it('is evaluated again if the third replica is down, since no majority accepted it', async () => {
       replicas.setLive('c', false);
       await goOn();
-      const known = ['accepted-from-asker', 'never'] as const;
+      const known = ['never', 'accepted-from-asker'] as const;
       for (const [index, { reply }] of replicas.take().entries()) {
         reply(promised(put, known[index]));
       }
@@ -174,6 +175,19 @@ describe('a conditional write', () => {
     await assert.rejects(replicas.time.settle(write));
   });
 
+  it('waits for a second promise, without a new ballot, if a lagging replica withholds one', () => {
+    const old = recordOf('text', 'old');
+    const current = { ...old, version: { ...old.version, clock: old.version.clock + 1n } };
+    const condition = { kind: 'version', version: current.version } as const;
+    void writeIf({ kind: 'write', condition, value: old.value });
+    const [first, second, third] = replicas.take();
+    first?.reply({ ...promised(old), isPromised: false } as ReplicaReply);
+    second?.reply(promised(current));
+    assert.deepEqual(replicas.take(), []);
+    third?.reply(promised(current));
+    assert.equal(replicas.take()[0]?.request.operation, 'accept');
+  });
+
   describe('with a decisive second vote', () => {
     const replace = ({ version, value }: VersionedValue): Promise<ConditionalResult> =>
       writeIf({ kind: 'write', condition: { kind: 'version', version }, value });
@@ -186,21 +200,64 @@ describe('a conditional write', () => {
       const [first] = accepts;
       assert.ok(first?.request.operation === 'accept');
       const record = first.request.proposal;
-      for (const { reply } of accepts) reply(replicas.holds(undefined));
+      for (const { reply } of accepts.toReversed()) reply(replicas.holds(undefined));
       for (const { reply } of replicas.take()) reply(replicas.holds(record.version));
       assert.equal((await replicas.time.settle(write)).isApplied, true);
       return record;
     };
-    /** Accepts at the local replica. @returns the request that follows. */
+    /** Accepts at the local replica. @returns both requests to the second replica. */
     const askSecond = () => {
-      const [, own, ...others] = replicas.take();
+      const [, own, plain, ...others] = replicas.take();
       assert.deepEqual([own?.node, own?.request.operation, others], ['a', 'accept', []]);
+      assert.ok(plain?.request.operation === 'accept');
+      assert.deepEqual([plain.node, plain.request.isDecisive], ['b', undefined]);
       own?.reply(replicas.holds(undefined));
-      const [second, ...rest] = replicas.take();
-      assert.ok(second?.request.operation === 'accept' && rest.length === 0);
-      assert.deepEqual([second.node, second.request.isDecisive], ['b', true]);
-      return { ...second, version: second.request.proposal.version };
+      const [decisive, ...rest] = replicas.take();
+      assert.ok(decisive?.request.operation === 'accept' && rest.length === 0);
+      assert.deepEqual([decisive.node, decisive.request.isDecisive], ['b', true]);
+      const reply = (last: ReplicaReply) => {
+        plain.reply(last.outcome === 'ok' ? replicas.holds(undefined) : last);
+        decisive.reply(last);
+      };
+      return { plain, decisive, reply, version: decisive.request.proposal.version };
     };
+
+    for (const order of [
+      ['plain', 'decisive'],
+      ['decisive', 'plain'],
+    ] as const) {
+      it(`counts the acceptance of a ${order[0]} request although the other is refused`, async () => {
+        void replace(await written());
+        const asked = askSecond();
+        asked[order[0]].reply(replicas.holds(undefined));
+        asked[order[1]].reply({ outcome: 'refused', reason: 'superseded' });
+        assert.deepEqual(
+          replicas.take().map(({ request }) => request.operation),
+          ['replicate', 'replicate', 'replicate'],
+        );
+      });
+    }
+
+    it('stays bound to its proposal if the local replica refuses only after a failed fsync', async () => {
+      const write = replace(await written());
+      replicas.take()[1]?.reply({ outcome: 'refused', reason: 'read-only' });
+      await attemptIn(write);
+    });
+
+    it('sends a peer one request while the coordinator is busy', async () => {
+      const record = await written();
+      const read = { level: 'QUORUM', timeoutMs: 1_000, isExplained: false } as const;
+      for (const key of [1, 2]) void replicas.coordinator.get({ key: numberKey(key), ...read });
+      replicas.take();
+      void replace(record);
+      const [, own, ...others] = replicas.take();
+      assert.deepEqual(others, []);
+      own?.reply(replicas.holds(undefined));
+      assert.deepEqual(
+        replicas.take().map(({ request }) => request.operation === 'accept' && request.isDecisive),
+        [true],
+      );
+    });
 
     it('commits to the other replicas but waits only for the local one', async () => {
       const record = await written();
@@ -221,10 +278,12 @@ describe('a conditional write', () => {
 
     it('marks no request as decisive if the local replica has refused', async () => {
       replace(await written()).catch(() => undefined);
-      const [, own] = replicas.take();
+      const [, own, ...others] = replicas.take();
       own?.reply({ outcome: 'refused', reason: 'not-now' });
       assert.deepEqual(
-        replicas.take().map(({ request }) => request.operation === 'accept' && !request.isDecisive),
+        [...others, ...replicas.take()].map(
+          ({ request }) => request.operation === 'accept' && !request.isDecisive,
+        ),
         [true, true],
       );
     });
