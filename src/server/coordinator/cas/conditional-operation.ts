@@ -78,7 +78,7 @@ export class ConditionalOperation {
 
   /**
    * @param cached the ballot of the key's last write, if it is reusable.
-   * @param strategy how to ask for acceptances, until a ballot fails.
+   * @param strategy how to ask for acceptances, until a ballot is preempted.
    */
   start(cached: CachedBallot | undefined, strategy: AcceptStrategy): void {
     const { nodes } = this.#acceptors;
@@ -122,8 +122,11 @@ export class ConditionalOperation {
       this.#acceptors.follow(plan);
     }
     const preempting = this.#round?.proposer.greaterBallot;
-    if (preempting !== undefined) this.#listener.onPreempted(preempting);
-    this.#greaterBallot = preempting ?? this.#greaterBallot;
+    if (preempting !== undefined) {
+      this.#greaterBallot = preempting;
+      this.#strategy = 'broadcast';
+      this.#listener.onPreempted(preempting);
+    }
     const clock = nextPaxosClock(this.#context, this.#greaterBallot?.clock);
     if (clock === undefined) return this.#retry();
     const { key, ringEpoch: epoch, token } = this.#plan;
@@ -203,7 +206,7 @@ export class ConditionalOperation {
         if (outcome === 'reached') this.#enter({ kind: 'commit', record, chosenIn, stored });
         else if (outcome === 'pending') this.#awaitReplies(proposer);
         // A cached ballot was merely outdated, so no backoff is needed.
-        else if (prepare === undefined) this.#prepareAfterRefusals();
+        else if (prepare === undefined) this.#prepare();
         else this.#retry();
       },
     }).start();
@@ -218,11 +221,6 @@ export class ConditionalOperation {
     this.#core.abandonProposal();
     this.#greaterBallot = greaterBallot;
     this.#round = undefined;
-    this.#prepare();
-  }
-
-  #prepareAfterRefusals(): void {
-    this.#strategy = 'broadcast';
     this.#prepare();
   }
 
@@ -292,7 +290,6 @@ export class ConditionalOperation {
 
   /** Backs off, since another coordinator may be writing the key, then tries a greater ballot. */
   #retry(): void {
-    this.#strategy = 'broadcast';
     const { isStuck } = this.#backoff;
     const isBlocked = isStuck && this.#core.isUndecided;
     if (this.#shouldFailEarly(isStuck && !isBlocked))
