@@ -43,7 +43,7 @@ async function start() {
     return stream;
   };
   /** Faults at replica3. */
-  const faults = { onRead: (): unknown => undefined, rejectsPolls: false };
+  const faults = { onRead: (): unknown => undefined, rejectsPolls: false, losesPolls: false };
   const get = coordinator.get.bind(coordinator);
   coordinator.get = async (request) => {
     await faults.onRead();
@@ -53,8 +53,11 @@ async function start() {
   replicas.clientOf = (node) => ({
     hasCapacity: () => true,
     send: (request, deadlineMs, onReply, urgency) => {
-      const isPoll = request.operation === 'watch' && request.isLongPoll;
+      const host = cluster.host('replica3');
+      // The reads of a catch-up have a shorter timeout.
+      const isPoll = request.operation === 'watch' && deadlineMs > host.monotonicMs() + 10_000;
       const failure = { outcome: 'unknown', reason: 'timed-out' } as const;
+      if (isPoll && faults.losesPolls) return void host.schedule(2_500, () => onReply(failure));
       const isRejected = () => isPoll && faults.rejectsPolls;
       clientOf(node).send(
         request,
@@ -115,6 +118,14 @@ describe('a watch', () => {
     faults.rejectsPolls = true;
     await cluster.put('replica0', 7, 'x');
     await cluster.time.advance(4_500);
+    assert.equal(stream.errorCode, 'NOT_ENOUGH_REPLICAS');
+  });
+
+  it('fails if its links keep reconnecting without carrying a response', async () => {
+    const { cluster, faults, stream } = await start();
+    faults.losesPolls = true;
+    await cluster.put('replica0', 7, 'x');
+    await cluster.time.advance(7_000);
     assert.equal(stream.errorCode, 'NOT_ENOUGH_REPLICAS');
   });
 

@@ -18,8 +18,6 @@ export interface FollowerContext extends FeedPartContext {
 const pollTimeoutMs = 15_000;
 const requestTimeoutMs = 5_000;
 const retryMs = 100;
-/** An accepted long poll may get no reply for seconds, so a failure must lapse by itself. */
-const failureMs = 1_000;
 /**
  * Batches changes. Polls of all replicas are aligned to this interval, so that a majority reports
  * the same versions together.
@@ -36,7 +34,7 @@ export class ReplicaFollower {
   readonly #context: FollowerContext;
   /** The position up to which changes have been received. */
   #received: ChangePosition | undefined;
-  #failedAtMs = Number.NEGATIVE_INFINITY;
+  #hasPollFailed = false;
 
   constructor(context: FollowerContext, node: string) {
     this.#context = context;
@@ -48,10 +46,12 @@ export class ReplicaFollower {
     return this.#received && (this.#context.core.settledUpTo(this.node) ?? this.#received);
   }
 
-  /** Whether the replica is up and accepts polls. It rejects them if this node's ring is outdated. */
+  /**
+   * Whether the replica is up and has responded to a poll since the last failure. A live link is not
+   * enough: if this node's ring is outdated, polls are rejected, or their responses are held back.
+   */
   get isReachable(): boolean {
-    const { clock, replicas } = this.#context;
-    return replicas.servesReads(this.node) && clock.monotonicMs() >= this.#failedAtMs + failureMs;
+    return this.#context.replicas.servesReads(this.node) && !this.#hasPollFailed;
   }
 
   /** Settles when the feed has ended. */
@@ -78,7 +78,7 @@ export class ReplicaFollower {
 
   async #readLog(position: ChangePosition, onKey: (mapKey: string) => boolean): Promise<boolean> {
     for (let since = position; !this.#context.hasEnded(); ) {
-      const reply = await this.#ask({ ...this.#pollRequest(since), isLongPoll: false });
+      const reply = await this.#ask(this.#pollRequest(since, false));
       if (reply?.outcome !== 'changes' || !reply.isComplete) return false;
       if (!reply.changes.every(({ key }) => onKey(bytesToMapKey(key)))) return false;
       if (!reply.hasMore) return true;
@@ -106,8 +106,9 @@ export class ReplicaFollower {
     const { node } = this;
     const { generation } = core;
     const since = this.#received;
-    const reply = await this.#ask(this.#pollRequest(since), pollTimeoutMs);
-    if (reply !== undefined && reply.outcome !== 'changes') this.#failedAtMs = clock.monotonicMs();
+    // After a failure, only a prompt response shows that the replica is back.
+    const reply = await this.#ask(this.#pollRequest(since, !this.#hasPollFailed), pollTimeoutMs);
+    this.#hasPollFailed = reply?.outcome !== 'changes';
     if (reply?.outcome !== 'changes' || hasEnded()) return retryMs;
     if (reply.isComplete) {
       for (const { key, version } of reply.changes) {
@@ -134,9 +135,9 @@ export class ReplicaFollower {
     return isSettled;
   }
 
-  #pollRequest(since: ChangePosition | undefined) {
+  #pollRequest(since: ChangePosition | undefined, isLongPoll: boolean) {
     const { start: key, end } = this.#context.range;
-    return { operation: 'watch', key, end, since, isLongPoll: true } as const;
+    return { operation: 'watch', key, end, since, isLongPoll } as const;
   }
 
   async #ask(
