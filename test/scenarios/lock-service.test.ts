@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { setMaxListeners } from 'node:events';
 import { describe, it } from 'node:test';
 import type { AcquireRequest } from '../../generated/quorate/v1/lock.ts';
+import { QuorateError } from '../../src/base/quorate-error.ts';
+import { statusName } from '../../src/wire/error-status.ts';
 import { durationToMs, durationToWire } from '../../src/wire/version-proto.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../support/simulated-cluster.ts';
@@ -135,6 +137,21 @@ describe('a lease from LockService', () => {
       await time.settle(client.put('lock:a', value));
       assert.equal((await time.settle(acquire(0, { noWait: true }))).acquired, false);
     }
+  });
+
+  it('is renewed and released elsewhere after UNAVAILABLE from a node with a skewed clock', async () => {
+    const { cluster, time, at, acquire } = await start();
+    const { lease } = await time.settle(acquire(0));
+    cluster.host('replica0').skewMs = -2_000;
+    await time.advance(3_000);
+    for (const call of ['renew', 'release'] as const) {
+      await assert.rejects(time.settle<unknown>(at(0)[call](lease)), (error: QuorateError) => {
+        assert.deepEqual([error.code, error.details['cause']], ['NODE_NOT_READY', 'CLOCK_SKEW']);
+        return true;
+      });
+    }
+    assert.equal((await time.settle(at(1).renew(lease))).held, true);
+    assert.equal((await time.settle(at(1).release(lease))).released, true);
   });
 
   it('ends Renew and Release by their deadlines', async () => {
@@ -326,14 +343,32 @@ describe('the waiters of LockService', () => {
     }
   }
 
-  it('get a retryable error from a node that has lost its quorum', async () => {
-    const { cluster, time, acquire } = await start();
-    await time.settle(acquire(1));
-    const waiting = acquire(0);
-    await time.advance(100);
-    for (const node of ['replica1', 'replica2']) cluster.kill(node);
-    await assert.rejects(time.settle(waiting, 10_000), { retryable: true });
-  });
+  const peers = ['replica1', 'replica2'];
+  const faults: Record<string, (cluster: SimulatedCluster) => void> = {
+    'peers have died': (cluster) => {
+      for (const node of peers) cluster.kill(node);
+    },
+    'peers are frozen': (cluster) => {
+      for (const node of peers) cluster.host(node).pause();
+    },
+    'clock is behind': (cluster) => {
+      cluster.host('replica0').skewMs = -2_000;
+    },
+  };
+  for (const [name, inject] of Object.entries(faults)) {
+    it(`get UNAVAILABLE from a node whose ${name}`, async () => {
+      const { cluster, time, acquire } = await start();
+      await time.settle(acquire(1));
+      const waiting = acquire(0).catch((error: QuorateError) => error);
+      await time.advance(100);
+      inject(cluster);
+      const arriving = acquire(0).catch((error: QuorateError) => error);
+      for (const error of await time.settle(Promise.all([waiting, arriving]), 15_000)) {
+        assert.ok(error instanceof QuorateError && error.retryable);
+        assert.equal(statusName(error.code), 'Unavailable', error.message);
+      }
+    });
+  }
 
   it('never leave a lock held when they cancel at any moment before the grant', async () => {
     const { cluster, time, acquire, at } = await start();

@@ -23,6 +23,7 @@ import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
 import { lockHandlers } from '../../src/server/handlers/lock-handlers.ts';
 import { rangeHandlers } from '../../src/server/handlers/range-handlers.ts';
 import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';
+import { retryElsewhere } from '../../src/server/handlers/retry-elsewhere.ts';
 import { clusterFromWire } from '../../src/wire/cluster-proto.ts';
 import { type Method, methods } from '../../src/wire/methods.ts';
 import { handlersOf } from './cluster-handlers.ts';
@@ -136,12 +137,13 @@ export class SimulatedConnection implements Connection {
 
   get #handlers(): Handlers {
     const engine = this.#cluster.engine(this.#node);
-    return reportingFailures(engine.parts.healthMonitor, {
+    const reporting = reportingFailures(engine.parts.healthMonitor, {
       ...keyHandlers(engine.parts.coordinator),
       ...rangeHandlers(engine.parts),
       ...lockHandlers(engine.parts.locks, () => ''),
       ...handlersOf(this.#cluster, this.#node),
     });
+    return retryElsewhere(reporting);
   }
 
   #keepAlive(): void {

@@ -10,6 +10,7 @@ import { lockHandlers } from './lock-handlers.ts';
 import { rangeHandlers } from './range-handlers.ts';
 import { ReadinessProbe } from './readiness-probe.ts';
 import { reportingFailures } from './reporting-failures.ts';
+import { retryElsewhere } from './retry-elsewhere.ts';
 
 /** The in-process implementation of the engine interface that the API server calls. */
 export class NodeEngineService implements EngineService {
@@ -33,12 +34,13 @@ export class NodeEngineService implements EngineService {
     this.unavailability = (level) => components.healthMonitor.unavailability(level);
     const probe = new ReadinessProbe(components);
     this.relativeUnavailability = (level) => probe.check(level);
-    this.handlers = reportingFailures(components.healthMonitor, {
+    const reporting = reportingFailures(components.healthMonitor, {
       ...keyHandlers(components.coordinator),
       ...rangeHandlers(components),
       ...lockHandlers(components.locks, options.clusterId),
       ...clusterHandlers(components, options),
     });
+    this.handlers = retryElsewhere(reporting);
   }
 
   get health(): EngineHealth {
