@@ -59,9 +59,11 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => un
 
 function begin({ paths, tunnel, tls }: WorkerStartup): ClientListener {
   if (tls !== undefined) identity.current = decodeIdentity(tls.pem);
-  const tunnels = new Tunnels(tunnel, (peer) => {
-    return { connection: connectionIds.get(peer) ?? -1, proof: listener?.proofOf(peer) };
-  });
+  const tunnels = new Tunnels(
+    tunnel,
+    (peer) => ({ connection: connectionIds.get(peer) ?? -1, proof: listener?.proofOf(peer) }),
+    (peer) => sockets.get(connectionIds.get(peer) ?? -1)?.destroy(),
+  );
   const opened = new ClientListener({
     ...{ clock, logger, server: createServer({}), tunnels, onRequest: () => undefined },
     direct: new DirectCalls(clock, calls.methodsAt(paths)),

@@ -57,10 +57,14 @@ async function setUp(context: TestContext, hasWorker: boolean) {
   const tunnelPort = new TunnelPort({ clock, random: new SystemRandom() }, (socket, { protocol }) =>
     main.acceptTunnel(socket, { protocol, peer: '127.0.0.1:1', proof: undefined }),
   );
-  const tunnels = new Tunnels(await tunnelPort.listen(), () => ({
-    connection: 1,
-    proof: undefined,
-  }));
+  const tunnels = new Tunnels(
+    await tunnelPort.listen(),
+    () => ({
+      connection: 1,
+      proof: undefined,
+    }),
+    () => undefined,
+  );
   const worker = new ClientListener({ ...shared, server: createServer({}), tunnels });
   const mainPort = await main.listen('127.0.0.1', 0, '');
   const port = hasWorker ? await worker.listen('127.0.0.1', 0, '') : mainPort;

@@ -18,11 +18,14 @@ import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 export class Tunnels {
   readonly #address: TunnelAddress;
   readonly #clientOf: ClientOf;
-  readonly #sessions = new WeakMap<Http2Session, ClientHttp2Session>();
+  readonly #disconnect: (peer: string) => void;
+  readonly #sessions = new WeakMap<Http2Session, Http2Tunnel>();
 
-  constructor(address: TunnelAddress, clientOf: ClientOf) {
+  /** @param disconnect closes the socket of the client with the given `address:port`. */
+  constructor(address: TunnelAddress, clientOf: ClientOf, disconnect: (peer: string) => void) {
     this.#address = address;
     this.#clientOf = clientOf;
+    this.#disconnect = disconnect;
   }
 
   /** Proxies a whole HTTP/1.1 connection. */
@@ -44,10 +47,13 @@ export class Tunnels {
     if (session === undefined || stream.destroyed) return;
     try {
       const cancellation = new AbortController();
-      const upstream = this.#sessionFor(session).request(headers, {
+      const { tunnel, upstreams } = this.#tunnelFor(session);
+      const upstream = tunnel.request(headers, {
         endStream: stream.endAfterHeaders,
         signal: cancellation.signal,
       });
+      upstreams.add(upstream);
+      upstream.once('close', () => upstreams.delete(upstream));
       // `upstream.close()` would send END_STREAM before the reset and so complete a partial body.
       stream.on('close', () => upstream.destroyed || cancellation.abort());
       relay(stream, upstream);
@@ -57,15 +63,23 @@ export class Tunnels {
     }
   }
 
-  #sessionFor(session: Http2Session): ClientHttp2Session {
+  #tunnelFor(session: Http2Session): Http2Tunnel {
     const known = this.#sessions.get(session);
-    if (known !== undefined && !known.closed && !known.destroyed) return known;
-    const socket = this.#open(peerOf(session.socket), 'http2');
+    if (known !== undefined && !known.tunnel.closed && !known.tunnel.destroyed) return known;
+    const peer = peerOf(session.socket);
+    const socket = this.#open(peer, 'http2');
+    const upstreams = new Set<ClientHttp2Stream>();
+    // Node resets the streams of a lost connection with CANCEL, which clients do not retry. Close the
+    // client's connection first, as the engine would have without a worker.
+    const onLost = () => {
+      if ([...upstreams].some(({ closed }) => !closed)) this.#disconnect(peer);
+    };
+    socket.on('error', onLost).on('close', onLost);
     const tunnel = connectHttp2('http://engine', { createConnection: () => socket });
     tunnel.on('error', ignore);
     session.once('close', () => tunnel.destroy());
-    this.#sessions.set(session, tunnel);
-    return tunnel;
+    this.#sessions.set(session, { tunnel, upstreams });
+    return { tunnel, upstreams };
   }
 
   #open(peer: string, protocol: TunnelHeader['protocol']): Socket {
@@ -80,6 +94,11 @@ export class Tunnels {
     socket.write(`${JSON.stringify(header)}\n`);
     return socket;
   }
+}
+
+interface Http2Tunnel {
+  readonly tunnel: ClientHttp2Session;
+  readonly upstreams: Set<ClientHttp2Stream>;
 }
 
 /** Identifies a client connection by `address:port`. */

@@ -1,27 +1,66 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, createServer, type ServerHttp2Stream } from 'node:http2';
-import type { AddressInfo } from 'node:net';
-import { it } from 'node:test';
+import type { AddressInfo, Socket } from 'node:net';
+import { it, type TestContext } from 'node:test';
+import { credentials, status } from '@grpc/grpc-js';
+import { AcquireRequest, LockServiceClient } from '../../../../generated/quorate/v1/lock.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../../src/runtime/system-random.ts';
 import { TunnelPort } from '../../../../src/server/api/workers/tunnel-port.ts';
 import { Tunnels } from '../../../../src/server/api/workers/tunnels.ts';
 
-it('a worker survives a client that disconnects before 100 Continue', async () => {
+/** A client, and a worker that tunnels its streams to an engine. */
+async function start(context: TestContext) {
   const engine = createServer();
+  const sockets: { tunnel?: Socket; client?: Socket } = {};
   const components = { clock: new SystemClock(), random: new SystemRandom() };
   const port = new TunnelPort(components, (socket) => {
     // As in ClientListener; a half-open socket would keep the process alive.
     socket.allowHalfOpen = false;
+    sockets.tunnel = socket;
     engine.emit('connection', socket);
   });
-  const tunnels = new Tunnels(await port.listen(), () => ({ connection: 1, proof: undefined }));
+  const tunnels = new Tunnels(
+    await port.listen(),
+    () => ({ connection: 1, proof: undefined }),
+    () => sockets.client?.destroy(),
+  );
   const worker = createServer().on('stream', (stream, headers) =>
     tunnels.proxyStream(stream, headers),
   );
+  worker.on('connection', (socket: Socket) => {
+    sockets.client = socket;
+  });
   await once(worker.listen(0, '127.0.0.1'), 'listening');
-  const client = connect(`http://127.0.0.1:${(worker.address() as AddressInfo).port}`);
+  context.after(() => {
+    for (const server of [worker, engine, port]) server.close();
+  });
+  return {
+    engine,
+    worker,
+    sockets,
+    address: `127.0.0.1:${(worker.address() as AddressInfo).port}`,
+  };
+}
+
+for (const end of ['destroy', 'resetAndDestroy'] as const) {
+  it(`a gRPC call ends as UNAVAILABLE when the engine's end of its tunnel calls ${end}`, async (context) => {
+    const { engine, sockets, address } = await start(context);
+    const stub = new LockServiceClient(address, credentials.createInsecure());
+    context.after(() => stub.close());
+    const failed = once(stub.acquire(AcquireRequest.fromPartial({ name: 'a' })), 'error');
+    const [stream] = (await once(engine, 'stream')) as [ServerHttp2Stream];
+    await once(stream.on('error', () => undefined).resume(), 'end');
+    sockets.tunnel?.[end]();
+    const [{ code, details }] = await failed;
+    assert.equal(code, status.UNAVAILABLE, details);
+  });
+}
+
+it('a worker survives a client that disconnects before 100 Continue', async (context) => {
+  const { engine, worker, address } = await start(context);
+  const client = connect(`http://${address}`);
   const ask = () => client.request({ ':method': 'PUT', ':path': '/', expect: '100-continue' });
 
   const arrived = once(worker, 'stream');
@@ -42,7 +81,4 @@ it('a worker survives a client that disconnects before 100 Continue', async () =
   // Node cannot tear down a stream that only pretends to be closed.
   Reflect.deleteProperty(left, 'closed');
   client.destroy();
-  worker.close();
-  engine.close();
-  port.close();
 });
