@@ -15,6 +15,9 @@ from quorate.v1.lock_pb2_grpc import LockServiceStub
 
 # Short, so that a renewal that reaches a frozen node leaves time to try another.
 CALL_TIMEOUT = 1.0
+# A waiter keeps its place in the queue for a second.
+BACKOFF_MAX = 0.8
+RELEASE_TRIES = 5
 
 
 class LockLost(Exception):
@@ -56,8 +59,11 @@ class Lease:
             pass
 
     def _release(self) -> None:
-        with suppress(grpc.RpcError):  # The TTL frees the lock anyway.
-            self._locks.Release(pb.ReleaseRequest(lease=self._id), timeout=CALL_TIMEOUT)
+        """Retries a few times, because the next waiter would otherwise wait for the whole TTL."""
+        for _ in range(RELEASE_TRIES):
+            with suppress(grpc.RpcError):
+                self._locks.Release(pb.ReleaseRequest(lease=self._id), timeout=CALL_TIMEOUT)
+                return
 
 
 @contextmanager
@@ -80,6 +86,7 @@ def lock(locks: LockServiceStub, name: str, ttl: float = 30) -> Iterator[Lease]:
 def _acquire(locks: LockServiceStub, name: str, ttl: float) -> Lease:
     # Retries send the same waiter_id, which keeps their place in the queue.
     request = pb.AcquireRequest(name=name, ttl=timedelta(seconds=ttl), waiter_id=uuid.uuid4().hex)
+    backoff = 0.1
     while True:
         sent = time.monotonic()
         try:
@@ -90,4 +97,6 @@ def _acquire(locks: LockServiceStub, name: str, ttl: float) -> Lease:
         except grpc.RpcError as error:
             if error.code() not in TRANSIENT:
                 raise
-        time.sleep(random.uniform(0, 0.2))
+        # Without backoff, the retries of many refused waiters would delay the holder's calls.
+        time.sleep(random.uniform(backoff / 2, backoff))
+        backoff = min(2 * backoff, BACKOFF_MAX)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	mathrand "math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +18,9 @@ const (
 	// Short, so that a renewal that reaches a frozen node leaves time to try another.
 	callTimeout = time.Second
 	retryDelay  = 100 * time.Millisecond
+	// A waiter keeps its place in the queue for a second.
+	backoffMax   = 800 * time.Millisecond
+	releaseTries = 5
 )
 
 // ErrLockLost means that the lease ran out, so another process may hold the lock.
@@ -69,7 +73,8 @@ type lease struct {
 func acquire(ctx context.Context, locks kv.LockServiceClient, name string, ttl time.Duration) (*lease, error) {
 	// Retries send the same WaiterId, which keeps their place in the queue.
 	request := &kv.AcquireRequest{Name: name, Ttl: durationpb.New(ttl), WaiterId: rand.Text()}
-	for {
+	// Without backoff, the retries of many refused waiters would delay the holder's calls.
+	for backoff := retryDelay; ; backoff = min(2*backoff, backoffMax) {
 		sent := time.Now()
 		grant, err := receiveGrant(ctx, locks, request)
 		if err == nil {
@@ -83,7 +88,7 @@ func acquire(ctx context.Context, locks kv.LockServiceClient, name string, ttl t
 		} else if ctx.Err() == nil && !cluster.IsTransient(err) {
 			return nil, err
 		}
-		if !sleep(ctx, retryDelay) {
+		if !sleep(ctx, backoff/2+mathrand.N(backoff/2)) {
 			return nil, ctx.Err()
 		}
 	}
@@ -125,10 +130,16 @@ func (l *lease) renew(ctx context.Context, timeout time.Duration) bool {
 	}
 }
 
+// release retries a few times, because the next waiter would otherwise wait for the whole TTL.
 func (l *lease) release(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
-	defer cancel()
-	_, _ = l.locks.Release(ctx, &kv.ReleaseRequest{Lease: l.id}) // The TTL frees the lock anyway.
+	for range releaseTries {
+		try, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+		_, err := l.locks.Release(try, &kv.ReleaseRequest{Lease: l.id})
+		cancel()
+		if !cluster.IsTransient(err) {
+			return
+		}
+	}
 }
 
 // sleep reports whether ctx is still active afterwards.
