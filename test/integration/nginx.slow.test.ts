@@ -9,8 +9,10 @@ import { transformSync } from 'esbuild';
 import type { Page } from 'playwright-core';
 import { QuorateClient } from '../../src/client/index.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
+import { envelope } from '../../src/server/api/request/envelopes.ts';
 import { QuorateNode } from '../../src/server/node/quorate-node.ts';
 import { launchBrowser, skipWithoutBrowser } from '../support/browser.ts';
+import { LockConnection } from '../support/lock-connection.ts';
 import { shippedConfig, skipWithoutNginx, startNginx } from '../support/nginx.ts';
 import { freePorts, until } from '../support/processes.ts';
 
@@ -49,6 +51,7 @@ async function startProxiedCluster(configOf: typeof stockConfig) {
   return {
     nodes,
     url: `http://127.0.0.1:${httpPort}/quorate`,
+    grpcAddress: `127.0.0.1:${grpcPort}`,
     target: `quorate://127.0.0.1:${grpcPort}?timeout=20s`,
     stop: () => Promise.all([stopNginx(), ...nodes.map((node) => node.kill())]),
   };
@@ -155,6 +158,45 @@ for (const [name, configOf] of Object.entries({ stock: stockConfig, shipped: shi
     });
   });
 }
+
+describe('lock waiters behind the shipped configuration', { skip: skipWithoutNginx }, () => {
+  let cluster: Awaited<ReturnType<typeof startProxiedCluster>>;
+  let connection: LockConnection;
+  before(async () => {
+    // These stand for nginx's defaults of 60 s.
+    const timeouts = 'proxy_read_timeout 200ms; grpc_read_timeout 200ms;';
+    cluster = await startProxiedCluster((...ports) => timeouts + shippedConfig(...ports));
+    connection = await LockConnection.open(cluster.grpcAddress);
+  });
+  after(async () => {
+    connection?.close();
+    await cluster.stop();
+  });
+
+  it('outlast the default read timeout over gRPC and Connect', async () => {
+    const leases = await Promise.all(['grpc', 'connect'].map((name) => connection.acquire(name)));
+    const overGrpc = connection.acquire('grpc');
+    const overConnect = await fetch(`${cluster.url}/quorate.v1.LockService/Acquire`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/connect+json' },
+      body: envelope(Buffer.from('{"name": "connect"}')),
+    });
+    const idleWatch = await fetch(`${cluster.url}/v1/watch?prefix=idle:`);
+    await assert.rejects(idleWatch.text(), 'a later call reaches the default timeout');
+    await Promise.all(leases.map((lease) => connection.release(lease)));
+    assert.notEqual(await overGrpc, '');
+    assert.match(await overConnect.text(), /"acquired":true/);
+  });
+
+  it('leave streams for the holder', async () => {
+    const lease = await connection.acquire('herd');
+    for (let count = 0; count < 10; count++) connection.watch();
+    for (let count = 0; count < 400; count++) connection.wait('herd', 'grpc');
+    await until('246 waiters remain', () => connection.refusals.length === 400 - 246);
+    assert.deepEqual(new Set(connection.refusals), new Set(['503']));
+    assert.equal(await connection.release(lease), true);
+  });
+});
 
 it('the shipped configuration retries a write only if no node has received it', {
   skip: skipWithoutNginx,
