@@ -1,9 +1,11 @@
 /** LockService over real transports. Its protocol is tested in test/scenarios. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { streamsPerConnectionMax } from '../../src/base/limits.ts';
 import { callDynamically } from '../../src/client/transport/dynamic-call.ts';
 import { envelope } from '../../src/server/api/request/envelopes.ts';
 import { TestCluster } from '../../src/testing/index.ts';
+import { LockConnection } from '../support/lock-connection.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 
 let cluster: ProcessCluster;
@@ -37,6 +39,35 @@ async function connect(method: string, request: object, signal?: AbortSignal) {
 
 const hasWaiters = async (name: string) =>
   (await cluster.client('replica2').get(`lock:${name}#quorate-waiters`)).value !== undefined;
+
+for (const hasWorkers of [false, true]) {
+  describe(`one connection to a node ${hasWorkers ? 'with' : 'without'} workers`, () => {
+    let single: TestCluster | undefined;
+    before(async () => {
+      if (!hasWorkers) single = await TestCluster.start({ nodes: 1 });
+    });
+    after(() => single?.stop());
+    const address = () => single?.address('replica0') ?? cluster.address('replica1');
+
+    for (const protocol of ['grpc', 'connect'] as const) {
+      it(`keeps its streams for other calls beside ${protocol} waiters`, async (t) => {
+        const connection = await LockConnection.open(address());
+        t.after(() => connection.close());
+        const lease = await connection.acquire(protocol);
+        assert.equal(connection.streamsMax, streamsPerConnectionMax);
+        for (let count = 0; count < 40; count++) connection.watch();
+        const waiters = streamsPerConnectionMax + 10;
+        for (let count = 0; count < waiters; count++) connection.wait(protocol, protocol);
+        await until(
+          'no waiter counts against the limit',
+          () => connection.streamsMax >= streamsPerConnectionMax + waiters,
+        );
+        assert.equal(await connection.release(lease), true);
+        assert.deepEqual(connection.refusals, []);
+      });
+    }
+  });
+}
 
 describe('LockService', () => {
   it('passes a lock between gRPC and Connect, and counts the calls', async () => {

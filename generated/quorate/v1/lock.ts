@@ -633,7 +633,8 @@ export type LockServiceService = typeof LockServiceService;
 export const LockServiceService = {
   /**
    * Waits for the lock, sends one response and ends. Waiters for a lock are served roughly in
-   * arrival order.
+   * arrival order. Retry with backoff after UNAVAILABLE or RESOURCE_EXHAUSTED. Waiters do not
+   * count against a node's limit on the streams of a connection.
    *
    * A lease that is granted but not received blocks the lock: for at most 5 s if the call had waited
    * for over half a second, otherwise for its TTL. To limit the wait, prefer a deadline to a
@@ -674,7 +675,8 @@ export const LockServiceService = {
 export interface LockServiceServer extends UntypedServiceImplementation {
   /**
    * Waits for the lock, sends one response and ends. Waiters for a lock are served roughly in
-   * arrival order.
+   * arrival order. Retry with backoff after UNAVAILABLE or RESOURCE_EXHAUSTED. Waiters do not
+   * count against a node's limit on the streams of a connection.
    *
    * A lease that is granted but not received blocks the lock: for at most 5 s if the call had waited
    * for over half a second, otherwise for its TTL. To limit the wait, prefer a deadline to a
@@ -691,7 +693,8 @@ export interface LockServiceServer extends UntypedServiceImplementation {
 export interface LockServiceClient extends Client {
   /**
    * Waits for the lock, sends one response and ends. Waiters for a lock are served roughly in
-   * arrival order.
+   * arrival order. Retry with backoff after UNAVAILABLE or RESOURCE_EXHAUSTED. Waiters do not
+   * count against a node's limit on the streams of a connection.
    *
    * A lease that is granted but not received blocks the lock: for at most 5 s if the call had waited
    * for over half a second, otherwise for its TTL. To limit the wait, prefer a deadline to a

@@ -26,6 +26,7 @@ import { type JoinError, rejectUntilJoined } from './request/reject-until-joined
 import { RequestQuota } from './request/request-quota.ts';
 import { ResponseQuota } from './request/response-quota.ts';
 import type { PortTls } from './request/tls-sockets.ts';
+import { WaiterStreams } from './request/waiter-streams.ts';
 import { WorkerPool, type WorkerPoolComponents } from './workers/worker-pool.ts';
 
 interface ApiServerComponents extends Omit<GrpcServerComponents, 'responseQuota' | 'pacer'> {
@@ -62,7 +63,10 @@ export class ApiServer {
     });
     const pacer = new ClientPacer(clock);
     const paced = preemptStalled(clock, pacer.paceResults(given.engine.handlers));
-    const handlers = guard.guarded(rejectUntilJoined(paced, given.joinError));
+    const waiterStreams = new WaiterStreams();
+    const handlers = guard.guarded(
+      rejectUntilJoined(waiterStreams.counting(paced), given.joinError),
+    );
     const metrics = new Metrics(given.clock, given.engine, handlers, () => ({
       connections: this.#listener.connections + (this.#workers?.connections ?? 0),
       unreadBytes: responseQuota.bytes,
@@ -94,6 +98,7 @@ export class ApiServer {
       server,
       direct,
       callStreams,
+      waiterStreams,
       onRequest,
       requestQuota,
       connectionsMax,

@@ -20,6 +20,7 @@ import { Http2Keepalive } from './http2-keepalive.ts';
 import { renewStreamTable } from './renew-stream-table.ts';
 import type { RequestQuota } from './request/request-quota.ts';
 import { type PortTls, refuseWithoutTls } from './request/tls-sockets.ts';
+import type { WaiterStreams } from './request/waiter-streams.ts';
 import type { Tunnels } from './workers/tunnels.ts';
 
 export interface Http2RouterComponents {
@@ -29,6 +30,8 @@ export interface Http2RouterComponents {
   readonly direct?: DirectCalls;
   /** Records the streams that `server` handles. */
   readonly callStreams?: CallStreams;
+  /** Raises the stream limit of connections with lock waiters. */
+  readonly waiterStreams?: WaiterStreams;
   /** Handles plain HTTP requests of either version, including those that expect `100-continue`. */
   readonly onRequest: RequestListener;
   /** In a worker process: tunnels to the engine every request that `direct` does not handle. */
@@ -67,6 +70,7 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
   const keepalives = new WeakMap<Http2Session, Http2Keepalive>();
   server?.on('session', (session) => keepalives.set(session, new Http2Keepalive(clock, session)));
   server?.on('session', renewStreamTable);
+  server?.on('session', (session) => components.waiterStreams?.add(session));
   // Listening for requests makes Node add its own stream listener.
   server?.on('request', onRequest as never).on('checkContinue', onRequest as never);
   const [serveGrpc, servePlain] = server?.listeners('stream') ?? [];

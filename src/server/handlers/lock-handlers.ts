@@ -16,11 +16,12 @@ export function lockHandlers(locks: Locks, clusterId: () => string): Handlers<'L
     throw QuorateError.invalid('lease', message);
   };
   return {
-    async *acquire(query, { onCancel, caller }) {
+    async *acquire(query, { onCancel, onWait, caller }) {
       const { key, ttlMs, label = caller?.().peer } = query;
       const cancellation = new AbortController();
       onCancel?.(() => cancellation.abort(null));
-      const { grant, validForMs } = await locks.acquire({ ...query, label }, cancellation.signal);
+      const { signal } = cancellation;
+      const { grant, validForMs } = await locks.acquire({ ...query, label }, signal, onWait);
       // From here on the caller may have the lease, so a cancellation must not release it.
       yield { lease: grant && { clusterId: clusterId(), key, ttlMs, ...grant }, validForMs };
     },

@@ -55,12 +55,14 @@ export class Locks {
    * Waits for a lock. Every call gets a new holder ID: if a retry could adopt the lease of an earlier
    * call, the cleanup of that call would release it.
    *
+   * @param onWait called whenever the caller has to wait for a holder.
    * @returns no grant if the lock is busy and the caller may not wait.
    * @throws QuorateError CANCELLED, NODE_NOT_READY, OVERLOADED, or the coordinator's error.
    */
   async acquire(
     { key: keyBytes, mayWait, ...options }: AcquireQuery,
     signal: AbortSignal,
+    onWait?: () => void,
   ): Promise<Validity & { readonly grant: Grant | undefined }> {
     const { clock, openWork, process: node } = this.#context;
     const key = textOf(keyBytes);
@@ -68,11 +70,15 @@ export class Locks {
     // Never turns true again, so a lease with a short first term never states a validity.
     const isPrompt = () => clock.monotonicMs() - startMs <= promptMsMax;
     const slot = this.#quota.admit(key);
+    const wait = () => {
+      onWait?.();
+      return slot.wait();
+    };
     try {
       const grant = await acquire(this.#context, key, {
         signal,
         retryForMs: unavailableMsMax,
-        onHeld: mayWait ? slot.wait : () => busy,
+        onHeld: mayWait ? wait : () => busy,
         firstTermMs: () => (isPrompt() ? options.ttlMs : Math.min(options.ttlMs, firstTermMsMax)),
         ...options,
       });

@@ -62,7 +62,10 @@ export type UnaryHandler<Request, Response> = (
 ) => Promise<Response> | Response;
 
 /** The context of a server-streaming call, which has no timeout. */
-export type StreamContext = Pick<CallContext, 'onCancel' | 'caller'>;
+export interface StreamContext extends Pick<CallContext, 'onCancel' | 'caller'> {
+  /** Called, possibly repeatedly, when an Acquire has to wait for a holder. */
+  readonly onWait?: () => void;
+}
 
 export type StreamHandler<Request, Response> = (
   request: Request,

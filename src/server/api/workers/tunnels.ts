@@ -8,6 +8,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
+import { streamsPerConnectionMax } from '../../../base/limits.ts';
 import { peerOf } from '../request/peer-of.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 
@@ -77,6 +78,11 @@ export class Tunnels {
     socket.on('error', onLost).on('close', onLost);
     const tunnel = connectHttp2('http://engine', { createConnection: () => socket });
     tunnel.on('error', ignore);
+    // The engine raises the limit for lock waiters; see WaiterStreams.
+    tunnel.on('remoteSettings', ({ maxConcurrentStreams = 0 }) => {
+      if (maxConcurrentStreams > streamsPerConnectionMax && !session.destroyed)
+        session.settings({ maxConcurrentStreams });
+    });
     session.once('close', () => tunnel.destroy());
     this.#sessions.set(session, { tunnel, upstreams });
     return { tunnel, upstreams };
