@@ -1,4 +1,4 @@
-import { QuorateError } from '../base/quorate-error.ts';
+import { cancelled } from '../runtime/cancelled.ts';
 import { abortWith, onAbort } from '../runtime/on-abort.ts';
 import type { RecipeContext } from './context.ts';
 import type { Grant } from './grant.ts';
@@ -36,9 +36,4 @@ export function acquire(
     });
     contender.add(waiter);
   }).finally(stopListening);
-}
-
-function cancelled(signal: AbortSignal): QuorateError {
-  const cause: unknown = signal.reason;
-  return new QuorateError('CANCELLED', { mayHaveApplied: false }, undefined, { cause });
 }
