@@ -108,8 +108,12 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
   ): Promise<Written & { readonly value: T }> {
     const options = checkOptions(given, updateOptions);
     checkOneExpiry(options);
-    const { timeoutMs = this.#init.timeoutMs } = options;
-    return update(this.#calls, this, key, change, { ...options, timeoutMs });
+    checkKey(key);
+    const { consistency = this.#init.consistency, timeoutMs = this.#init.timeoutMs } = options;
+    const fullKey = plainKey(this.#fullKey(encodeNumberKey(key, this.#init)));
+    // Updates at a level that is unavailable must not delay those at other levels.
+    const queueId = `${consistency} ${Buffer.from(fullKey).toString('latin1')}`;
+    return update(this.#calls, this, { key, queueId }, change, { ...options, timeoutMs });
   }
 
   async getMany(keys: readonly Key[], given: GetManyOptions = {}): Promise<(T | undefined)[]> {

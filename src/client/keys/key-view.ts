@@ -52,7 +52,8 @@ export interface KeyView<T> extends BasicKeyView<T> {
   delete(key: Key, options?: ExplainOptions & NoCondition): Promise<Written>;
   /**
    * Performs an atomic read-modify-write: reads the value, applies `change`, and stores the result
-   * with a compare-and-set. Retries with the current value after a conflict.
+   * with a compare-and-set. Retries with the current value after a conflict. A client queues its
+   * concurrent updates of one key, and rejects with OVERLOADED those that would not finish in time.
    *
    * @param change receives `undefined` if the key is absent, and may be called several times. If it
    * throws, the update rejects with that error and stores nothing.

@@ -4,40 +4,75 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { KeyEntry, Written } from '../transport/responses.ts';
 import type { Key, KeyView, UpdateOptions } from './key-view.ts';
+import { UpdateQueue } from './update-queue.ts';
+
+/** The queue of each client, which all its views share. */
+const queues = new WeakMap<Machine, UpdateQueue>();
+
+interface Machine {
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+/** The rest of the timeout is kept for the write, whose outcome is unknown if it times out. */
+const waitFractionMax = 3 / 4;
+/** How long a callback delays the queue. The callback may be waiting for a queued update. */
+const callbackMsMax = 100;
+/** How long a request delays the queue. Another node may be able to serve the next update. */
+const requestMsMax = 1_000;
 
 /**
- * Implements `KeyView.update` as a compare-and-set loop.
+ * Implements `KeyView.update` as a compare-and-set loop, after the client's earlier updates with the
+ * same `queueId`.
  *
- * @throws QuorateError WRITE_TIMEOUT with `mayHaveApplied: false` if conflicts use up the timeout.
+ * @throws QuorateError with `mayHaveApplied: false`: OVERLOADED if the queue is too long, or
+ * WRITE_TIMEOUT if conflicts use up the timeout.
  */
 export async function update<T>(
-  machine: { readonly clock: Clock; readonly random: Random },
+  machine: Machine,
   view: Pick<KeyView<T>, 'getEntry' | 'put'>,
-  key: Key,
+  { key, queueId }: { readonly key: Key; readonly queueId: string },
   change: (value: T | undefined) => T | Promise<T>,
   options: UpdateOptions & { readonly timeoutMs: number },
 ): Promise<Written & { readonly value: T }> {
   const { clock } = machine;
   const { keepTtl, ttlMs, expireTimeMs, ...callOptions } = options;
   const deadlineMs = clock.monotonicMs() + options.timeoutMs;
-  let current: KeyEntry<T> = await view.getEntry(key, callOptions);
-  for (let tries = 0; ; tries++) {
-    const value = await change(current.value);
+  const queue = queues.get(machine) ?? new UpdateQueue(clock);
+  queues.set(machine, queue);
+  const head = await queue.enter(queueId, options.timeoutMs * waitFractionMax, options.signal);
+  const startRequest = (tries: number) => {
     const timeoutMs = deadlineMs - clock.monotonicMs();
     if (timeoutMs <= 0) throw contentionTimeout(tries);
-    // The version of an absent key may change without a write.
-    const condition =
-      current.value === undefined ? ({ ifAbsent: true } as const) : { ifVersion: current.version };
-    // If the key expires meanwhile, its absolute expiry time leaves the new value expired too.
-    const isKept = keepTtl && current.value !== undefined;
-    const expiry = isKept ? { expireTimeMs: current.expireTimeMs } : { ttlMs, expireTimeMs };
-    const putOptions = { ...callOptions, ...expiry, timeoutMs, ...condition };
-    const outcome = await view.put(key, value, putOptions);
-    if (outcome.applied) return { ...outcome, value };
-    current = outcome.current;
-    // One concurrent writer wins each round. The others back off with jitter.
-    const delayMs = machine.random.fraction() * backoffStepMs * Math.min(tries, backoffStepsMax);
-    await pause(machine, delayMs, options.signal);
+    head.leaveAfter(requestMsMax);
+    return { ...callOptions, timeoutMs };
+  };
+  try {
+    let current: KeyEntry<T> = await view.getEntry(key, startRequest(0));
+    for (let tries = 0; ; tries++) {
+      head.leaveAfter(callbackMsMax);
+      const value = await change(current.value);
+      // The version of an absent key may change without a write.
+      const condition =
+        current.value === undefined
+          ? ({ ifAbsent: true } as const)
+          : { ifVersion: current.version };
+      // If the key expires meanwhile, its absolute expiry time leaves the new value expired too.
+      const isKept = keepTtl && current.value !== undefined;
+      const expiry = isKept ? { expireTimeMs: current.expireTimeMs } : { ttlMs, expireTimeMs };
+      const putOptions = { ...startRequest(tries), ...expiry, ...condition };
+      const outcome = await view.put(key, value, putOptions);
+      if (outcome.applied) return { ...outcome, value };
+      current = outcome.current;
+      if (tries === 0) continue;
+      // One concurrent writer wins each round. The others back off with jitter.
+      const delayMs = machine.random.fraction() * backoffStepMs * Math.min(tries, backoffStepsMax);
+      await pause(machine, delayMs, options.signal);
+      // A value from before the backoff would always lose to a client with a queue of updates.
+      current = await view.getEntry(key, startRequest(tries + 1)).catch(() => outcome.current);
+    }
+  } finally {
+    head.leave();
   }
 }
 

@@ -1,0 +1,84 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import { cancelled } from '../../runtime/cancelled.ts';
+import type { Clock, Timer } from '../../runtime/clock.ts';
+import { onAbort } from '../../runtime/on-abort.ts';
+
+/** An update's place at the head of its queue. */
+export interface QueueHead {
+  /** Lets the next update start after `ms`, unless this method is called again first. */
+  leaveAfter(ms: number): void;
+  /** Lets the next update start. Idempotent. */
+  leave(): void;
+}
+
+/** The updates that wait behind the head of a queue. */
+interface Waiting {
+  readonly starts: Set<() => void>;
+  /** Whether one was refused or cancelled since the head started. */
+  hasDropped: boolean;
+}
+
+/**
+ * Runs one client's updates of a key one at a time. Of concurrent compare-and-sets only one applies,
+ * and the others slow it down.
+ *
+ * The queue only avoids conflicts; atomicity rests on the compare-and-set. A slow update can
+ * therefore leave the queue and continue beside its successors.
+ */
+export class UpdateQueue {
+  readonly #clock: Clock;
+  /** Has an entry for each key whose queue has a head. */
+  readonly #keys = new Map<string, Waiting>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Waits for the earlier updates with this ID. @throws QuorateError OVERLOADED or CANCELLED */
+  async enter(id: string, waitMsMax: number, signal: AbortSignal | undefined): Promise<QueueHead> {
+    const earlier = this.#keys.get(id);
+    const waiting = earlier ?? { starts: new Set(), hasDropped: false };
+    if (earlier === undefined) this.#keys.set(id, waiting);
+    else await this.#wait(waiting, waitMsMax, signal);
+    let timer: Timer | undefined;
+    let hasLeft = false;
+    const leave = (): void => {
+      if (hasLeft) return;
+      hasLeft = true;
+      timer?.cancel();
+      // While updates time out in the queue, the oldest has the least time left to succeed.
+      const [startNext] = waiting.hasDropped ? [...waiting.starts].slice(-1) : waiting.starts;
+      waiting.hasDropped = false;
+      if (startNext === undefined) this.#keys.delete(id);
+      else startNext();
+    };
+    const leaveAfter = (ms: number): void => {
+      timer?.cancel();
+      if (!hasLeft) timer = this.#clock.schedule(ms, leave);
+    };
+    return { leave, leaveAfter };
+  }
+
+  #wait(waiting: Waiting, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const end = (error?: QuorateError): void => {
+        waiting.starts.delete(end);
+        waiting.hasDropped ||= error !== undefined;
+        timer.cancel();
+        stopListening?.();
+        if (error === undefined) resolve();
+        else reject(error);
+      };
+      const cancel = () => end(cancelled(signal));
+      const timer = this.#clock.schedule(waitMs, () => end(overloaded()));
+      const stopListening = signal && onAbort(signal, cancel);
+      waiting.starts.add(end);
+      if (signal?.aborted) cancel();
+    });
+  }
+}
+
+function overloaded(): QuorateError {
+  const message = "this client's earlier updates of the key left too little of the timeout";
+  return QuorateError.overloaded({}, message);
+}
