@@ -1,6 +1,5 @@
 import { hostname } from 'node:os';
 import { timeoutMsDefault } from '../base/limits.ts';
-import type { RecipeContext } from '../locks/context.ts';
 import { defaultConsistencyLevel } from '../model/consistency-level.ts';
 import { OpenWork } from '../runtime/open-work.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
@@ -50,6 +49,7 @@ import { type LeadOptions, lead } from './recipes/lead.ts';
 import type { HeldLock } from './recipes/lease.ts';
 import { type LockOptions, lock } from './recipes/lock.ts';
 import { claimOptions, lockOptions, runOnceOptions } from './recipes/options.ts';
+import { type LimitedContext, withLimiter } from './recipes/recipe-limiter.ts';
 import { type Run, type RunOnceOptions, runOnce } from './recipes/run-once.ts';
 import { Calls } from './routing/calls.ts';
 import { openSeeds } from './routing/seeds.ts';
@@ -73,7 +73,7 @@ export class QuorateClient implements AsyncDisposable {
   readonly #calls: Calls;
   readonly #options: Omit<ClientKeyViewInit<unknown>, 'codec' | 'prefix'>;
   readonly #values: ClientKeyView<unknown>;
-  readonly #recipes: RecipeContext;
+  readonly #recipes: LimitedContext;
   /** Set by the first call to `close`. */
   #closed: Promise<void> | undefined;
 
@@ -85,13 +85,13 @@ export class QuorateClient implements AsyncDisposable {
       numberKeys: options.numberKeys,
     };
     this.#values = this.#view(anyKind, {});
-    this.#recipes = {
+    this.#recipes = withLimiter({
       clock: calls.clock,
       random: calls.random,
       keys: this.view(anyKind, { consistency: 'QUORUM' }),
       openWork: new OpenWork(),
       process: `${hostname()}:${process.pid}`,
-    };
+    });
   }
 
   /**
@@ -331,7 +331,8 @@ export class QuorateClient implements AsyncDisposable {
 
   /**
    * Performs an atomic read-modify-write: reads the value, applies `change`, and stores the result
-   * with a compare-and-set. Retries with the current value after a conflict.
+   * with a compare-and-set. Retries with the current value after a conflict. A client queues its
+   * concurrent updates of one key, and rejects with OVERLOADED those that would not finish in time.
    *
    *     await client.update<Cart>('cart:7', (cart) => ({ ...cart, count: 2 }));
    *
@@ -395,8 +396,8 @@ export class QuorateClient implements AsyncDisposable {
    * fencing `token` protects against writes that it makes before noticing.
    *
    * @returns the callback's result.
-   * @throws QuorateError LOCK_LOST if the lock was lost before the callback finished, or CANCELLED
-   * if the wait was aborted.
+   * @throws QuorateError LOCK_LOST if the lock was lost before the callback finished, CANCELLED if
+   * the wait was aborted, or OVERLOADED if the client refused to queue the call any longer.
    * @throws any error that the callback throws.
    */
   async lock<T>(
@@ -461,7 +462,8 @@ export class QuorateClient implements AsyncDisposable {
    *
    * Running callbacks of {@link lock}, {@link lead}, {@link claim} and {@link runOnce} first get up
    * to 5 s to finish and release their leases. Their signals, if any, are aborted at once, and they
-   * can use the client during that time.
+   * can use the client during that time. Calls of these methods and of {@link update} that are still
+   * queued are cancelled.
    */
   close(): Promise<void> {
     this.#closed ??= this.#shutDown();

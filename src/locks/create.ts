@@ -3,6 +3,7 @@ import type { ClockReading } from '../model/clock-reading.ts';
 import { jitteredBackoffMs, pause } from '../runtime/backoff.ts';
 import { readClock } from '../runtime/clock.ts';
 import { drawId } from '../runtime/random.ts';
+import { cleanUp } from './clean-up.ts';
 import type { PutCondition, RecipeContext, StoredEntry } from './context.ts';
 import { type Grant, type HeldValue, type Holding, isHeldBy, writeAsHolder } from './grant.ts';
 
@@ -29,7 +30,7 @@ const resolveTimeoutMs = 10_000;
  * applied. A retry resolves this, because only the earlier put can have stored that holder ID.
  *
  * @throws QuorateError CANCELLED if the client is closing, or the put's error. If `mayHaveApplied`
- * is set, the key may exist until it expires without any process acting as its holder.
+ * is set, the key may exist without a holder until a background cleanup deletes it or it expires.
  */
 export async function create(
   context: RecipeContext,
@@ -42,6 +43,11 @@ export async function create(
   const holder = `${label}:${drawId(random)}`;
   let lost: { readonly error: QuorateError; readonly sentAt: ClockReading } | undefined;
   const startMs = clock.monotonicMs();
+  const abandon = (lastError: QuorateError): QuorateError => {
+    if (lost === undefined) return lastError;
+    cleanUp(context, options.ttlMs, () => remove(context, key, holder));
+    return lost.error;
+  };
   for (let tries = 0; ; tries++) {
     const sentAt = readClock(clock);
     try {
@@ -51,10 +57,15 @@ export async function create(
       if (error.mayHaveApplied) lost ??= { error, sentAt };
       const deadlineMs =
         lost === undefined ? startMs + retryForMs : lost.sentAt.monotonicMs + resolveTimeoutMs;
-      if (!error.retryable || clock.monotonicMs() >= deadlineMs) throw lost?.error ?? error;
+      if (!error.retryable || clock.monotonicMs() >= deadlineMs) throw abandon(error);
     }
     await pause(context, jitteredBackoffMs(context, tries));
   }
+}
+
+async function remove({ keys }: RecipeContext, key: string, holder: string): Promise<void> {
+  const current = await keys.getEntry(key);
+  if (isHeldBy(holder, current)) await keys.delete(key, { ifVersion: current.version });
 }
 
 async function createOnce(

@@ -1,8 +1,9 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { anyKind } from '../../src/client/keys/codec.ts';
 import type { Change } from '../../src/client/keys/range-options.ts';
+import { type LimitedContext, withLimiter } from '../../src/client/recipes/recipe-limiter.ts';
 import type { KeyEntry, WriteOutcome } from '../../src/client/transport/responses.ts';
-import type { ConditionalKeys, RecipeContext } from '../../src/locks/context.ts';
+import type { ConditionalKeys } from '../../src/locks/context.ts';
 import { OpenWork } from '../../src/runtime/open-work.ts';
 import { FakeResponses } from './fake-answers.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
@@ -20,6 +21,9 @@ export class MemoryKeys {
   readonly fates: Fate[] = [];
   /** Simulates nodes without watch support. */
   watchFails = false;
+  /** Service time per write. Writes are processed serially, even after they have timed out. */
+  workMs = 0;
+  #busyUntilMs = 0;
   /** How many writes were sent, and how many gets. */
   sent = 0;
   gets = 0;
@@ -35,17 +39,17 @@ export class MemoryKeys {
   }
 
   /** One process that uses the keys. */
-  process(name: string): RecipeContext & { readonly clock: SimulatedHost } {
+  process(name: string): LimitedContext & { readonly clock: SimulatedHost } {
     const clock = new SimulatedHost(this.time);
     const openWork = new OpenWork();
-    return {
+    return withLimiter({
       clock,
       random: this.random,
       openWork,
 
       process: name,
       keys: this.#keysOf(clock),
-    };
+    });
   }
 
   /** The key's current value, with expiry judged by the true time. */
@@ -123,15 +127,18 @@ export class MemoryKeys {
     return new Promise((resolve, reject) => {
       const settle = (afterMs: number, end: () => void) =>
         time.at(time.nowMs + afterMs, () => host.run(end));
-      if (fate !== 'answered') {
+      this.#busyUntilMs = Math.max(this.#busyUntilMs, time.nowMs) + this.workMs;
+      const queuedMs = this.#busyUntilMs - time.nowMs;
+      const isAnswered = fate === 'answered' && queuedMs < timeoutMs;
+      if (!isAnswered) {
         const details = { mayHaveApplied: true, reason: fate };
         settle(timeoutMs, () => reject(new QuorateError('WRITE_TIMEOUT', details)));
       }
       const takesMs = fate === 'late' ? random.below(5_000) : 1 + random.below(5);
       if (fate === 'lost') return;
-      time.at(time.nowMs + takesMs, () => {
+      time.at(time.nowMs + queuedMs + takesMs, () => {
         const outcome = apply(clockMs);
-        if (fate === 'answered') settle(1 + random.below(5), () => resolve(outcome));
+        if (isAnswered) settle(1 + random.below(5), () => resolve(outcome));
       });
     });
   }

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { RecipeContext } from '../../locks/context.ts';
 import { create } from '../../locks/create.ts';
 import { type HeldLock, Lease } from './lease.ts';
+import type { LimitedContext } from './recipe-limiter.ts';
 
 /** Options of `QuorateClient.claim`. */
 export interface ClaimOptions {
@@ -24,13 +24,13 @@ const keepMsDefault = 86_400_000;
 
 /** Implements `QuorateClient.claim`: holds a lease while working, then stores the result in it. */
 export async function claim<T>(
-  context: RecipeContext,
+  context: LimitedContext,
   name: string,
   { ttlMs = ttlMsDefault, keepMs = keepMsDefault }: ClaimOptions,
   work: (claim: HeldLock) => Promise<T> | T,
 ): Promise<Claimed<T>> {
   const key = `claim:${name}`;
-  const creation = await create(context, key, { ttlMs });
+  const creation = await context.limiter.admit(() => create(context, key, { ttlMs }));
   if (!creation.isCreated) return parseClaim<T>(creation.current.value ?? {});
   const lease = new Lease(context, key, ttlMs, creation);
   if (lease.signal.aborted) {

@@ -1,7 +1,9 @@
-import type { RecipeContext } from '../../locks/context.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
 import { leaderTtlMsDefault } from '../../locks/grant.ts';
+import { pause } from '../../runtime/backoff.ts';
 import { checkOnRead } from './check-on-read.ts';
 import { Lease } from './lease.ts';
+import type { LimitedContext } from './recipe-limiter.ts';
 
 /** Options of `QuorateClient.lead`. */
 export interface LeadOptions {
@@ -11,9 +13,11 @@ export interface LeadOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+const refusedBackoffMs = 100;
+
 /** Implements `QuorateClient.lead`: campaigns for a lease, and campaigns again after losing it. */
 export async function lead(
-  context: RecipeContext,
+  context: LimitedContext,
   name: string,
   { ttlMs = leaderTtlMsDefault, signal }: LeadOptions,
   work: (signal: AbortSignal, token: string) => Promise<void> | void,
@@ -31,8 +35,13 @@ export async function lead(
       termSignal = workSignal;
       return await lease.hold(() => work(workSignal, lease.token));
     } catch (thrown: unknown) {
-      // Ignore errors from a callback that was asked to stop.
-      if (!termSignal?.aborted && !isStopped()) throw thrown;
+      if (termSignal === undefined && QuorateError.from(thrown).retryable) {
+        // The limiter refused the campaign.
+        await pause(context, refusedBackoffMs, context.openWork.signal);
+      } else if (!termSignal?.aborted && !isStopped()) {
+        // Errors from a callback that was asked to stop are ignored.
+        throw thrown;
+      }
     }
   }
 }

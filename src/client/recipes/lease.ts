@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type AcquireOptions, acquire } from '../../locks/acquire.ts';
-import type { RecipeContext } from '../../locks/context.ts';
+import { cleanUp } from '../../locks/clean-up.ts';
 import {
   type Grant,
   type HeldValue,
@@ -17,6 +17,7 @@ import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
 import { checkOnRead } from './check-on-read.ts';
+import type { LimitedContext } from './recipe-limiter.ts';
 
 /** Passed to the callback that holds a lock or claim. */
 export interface HeldLock {
@@ -51,7 +52,7 @@ export interface HeldLock {
  */
 export class Lease implements HeldLock {
   readonly token: string;
-  readonly #context: RecipeContext;
+  readonly #context: LimitedContext;
   readonly #key: string;
   readonly #value: HeldValue;
   readonly #ttlMs: number;
@@ -66,17 +67,18 @@ export class Lease implements HeldLock {
   #isEnded = false;
   readonly #stopListening: () => void;
 
-  /** Waits for a key and holds it. @throws QuorateError as {@link acquire} */
+  /** Waits for a key and holds it. @throws QuorateError as {@link acquire}, or OVERLOADED */
   static async acquire(
-    context: RecipeContext,
+    context: LimitedContext,
     key: string,
     options: AcquireOptions,
   ): Promise<Lease> {
-    return new Lease(context, key, options.ttlMs, await acquire(context, key, options));
+    const grant = await context.limiter.admit(() => acquire(context, key, options), options.signal);
+    return new Lease(context, key, options.ttlMs, grant);
   }
 
   constructor(
-    context: RecipeContext,
+    context: LimitedContext,
     key: string,
     ttlMs: number,
     { holder, version, since }: Grant,
@@ -230,7 +232,8 @@ export class Lease implements HeldLock {
   }
 
   /**
-   * Stops renewing and makes the final conditional write.
+   * Stops renewing and makes the final conditional write. If that keeps failing, the retries
+   * continue in the background.
    *
    * @returns false if this process no longer holds the key.
    * @throws QuorateError
@@ -239,12 +242,18 @@ export class Lease implements HeldLock {
     this.#stop();
     // A renewal in flight may change the key's version.
     await this.#renewal;
+    const holding = { holder: this.#value.holder, version: this.#version };
+    const send = () => this.#context.limiter.release(() => write(holding));
     for (let tries = 0; ; tries++) {
       try {
-        return await write({ holder: this.#value.holder, version: this.#version });
+        return await send();
       } catch (thrown: unknown) {
         const error = QuorateError.from(thrown);
-        if (!error.retryable || tries === triesMax) throw error;
+        if (!error.retryable) throw error;
+        if (tries === triesMax) {
+          cleanUp(this.#context, this.#ttlMs, send);
+          throw error;
+        }
         await pause(this.#context, jitteredBackoffMs(this.#context, tries));
       }
     }

@@ -1,6 +1,6 @@
-import type { RecipeContext } from '../../locks/context.ts';
 import { lockTtlMsDefault } from '../../locks/grant.ts';
 import { type HeldLock, Lease } from './lease.ts';
+import type { LimitedContext } from './recipe-limiter.ts';
 
 /** Options of `QuorateClient.lock`. */
 export interface LockOptions {
@@ -18,7 +18,7 @@ const retryForMs = 10_000;
 
 /** Implements `QuorateClient.lock`. */
 export async function lock<T>(
-  context: RecipeContext,
+  context: LimitedContext,
   name: string,
   { ttlMs = lockTtlMsDefault, signal }: LockOptions,
   work: (lock: HeldLock) => Promise<T> | T,

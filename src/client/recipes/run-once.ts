@@ -1,5 +1,5 @@
-import type { RecipeContext } from '../../locks/context.ts';
 import { create } from '../../locks/create.ts';
+import type { LimitedContext } from './recipe-limiter.ts';
 
 /** Options of `QuorateClient.runOnce`. */
 export interface RunOnceOptions {
@@ -18,11 +18,13 @@ const retryForMs = 10_000;
 
 /** Implements `QuorateClient.runOnce`: the caller that creates the job's key runs the job. */
 export async function runOnce<T>(
-  context: RecipeContext,
+  context: LimitedContext,
   name: string,
   { ttlMs = ttlMsDefault }: RunOnceOptions,
   job: () => Promise<T> | T,
 ): Promise<Run<T>> {
-  const { isCreated } = await create(context, `once:${name}`, { ttlMs, retryForMs });
+  const { isCreated } = await context.limiter.admit(() =>
+    create(context, `once:${name}`, { ttlMs, retryForMs }),
+  );
   return isCreated ? { ran: true, value: await job() } : { ran: false };
 }

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Lease } from '../../../src/client/recipes/lease.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
-import type { RecipeContext } from '../../../src/locks/context.ts';
+import type { LimitedContext } from '../../../src/client/recipes/recipe-limiter.ts';
 import { pause } from '../../../src/runtime/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
 const queueKey = 'lock:a#quorate-waiters';
-const hold = (process: RecipeContext, ms: number): Promise<void> =>
+const hold = (process: LimitedContext, ms: number): Promise<void> =>
   lock(process, 'a', {}, () => pause(process, ms));
 
 /** A held lock with waiters whose processes have been killed. */

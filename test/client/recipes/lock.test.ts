@@ -5,7 +5,7 @@ import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { HeldLock } from '../../../src/client/recipes/lease.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
-import type { RecipeContext } from '../../../src/locks/context.ts';
+import type { LimitedContext } from '../../../src/client/recipes/recipe-limiter.ts';
 import { pause } from '../../../src/runtime/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 import type { SimulatedHost } from '../../support/simulated-time.ts';
@@ -14,7 +14,7 @@ const ttlMs = 3_000;
 const codeOf = (thrown: unknown) => QuorateError.from(thrown).code;
 
 /** Holds the lock until the test releases it. `held` is the acquired lock. */
-function holding(process: RecipeContext, options = { ttlMs }) {
+function holding(process: LimitedContext, options = { ttlMs }) {
   const state = { held: undefined as HeldLock | undefined, end: () => {} };
   const locked = lock(process, 'a', options, (held) => {
     state.held = held;

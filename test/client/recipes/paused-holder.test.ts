@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { claim } from '../../../src/client/recipes/claim.ts';
 import { lead } from '../../../src/client/recipes/lead.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
-import type { RecipeContext } from '../../../src/locks/context.ts';
+import type { LimitedContext } from '../../../src/client/recipes/recipe-limiter.ts';
 import { pause } from '../../../src/runtime/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
@@ -13,7 +13,7 @@ const lost = { code: 'LOCK_LOST' };
 
 type Work = (signal: AbortSignal) => Promise<void>;
 
-const recipes: Record<string, (process: RecipeContext, work: Work) => Promise<unknown>> = {
+const recipes: Record<string, (process: LimitedContext, work: Work) => Promise<unknown>> = {
   lock: (process, work) => lock(process, 'a', { ttlMs }, ({ signal }) => work(signal)),
   claim: (process, work) => claim(process, 'a', { ttlMs }, ({ signal }) => work(signal)),
   lead: (process, work) => lead(process, 'a', { ttlMs }, work),
