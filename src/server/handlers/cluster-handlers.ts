@@ -90,11 +90,12 @@ export function clusterHandlers(
   return {
     describeCluster: () => describe(components, options),
     locateKey: (request) => locate(components, request),
-    listEntries: (request) =>
-      scans.run(listEntries(components, request, options.snapshotClusterId)),
+    listEntries: (request, context) =>
+      scans.run(listEntries(components, request, options.snapshotClusterId, context)),
     listHints: () => listHints(components),
     dropHints: (request) => dropHints(components, request),
-    exportEntries: (request) => scans.run(exportEntries(components, request, options.clusterId())),
+    exportEntries: (request, context) =>
+      scans.run(exportEntries(components, request, options.clusterId(), context)),
     importEntries: (request, context) =>
       imports.run(request, () => importEntries(components, request, context, options.clusterId())),
     snapshot: (request) => snapshot(components, request),

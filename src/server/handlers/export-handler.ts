@@ -4,10 +4,12 @@ import type {
 } from '../../../generated/quorate/v1/cluster.ts';
 import { keyAfter } from '../../base/bytes.ts';
 import type { RingView } from '../../model/ring.ts';
-import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
+import { entryToWire } from '../../wire/entry-proto.ts';
 import { keyFromWire } from '../../wire/key-proto.ts';
+import type { StreamContext } from '../api/request/engine.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { withLazyEntries } from './record-scans.ts';
+import { splitPage } from './split-page.ts';
 
 interface ExportComponents {
   readonly coordinator: Coordinator;
@@ -19,15 +21,14 @@ export async function* exportEntries(
   { ring, coordinator }: ExportComponents,
   { keyForm }: ExportEntriesRequest,
   clusterId?: string,
+  context: StreamContext = {},
 ): AsyncIterable<ExportEntriesResponse> {
   const start = keyForm === undefined ? new Uint8Array() : keyAfter(keyFromWire(keyForm));
   for await (const records of coordinator.records({ start, end: undefined })) {
-    for (let remaining = records; remaining.length > 0; ) {
-      const sent = firstMessageOf(remaining);
+    for (const sent of splitPage(records, context)) {
       yield withLazyEntries({}, () =>
         sent.map((keyed) => entryToWire(keyed, ring.current, clusterId)),
       );
-      remaining = remaining.slice(sent.length);
     }
   }
 }

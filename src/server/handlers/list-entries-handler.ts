@@ -8,14 +8,18 @@ import { asBuffer, keyAfter } from '../../base/bytes.ts';
 import { isWithin, type KeyRange } from '../../model/key-range.ts';
 import type { RingView } from '../../model/ring.ts';
 import { clockToMs } from '../../model/version.ts';
+import { type KeyedRecord, recordBytes } from '../../model/versioned-value.ts';
 import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { withNumberKey } from '../../wire/key-proto.ts';
+import type { StreamContext } from '../api/request/engine.ts';
+import { Retained } from '../api/request/response-quota.ts';
 import type { Rebuild } from '../repair/rebuild.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import type { SnapshotTime } from '../storage/state/snapshot-time.ts';
 import type { Bootstrap } from '../topology/bootstrap.ts';
 import { withLazyEntries } from './record-scans.ts';
+import { recordOverheadBytes } from './split-page.ts';
 
 export interface ListEntriesComponents {
   readonly node: string;
@@ -34,6 +38,7 @@ export function* listEntries(
   components: ListEntriesComponents,
   request: ListEntriesRequest,
   snapshotClusterId: string | undefined,
+  { retain }: StreamContext,
 ): Iterable<ListEntriesResponse> {
   const { storage, ring } = components;
   let remaining = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
@@ -41,6 +46,10 @@ export function* listEntries(
   while (remaining > 0) {
     const limit = Math.min(remaining, sliceEntriesMax);
     const slice = firstMessageOf(storage.range({ start, limit, bytesMax: sliceBytesMax }));
+    // Each record is held twice: as it was read, and encoded.
+    const bytesOf = ({ key, record }: KeyedRecord) =>
+      2 * (recordBytes(key, record) + recordOverheadBytes);
+    retain?.(new Retained(slice.reduce((sum, keyed) => sum + bytesOf(keyed), 0)));
     const last = slice.at(-1);
     const next = last && firstKeyFrom(storage, keyAfter(last.key));
     const coverage = request.withCoverage

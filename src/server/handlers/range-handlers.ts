@@ -1,11 +1,12 @@
 import type { PackedRecord } from '../../model/packed-records.ts';
 import type { ListPart, ListQuery, WatchEvents } from '../../model/range-request.ts';
 import { firstMessageOf } from '../../wire/entry-proto.ts';
-import type { Handlers } from '../api/request/engine.ts';
+import type { Handlers, StreamContext } from '../api/request/engine.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { scopePositions } from '../watch/scope-positions.ts';
 import { decodePosition } from '../watch/watch-position.ts';
 import type { Watches } from '../watch/watches.ts';
+import { splitPage } from './split-page.ts';
 
 interface RangeComponents {
   readonly coordinator: Pick<Coordinator, 'list'>;
@@ -17,7 +18,8 @@ export function rangeHandlers(
   components: RangeComponents,
 ): Pick<Handlers<'KeyValueService'>, 'list' | 'watch'> {
   return {
-    list: (query, { onCancel }) => splitList(components.coordinator.list(query, onCancel), query),
+    list: (query, context) =>
+      splitList(components.coordinator.list(query, context.onCancel), query, context),
     watch: (query, { onCancel }) => {
       // Reject an invalid position before the response starts, while HTTP can still report 400.
       if (query.position !== undefined) decodePosition(query.range, query.position);
@@ -32,13 +34,10 @@ export function rangeHandlers(
 async function* splitList(
   list: AsyncIterable<readonly PackedRecord[]>,
   { isKeysOnly }: ListQuery,
+  context: StreamContext,
 ): AsyncIterable<ListPart> {
   for await (const listed of list) {
-    for (let remaining = listed; remaining.length > 0; ) {
-      const entries = firstMessageOf(remaining);
-      yield { entries, isKeysOnly };
-      remaining = remaining.slice(entries.length);
-    }
+    for (const entries of splitPage(listed, context)) yield { entries, isKeysOnly };
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Bounds the memory of ExportEntries and ListEntries. A scan whose client has stopped reading keeps
- * its last response on the heap, where the response quota does not count it.
+ * its last response on the heap, and the response quota counts only its records and their encoding.
  */
 import type { Entry } from '../../../generated/quorate/v1/cluster.ts';
 import { QuorateError } from '../../base/quorate-error.ts';

@@ -16,6 +16,7 @@ import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { ApiServer } from '../../../src/server/api/api-server.ts';
 import type { Handlers } from '../../../src/server/api/request/engine.ts';
 import { envelope } from '../../../src/server/api/request/envelopes.ts';
+import { rangeHandlers } from '../../../src/server/handlers/range-handlers.ts';
 import { RecordScans, scansMax } from '../../../src/server/handlers/record-scans.ts';
 import { methods } from '../../../src/wire/methods.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
@@ -28,6 +29,8 @@ const messages = 40;
 const value = 'x'.repeat(512 * 1024);
 /** This many stalled streams hold half of the smallest response quota. */
 const stalledMax = 64;
+const quotaBytes = 64 * 1024 * 1024;
+const replyBytes = 1024 * 1024;
 
 /** An engine whose streams each consist of `messages` large messages. */
 class StreamingEngine extends SingleReplicaEngine {
@@ -46,14 +49,17 @@ class StreamingEngine extends SingleReplicaEngine {
     });
     return {
       ...super.handlers,
-      list: () => this.#stream(() => part),
-      watch: () => this.#stream(() => events),
+      list: () => this.stream(() => part),
+      watch: () => this.stream(() => events),
       exportEntries: ({ keyForm }) =>
-        this.#scans.run(this.#stream(page, Number(keyForm?.value ?? -1) + 1)),
+        this.#scans.run(this.stream(page, Number(keyForm?.value ?? -1) + 1)),
     };
   }
 
-  *#stream<Response>(responseAt: (index: number) => Response, start = 0): Iterable<Response> {
+  protected *stream<Response>(
+    responseAt: (index: number) => Response,
+    start = 0,
+  ): Iterable<Response> {
     this.open++;
     try {
       for (let index = start; index < messages; index++, this.sent++) yield responseAt(index);
@@ -63,7 +69,25 @@ class StreamingEngine extends SingleReplicaEngine {
   }
 }
 
-async function setUp(context: TestContext, processes: number) {
+/** The real list handler, over pages that each keep a far larger replica reply in memory. */
+class PagingEngine extends StreamingEngine {
+  pages = messages;
+
+  override get handlers(): Handlers {
+    const coordinator = { list: () => this.#pages() };
+    const watches = { watch: () => assert.fail('not a list') };
+    return { ...super.handlers, list: rangeHandlers({ coordinator, watches }).list };
+  }
+
+  async *#pages(): AsyncIterable<readonly PackedRecord[]> {
+    const record = textRecord(versionAt(1), value.slice(0, 8 * 1024));
+    const { memory, start, end } = PackedRecord.of({ key: numberKey(1), record });
+    const reply = Buffer.concat([memory], replyBytes);
+    yield* this.stream(() => [new PackedRecord(reply, 0, start, end)], messages - this.pages);
+  }
+}
+
+async function setUp(context: TestContext, processes: number, engine = new StreamingEngine()) {
   const time = new SimulatedTime();
   const system = new SystemClock();
   const clock: Clock = {
@@ -74,7 +98,6 @@ async function setUp(context: TestContext, processes: number) {
         ? system.schedule(delayMs, callback)
         : time.at(time.nowMs + delayMs, callback),
   };
-  const engine = new StreamingEngine();
   const components = { clock, transportClock: clock, logger, random: new SystemRandom(), engine };
   const server = new ApiServer(
     { ...components, joinError: () => undefined, memoryBytes: 1 },
@@ -90,19 +113,23 @@ async function setUp(context: TestContext, processes: number) {
     session.destroy();
     server.kill();
   });
-  /** Waits until every stream has filled its buffers, then lets an hour pass. */
-  const stall = async () => {
+  /** Waits until every stream has filled its buffers, then lets time pass: an hour by default. */
+  const stall = async (durationMs = 3_600_000) => {
     for (let quietCalls = 0; quietCalls < 30; ) {
       const { sent } = engine;
       await client.get('key');
       quietCalls = sent === engine.sent ? quietCalls + 1 : 0;
     }
-    time.skip(3_600_000);
+    time.skip(durationMs);
     await time.advance(0);
   };
-  /** Opens gRPC streams that are never read. */
-  const abandon = (count: number, { path }: { readonly path: string }) => {
-    const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
+  /** Opens streams that are never read. */
+  const abandon = (
+    count: number,
+    { path }: { readonly path: string },
+    type = 'application/grpc',
+  ) => {
+    const headers = { ':method': 'POST', ':path': path, 'content-type': type };
     const open = () => session.request(headers).on('error', ignore).end(envelope(Buffer.of()));
     return Promise.all(Array.from({ length: count }, () => once(open(), 'response')));
   };
@@ -158,8 +185,37 @@ for (const processes of [0, 1]) {
       assert.equal(session.destroyed, false);
       assert.deepEqual([await watch(), await exported()], [messages, messages]);
     });
+
+    for (const type of ['application/grpc', 'application/connect+proto']) {
+      it(`keeps the pages of abandoned lists within the quota: ${type}`, async (context) => {
+        const engine = new PagingEngine();
+        const { client, stall, abandon } = await setUp(context, processes, engine);
+        const heldBytes = () => engine.open * replyBytes;
+        await abandon(100, methods.list, type);
+        await stall(0);
+        assert.ok(
+          heldBytes() > quotaBytes / 2 && heldBytes() <= quotaBytes,
+          `${engine.open} lists`,
+        );
+        await stall();
+        await until('the oldest lists have ended', () => heldBytes() <= quotaBytes / 2);
+        assert.ok(heldBytes() > quotaBytes / 4, `${engine.open} lists`);
+        const list = await begin(client.list(ListRequest.fromPartial({})));
+        assert.equal(await list(), messages);
+      });
+    }
   });
 }
+
+it('releases the page of a list whose end the client never reads', async (context) => {
+  const engine = new PagingEngine();
+  engine.pages = 1;
+  const { session, abandon } = await setUp(context, 0, engine);
+  await new Promise((resolve) => session.settings({ initialWindowSize: 0 }, resolve));
+  for (let list = 0; list < 100; list++)
+    await abandon(1, methods.list, 'application/connect+proto');
+  await until('every list has sent its page', () => engine.sent === 100);
+});
 
 it('a stalled export gives its slot to a new one, and is told why', async (context) => {
   const { client, session, stall, abandon } = await setUp(context, 0);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Entry } from '../../../generated/quorate/v1/cluster.ts';
+import type { StreamContext } from '../../../src/server/api/request/engine.ts';
 import { scansMax } from '../../../src/server/handlers/record-scans.ts';
 import { handlersOf } from '../../support/cluster-handlers.ts';
 import { heapGrowth } from '../../support/heap-growth.ts';
@@ -15,9 +16,9 @@ for (const method of ['exportEntries', 'listEntries'] as const) {
       await cluster.time.settle(cluster.startWrite('replica0', 7, value, 'ALL', 2_000));
       const handle = handlersOf(cluster, 'replica0')[method];
       const request = { keyForm: undefined, limit: 0, pageToken: Buffer.alloc(0) };
-      return async () => {
+      return async (context: StreamContext = {}) => {
         const scan = (async function* (): AsyncGenerator<{ readonly entries: Entry[] }> {
-          yield* handle(request, {});
+          yield* handle(request, context);
         })();
         const { value: response } = await cluster.time.settle(scan.next());
         assert.equal(response.entries[0].valueForm.$case, 'json');
@@ -33,6 +34,17 @@ for (const method of ['exportEntries', 'listEntries'] as const) {
       });
       assert.ok(bytes < 4e6, `three scans retain ${bytes} bytes`);
       assert.equal(scans.length, 4);
+    });
+
+    it('charges its records and their encoding to the response quota', async () => {
+      const open = await prepare(['x'.repeat(100_000)]);
+      let chargedBytes = 0;
+      await open({
+        retain: ({ bytes }) => {
+          chargedBytes = bytes;
+        },
+      });
+      assert.equal(Math.round(chargedBytes / 100_000), 2);
     });
 
     it('refuses scans over the limit until one is closed', async () => {

@@ -126,7 +126,9 @@ export class Authorizer {
     for (const range of parts) {
       for await (const part of handle({ ...query, range, limit }, context)) {
         if (limit !== undefined) limit -= part.entries.length;
-        yield { ...part, entries: part.entries.filter(this.#readableBy(context)) };
+        const entries = part.entries.filter(this.#readableBy(context));
+        // Coalesced lists share the encoding of an unchanged part.
+        yield entries.length === part.entries.length ? part : { ...part, entries };
       }
       if (limit === 0) return;
     }

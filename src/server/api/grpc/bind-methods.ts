@@ -15,7 +15,7 @@ import {
   statusOf,
   streamTimeoutMs,
 } from '../request/call-context.ts';
-import type { Handlers, StreamHandler, UnaryHandler } from '../request/engine.ts';
+import type { Handlers, StreamContext, StreamHandler, UnaryHandler } from '../request/engine.ts';
 import { Delivery } from '../request/response-quota.ts';
 import type { CallStreams } from './call-streams.ts';
 import type { DirectMethod } from './direct-calls.ts';
@@ -130,7 +130,7 @@ function serverStream<Request, Response>(
       }
       responseQuota.requireCapacity();
       let isFirst = true;
-      const context = {
+      const context: StreamContext = {
         onCancel: (callback: () => void) => {
           call.once('cancelled', callback);
           if (!isWrite) return;
@@ -141,6 +141,7 @@ function serverStream<Request, Response>(
           });
         },
         caller: callerOf(call),
+        retain: (page) => responseQuota.retain(delivery, page),
       };
       for await (const response of handle(decode(call.request), context)) {
         if (call.cancelled || call.destroyed) return;
@@ -157,9 +158,12 @@ function serverStream<Request, Response>(
       }
       call.end();
     };
-    run().catch((thrown: unknown) =>
-      call.emit('error', statusOf(timeout ?? thrown, components.logger)),
-    );
+    run()
+      .catch((thrown: unknown) =>
+        call.emit('error', statusOf(timeout ?? thrown, components.logger)),
+      )
+      // The status may wait indefinitely for a stalled socket, but the last page is no longer retained.
+      .finally(() => responseQuota.close(delivery));
   };
 }
 

@@ -4,6 +4,7 @@ import type { CallContext } from '../../../model/request.ts';
 import type { methods } from '../../../wire/methods.ts';
 import type { Activity } from '../../protocol/activity.ts';
 import type { DiskStats } from '../../protocol/disk-stats.ts';
+import type { Retained } from './response-quota.ts';
 
 /**
  * The API server's interface to the engine: one handler per public method, shared by all protocols,
@@ -65,6 +66,8 @@ export type UnaryHandler<Request, Response> = (
 export interface StreamContext extends Pick<CallContext, 'onCancel' | 'caller'> {
   /** Called, possibly repeatedly, when an Acquire has to wait for a holder. */
   readonly onWait?: () => void;
+  /** Charges the handler's current page to the response quota. @throws QuorateError OVERLOADED */
+  readonly retain?: ((page: Retained) => void) | undefined;
 }
 
 export type StreamHandler<Request, Response> = (

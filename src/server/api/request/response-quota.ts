@@ -14,6 +14,8 @@ export interface Client {
 /** Responses up to this size are admitted while any quota is free. */
 const smallBytesMax = 64 * 1024;
 const freeFactor = 8;
+/** A larger page is admitted as if it had this size, or it might never be admitted. */
+const admittedPageBytesMax = 1024 * 1024;
 /** A call whose response has been unread for this long counts as stalled. */
 export const stalledAfterMs = 30_000;
 /** The share of the quota that stalled calls may hold. The rest admits a response of any size. */
@@ -25,10 +27,21 @@ const stallCheckMs = 1_000;
 /** Per-call memory overhead until the response is sent. */
 const callBytes = 8 * 1024;
 
+/** The memory from which a stream's handler produces its messages. Streams may share it. */
+export class Retained {
+  readonly bytes: number;
+  holders = 0;
+
+  constructor(bytes: number) {
+    this.bytes = bytes;
+  }
+}
+
 /** The unsent responses of one call: a node in a circular list, longest stalled first. */
 export class Delivery {
   readonly client: Client;
   bytes = 0;
+  retained: Retained | undefined;
   sinceMs = 0;
   isOver = false;
   before: Delivery = this;
@@ -47,7 +60,8 @@ export interface ResponseQuotaOptions {
 
 /**
  * Limits the memory held by unsent responses over all protocols, so that clients cannot exhaust it
- * by sending requests without reading.
+ * by sending requests without reading. A list or scan is also charged for its current page, which is
+ * several times the size of its unsent message.
  *
  * A large response is admitted only if eight times its size is free. Large responses are therefore
  * rejected well before the quota runs out, and small ones are unaffected. Network switches share
@@ -118,6 +132,21 @@ export class ResponseQuota {
     this.#scheduleStallCheck();
   }
 
+  /**
+   * Charges the page that a stream retains, in place of its previous page. A shared page counts once.
+   *
+   * @throws QuorateError OVERLOADED, only for a stream's first page.
+   */
+  retain(delivery: Delivery, page: Retained): void {
+    if (delivery.isOver) return;
+    if (delivery.retained === undefined && page.holders === 0) {
+      this.requireCapacityFor(Math.min(page.bytes, admittedPageBytesMax));
+    }
+    this.#releasePage(delivery);
+    delivery.retained = page;
+    if (page.holders++ === 0) this.#bytes += page.bytes;
+  }
+
   /** Releases bytes that were sent and records the progress. */
   taken(delivery: Delivery, bytes: number): void {
     const left = delivery.bytes - callBytes - bytes;
@@ -128,7 +157,14 @@ export class ResponseQuota {
   /** Releases everything after the call has completed or the client has disconnected. */
   close(delivery: Delivery): void {
     this.#remove(delivery);
+    this.#releasePage(delivery);
     delivery.isOver = true;
+  }
+
+  #releasePage(delivery: Delivery): void {
+    const { retained } = delivery;
+    delivery.retained = undefined;
+    if (retained !== undefined && --retained.holders === 0) this.#bytes -= retained.bytes;
   }
 
   #reject(): QuorateError {
@@ -167,6 +203,7 @@ export class ResponseQuota {
   /** Cuts off the longest-stalled call if it has stalled for at least `stallMsMin`. */
   #evictOldest(): boolean {
     const { after: oldest } = this.#sentinel;
+    if (oldest === this.#sentinel) return false;
     if (this.#clock.monotonicMs() - oldest.sinceMs < stallMsMin) return false;
     this.close(oldest);
     this.#cutOff([oldest.client]);
@@ -179,18 +216,23 @@ export class ResponseQuota {
     let stalledBytes = 0;
     for (let each = this.#sentinel.after; each !== this.#sentinel; each = each.after) {
       if (each.sinceMs > untilMs) break;
-      stalledBytes += each.bytes;
+      stalledBytes += shareOf(each);
     }
     const clients: Client[] = [];
     while (stalledBytes > this.#bytesMax * stalledShareMax) {
       const { after: oldest } = this.#sentinel;
-      stalledBytes -= oldest.bytes;
+      stalledBytes -= shareOf(oldest);
       clients.push(oldest.client);
       // Release the quota now: a connection that is already gone reports no further close.
       this.close(oldest);
     }
     if (clients.length > 0) this.#cutOff(clients);
   }
+}
+
+/** A call's unsent responses and its share of the page that it retains. */
+function shareOf({ bytes, retained }: Delivery): number {
+  return bytes + (retained === undefined ? 0 : retained.bytes / retained.holders);
 }
 
 const exhaustedMessage =

@@ -5,6 +5,7 @@ import {
   type Client,
   Delivery,
   ResponseQuota,
+  Retained,
 } from '../../../../src/server/api/request/response-quota.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
@@ -95,6 +96,31 @@ describe('the response quota', () => {
     for (const name of ['first', 'second', 'third']) add(name, 16 * mebibyte);
     await time.advance(2_100);
     assert.deepEqual(cut, [['first'], ['second']]);
+  });
+
+  it('charges a shared page once, until its last stream moves on', () => {
+    const { responseQuota } = open();
+    const [first, second] = [new Delivery(clientAt('a')), new Delivery(clientAt('b'))];
+    const page = new Retained(mebibyte);
+    for (const delivery of [first, second]) responseQuota.retain(delivery, page);
+    assert.equal(responseQuota.bytes, mebibyte);
+    responseQuota.retain(first, new Retained(100));
+    assert.equal(responseQuota.bytes, mebibyte + 100);
+    responseQuota.close(second);
+    responseQuota.retain(second, page);
+    assert.equal(responseQuota.bytes, 100);
+  });
+
+  it('admits a first page of any size, and never refuses a later page', async () => {
+    const { responseQuota, time, cut, add } = open();
+    const running = new Delivery(clientAt('running'));
+    responseQuota.retain(running, new Retained(30 * mebibyte));
+    const page = new Retained(40 * mebibyte);
+    assert.ok(isRefused(() => responseQuota.retain(new Delivery(clientAt('new')), page)));
+    responseQuota.retain(running, page);
+    add('stalled', 1);
+    await time.advance(60_000);
+    assert.deepEqual(cut, [['stalled']], 'a stream that has no unread message is not stalled');
   });
 
   it('holds nothing for sent responses or disconnected clients', () => {

@@ -10,7 +10,7 @@ import { handlerTimeoutMs, streamTimeoutMs, toHandlerError } from '../../request
 import type { ClientPacer } from '../../request/client-pacer.ts';
 import { peerOf } from '../../request/peer-of.ts';
 import type { RequestQuota } from '../../request/request-quota.ts';
-import type { ResponseQuota } from '../../request/response-quota.ts';
+import type { Delivery, ResponseQuota, Retained } from '../../request/response-quota.ts';
 import { Bodies, decompressBody } from './bodies.ts';
 import { Deliveries } from './deliveries.ts';
 import { errorResponse, refusal } from './errors.ts';
@@ -63,7 +63,12 @@ export function httpHandler(components: HttpComponents): HttpHandler {
     line
       .enter(response)
       .then(() =>
-        dispatch({ clock, hosts, guard, bodies, table, pacer, responseQuota }, request, response),
+        dispatch(
+          { clock, hosts, guard, bodies, table, pacer, responseQuota },
+          request,
+          response,
+          delivery,
+        ),
       )
       .catch((thrown: unknown) => errorResponse(toHandlerError(thrown, logger)))
       .then((result) => result && sendResponse(request, response, result, responseQuota, delivery))
@@ -89,6 +94,7 @@ async function dispatch(
   { clock, hosts, guard, bodies, table, pacer, responseQuota }: DispatchComponents,
   request: IncomingMessage,
   response: ServerResponse,
+  delivery: Delivery,
 ): Promise<HttpResponse | undefined> {
   const { method = '', headers } = request;
   const { host, path, search } = targetOf(request);
@@ -136,6 +142,7 @@ async function dispatch(
     context,
     user,
     onDeadline,
+    retain: (page: Retained) => responseQuota.retain(delivery, page),
   };
   const result = await route.handle(routeRequest);
   if (result.body instanceof Uint8Array) responseQuota.requireCapacityFor(result.body.length);

@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { CallContext } from '../../../../model/request.ts';
+import type { StreamContext } from '../../request/engine.ts';
 import type { Schema } from './contract-schemas.ts';
 import type { Query } from './query.ts';
 
@@ -40,7 +41,7 @@ export type PostType =
   | 'application/connect+json'
   | 'application/connect+proto';
 
-export interface HttpRequest {
+export interface HttpRequest extends Pick<StreamContext, 'retain'> {
   /** The value of the path parameter, still percent-encoded. */
   readonly rest: string;
   readonly query: Query;

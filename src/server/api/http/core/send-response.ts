@@ -55,6 +55,8 @@ async function sendStream(
     if (isClosed(response, delivery)) return;
     responseQuota.taken(delivery, chunk.length);
   }
+  // The client may never read the end of the stream, but the last page is no longer retained.
+  responseQuota.close(delivery);
   response.end();
 }
 

@@ -87,7 +87,7 @@ function checkVersion(version: string | string[] | undefined): void {
 /** Yields an envelope per response, then the end-of-stream envelope. */
 async function* envelopes(
   method: Extract<ContractMethod, { isStream: true }>,
-  { body, headers, context, onDeadline }: HttpRequest,
+  { body, headers, context, onDeadline, retain }: HttpRequest,
   isJson: boolean,
   logger: Logger,
 ): AsyncIterable<Uint8Array> {
@@ -102,7 +102,7 @@ async function* envelopes(
   try {
     const request = method.decode(await messageIn(body, headers, requestBytesMax), isJson);
     signal.throwIfAborted();
-    for await (const response of method.handle(request, { ...context, onCancel })) {
+    for await (const response of method.handle(request, { ...context, onCancel, retain })) {
       signal.throwIfAborted();
       yield envelope(method.encode(response, isJson));
     }
