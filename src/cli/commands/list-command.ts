@@ -2,6 +2,7 @@ import { ListCall } from '../../client/keys/list-call.ts';
 import { listRequest } from '../../client/keys/range-requests.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
 import { toListedResult } from '../../client/transport/responses.ts';
+import { resumeStream } from '../../client/transport/resume-stream.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
@@ -14,6 +15,7 @@ import {
   warnOfWildcard,
 } from '../framework/flags.ts';
 import { entryLineOf } from '../framework/key-value-output.ts';
+import { paced } from '../framework/paced.ts';
 import { warnTo } from '../framework/session.ts';
 import { scanKeys } from './key-scan.ts';
 
@@ -64,5 +66,7 @@ async function* linesOf(
   call: ListCall<string>,
   interruption: AbortSignal,
 ): AsyncIterable<string> {
-  for await (const part of call.ask(client, interruption)) yield* call.take(part);
+  // A node may cut off a list whose reader has paused.
+  const parts = resumeStream(() => call.ask(client, interruption));
+  for await (const part of paced(parts)) yield* call.take(part);
 }

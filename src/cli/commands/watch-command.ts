@@ -17,6 +17,7 @@ import {
   warnOfWildcard,
 } from '../framework/flags.ts';
 import { entryLineOf } from '../framework/key-value-output.ts';
+import { paced } from '../framework/paced.ts';
 import { type Session, warnTo } from '../framework/session.ts';
 
 const retryMs = 1_000;
@@ -55,7 +56,7 @@ export const watchCommand = defineCommand({
     });
     /** Prints one node's events until its stream closes or the limit is reached. */
     const printEvents = async (client: NodeClient) => {
-      for await (const response of call.ask(client, signal)) {
+      for await (const response of paced(call.ask(client, signal))) {
         for (const event of call.take(response)) {
           if (typeof event !== 'string') printMarker(session, output, event);
           else {
