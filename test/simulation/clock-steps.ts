@@ -40,8 +40,13 @@ export async function probeClockSteps(
   const steps = 1 + random.below(3);
   const idleStep = random.below(steps);
   let leadMsMax = 0;
+  let idleExpireTimeMs = 0;
   for (let step = 0; step < steps; step++) {
-    if (step === idleStep) await expect('take a lease', () => takeIdle('first'));
+    if (step === idleStep) {
+      // Retries delay the expiry by a minute at most, and no sum of steps brings it that near the check.
+      idleExpireTimeMs = realtimeStartMs + time.nowMs + time.wallOffsetMs + idleLeaseMs;
+      await expect('take a lease', () => takeIdle('first'));
+    }
     await time.advance(random.below(3_000));
     const share = random.pick([0, 0.5, 1]);
     const restarted = nodes.filter(() => random.fraction() < share);
@@ -65,7 +70,7 @@ export async function probeClockSteps(
   await expect('a lease stays held', async () => {
     const { applied, current } = await takeIdle('second');
     // A lease that was taken while the clocks were behind has now expired, and reads as absent.
-    const isExpired = (current?.expireTimeMs ?? Infinity) <= realtimeStartMs + time.nowMs;
+    const isExpired = idleExpireTimeMs <= realtimeStartMs + time.nowMs;
     assert.deepEqual(
       [applied, current?.value],
       [false, isExpired ? undefined : 'first'.repeat(20)],
