@@ -51,8 +51,9 @@ export class ApiServer {
       this.#listener.cutOff(peers);
       this.#workers?.cutOff(peers);
     };
+    const responseBytesMax = memoryBudget(responseQuotaBytesMax, given.memoryBytes);
     const responseQuota = new ResponseQuota(clock, {
-      bytesMax: memoryBudget(responseQuotaBytesMax, given.memoryBytes),
+      bytesMax: responseBytesMax,
       cutOff: (clients) => cutOff({ clock, logger, disconnect }, clients),
     });
     const audit = new Audit({ clock, logger });
@@ -80,7 +81,15 @@ export class ApiServer {
     const { server, direct, callStreams } = this.#grpc;
     const onTunnel: WorkerPoolComponents['onTunnel'] = (socket, client) =>
       this.#listener.acceptTunnel(socket, client);
-    const parts = { clock, logger, random, tls, methods: direct.methods, onTunnel };
+    const parts = {
+      clock,
+      logger,
+      random,
+      tls,
+      methods: direct.methods,
+      onTunnel,
+      responseBytesMax,
+    };
     const workers = processes === 0 ? undefined : new WorkerPool(parts, processes);
     this.#workers = workers;
     const requestQuota = new RequestQuota();

@@ -10,7 +10,9 @@ import { openFilesMax } from '../process/open-files.ts';
 import { ClientListener } from './client-listener.ts';
 import { createServer } from './grpc/create-server.ts';
 import { DirectCalls } from './grpc/direct-calls.ts';
+import { cutOff } from './request/cut-off.ts';
 import { peerOf } from './request/peer-of.ts';
+import { ResponseQuota } from './request/response-quota.ts';
 import { EngineCalls } from './workers/engine-calls.ts';
 import { FrameSocket, frameKinds } from './workers/frame-socket.ts';
 import { Tunnels } from './workers/tunnels.ts';
@@ -57,12 +59,20 @@ process.on('disconnect', end);
 engine.on('error', end).on('close', end);
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => undefined);
 
-function begin({ paths, tunnel, tls }: WorkerStartup): ClientListener {
+function begin({ paths, tunnel, tls, responseBytesMax }: WorkerStartup): ClientListener {
   if (tls !== undefined) identity.current = decodeIdentity(tls.pem);
-  const tunnels = new Tunnels(
-    tunnel,
-    (peer) => ({ connection: connectionIds.get(peer) ?? -1, proof: listener?.proofOf(peer) }),
-    (peer) => sockets.get(connectionIds.get(peer) ?? -1)?.destroy(),
+  const disconnect = (peers: ReadonlySet<string>) => {
+    for (const peer of peers) sockets.get(connectionIds.get(peer) ?? -1)?.destroy();
+  };
+  const responseQuota = new ResponseQuota(clock, {
+    bytesMax: responseBytesMax,
+    cutOff: (clients) => cutOff({ clock, logger, disconnect }, clients),
+  });
+  const clientOf = (peer: string) => {
+    return { connection: connectionIds.get(peer) ?? -1, proof: listener?.proofOf(peer) };
+  };
+  const tunnels = new Tunnels(tunnel, clientOf, responseQuota, (peer) =>
+    disconnect(new Set([peer])),
   );
   const opened = new ClientListener({
     ...{ clock, logger, server: createServer({}), tunnels, onRequest: () => undefined },

@@ -17,6 +17,7 @@ import { GrpcServer } from '../../../src/server/api/grpc/grpc-server.ts';
 import { ClientPacer } from '../../../src/server/api/request/client-pacer.ts';
 import { envelope } from '../../../src/server/api/request/envelopes.ts';
 import { RequestQuota, type Upload } from '../../../src/server/api/request/request-quota.ts';
+import { ResponseQuota } from '../../../src/server/api/request/response-quota.ts';
 import { TunnelPort } from '../../../src/server/api/workers/tunnel-port.ts';
 import { Tunnels } from '../../../src/server/api/workers/tunnels.ts';
 import { HttpTestServer } from '../../support/http-test-server.ts';
@@ -57,14 +58,9 @@ async function setUp(context: TestContext, hasWorker: boolean) {
   const tunnelPort = new TunnelPort({ clock, random: new SystemRandom() }, (socket, { protocol }) =>
     main.acceptTunnel(socket, { protocol, peer: '127.0.0.1:1', proof: undefined }),
   );
-  const tunnels = new Tunnels(
-    await tunnelPort.listen(),
-    () => ({
-      connection: 1,
-      proof: undefined,
-    }),
-    () => undefined,
-  );
+  const clientOf = () => ({ connection: 1, proof: undefined });
+  const workerQuota = new ResponseQuota(clock, { cutOff: () => assert.fail('no call stalls') });
+  const tunnels = new Tunnels(await tunnelPort.listen(), clientOf, workerQuota, () => undefined);
   const worker = new ClientListener({ ...shared, server: createServer({}), tunnels });
   const mainPort = await main.listen('127.0.0.1', 0, '');
   const port = hasWorker ? await worker.listen('127.0.0.1', 0, '') : mainPort;

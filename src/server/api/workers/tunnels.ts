@@ -10,7 +10,11 @@ import {
 import { connect, type Socket } from 'node:net';
 import { streamsPerConnectionMax } from '../../../base/limits.ts';
 import { peerOf } from '../request/peer-of.ts';
+import { Delivery, type ResponseQuota } from '../request/response-quota.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
+
+/** What a paused relay buffers: the tunnel's flow control window and the client's write buffer. */
+const pausedBytesMax = (64 + 16) * 1024;
 
 /**
  * Proxies to the engine the traffic that a worker does not handle itself. Each client connection
@@ -19,14 +23,21 @@ import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 export class Tunnels {
   readonly #address: TunnelAddress;
   readonly #clientOf: ClientOf;
+  readonly #responseQuota: ResponseQuota;
   readonly #disconnect: (peer: string) => void;
   readonly #sessions = new WeakMap<Http2Session, Http2Tunnel>();
 
   /** @param disconnect closes the socket of the client with the given `address:port`. */
-  constructor(address: TunnelAddress, clientOf: ClientOf, disconnect: (peer: string) => void) {
+  constructor(
+    address: TunnelAddress,
+    clientOf: ClientOf,
+    responseQuota: ResponseQuota,
+    disconnect: (peer: string) => void,
+  ) {
     this.#address = address;
     this.#clientOf = clientOf;
     this.#disconnect = disconnect;
+    this.#responseQuota = responseQuota;
   }
 
   /** Proxies a whole HTTP/1.1 connection. */
@@ -58,10 +69,21 @@ export class Tunnels {
       // `upstream.close()` would send END_STREAM before the reset and so complete a partial body.
       stream.on('close', () => upstream.destroyed || cancellation.abort());
       relay(stream, upstream);
+      this.#chargeUnread(peerOf(session.socket), stream, upstream);
     } catch {
       // The engine is stopping, or Node's HTTP/2 client rejects these headers.
       stream.close(constants.NGHTTP2_REFUSED_STREAM);
     }
+  }
+
+  /** The engine considers a response sent once the tunnel has taken it, and may have ended the call. */
+  #chargeUnread(peer: string, stream: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
+    const quota = this.#responseQuota;
+    const delivery = new Delivery({ getPeer: () => peer, http2Stream: stream });
+    upstream.on('pause', () => quota.add(delivery, pausedBytesMax));
+    stream.on('drain', () => quota.taken(delivery, pausedBytesMax));
+    upstream.on('end', () => quota.add(delivery, stream.writableLength));
+    stream.on('close', () => quota.close(delivery));
   }
 
   #tunnelFor(session: Http2Session): Http2Tunnel {

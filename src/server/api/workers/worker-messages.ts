@@ -37,6 +37,8 @@ export interface WorkerStartup {
   /** Paths of the unary methods to forward. */
   readonly paths: readonly string[];
   readonly tunnel: TunnelAddress;
+  /** The worker's quota for relayed responses that clients have not read. */
+  readonly responseBytesMax: number;
   /** `pem` holds the certificate, key and CA. `undefined` disables TLS. */
   readonly tls: { readonly pem: string; readonly isRequired: boolean } | undefined;
 }

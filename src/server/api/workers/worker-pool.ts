@@ -12,6 +12,8 @@ import { WorkerProcess, type WorkerProcessComponents } from './worker-process.ts
 /** Dependencies of the worker pool. */
 export interface WorkerPoolComponents extends Omit<WorkerProcessComponents, 'proofs'> {
   readonly random: Random;
+  /** The quota for unread responses in workers, divided equally among them. */
+  readonly responseBytesMax: number;
   readonly tls: PortTls | undefined;
   /** Serves a tunnel opened by a worker. */
   readonly onTunnel: (socket: Socket, client: TunnelClient) => void;
@@ -120,6 +122,7 @@ export class WorkerPool {
     const startup = {
       paths: [...methods.keys()],
       tunnel,
+      responseBytesMax: this.#components.responseBytesMax / this.#count,
       tls: tls && { pem, isRequired: tls.isRequired },
     };
     const components = { ...this.#components, proofs: this.#proofs };

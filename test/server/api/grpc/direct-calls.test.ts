@@ -100,7 +100,10 @@ describe('a call on the unary fast path', () => {
       if (index === 2) {
         const parts = { clock, logger: silentLogger, random: new SystemRandom(), tls: undefined };
         const onTunnel = listener.acceptTunnel.bind(listener);
-        workers = new WorkerPool({ ...parts, methods: direct.methods, onTunnel }, 1);
+        workers = new WorkerPool(
+          { ...parts, methods: direct.methods, onTunnel, responseBytesMax: 1e8 },
+          1,
+        );
         await workers.start();
       }
       listeners.push(listener);

@@ -2,16 +2,24 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
+import { buffer } from 'node:stream/consumers';
 import { it, type TestContext } from 'node:test';
 import { credentials, status } from '@grpc/grpc-js';
 import { AcquireRequest, LockServiceClient } from '../../../../generated/quorate/v1/lock.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../../src/runtime/system-random.ts';
+import { type Client, ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
 import { TunnelPort } from '../../../../src/server/api/workers/tunnel-port.ts';
 import { Tunnels } from '../../../../src/server/api/workers/tunnels.ts';
+import { until } from '../../../support/processes.ts';
+import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
 
-/** A client, and a worker that tunnels its streams to an engine. */
+/** A worker with a response quota of 1 MiB, which tunnels its streams to an engine. */
 async function start(context: TestContext) {
+  const time = new SimulatedTime();
+  const cut: Client[] = [];
+  const cutOff = (clients: readonly Client[]) => cut.push(...clients);
+  const quota = new ResponseQuota(new SimulatedHost(time), { bytesMax: 1024 * 1024, cutOff });
   const engine = createServer();
   const sockets: { tunnel?: Socket; client?: Socket } = {};
   const components = { clock: new SystemClock(), random: new SystemRandom() };
@@ -24,6 +32,7 @@ async function start(context: TestContext) {
   const tunnels = new Tunnels(
     await port.listen(),
     () => ({ connection: 1, proof: undefined }),
+    quota,
     () => sockets.client?.destroy(),
   );
   const worker = createServer().on('stream', (stream, headers) =>
@@ -37,6 +46,9 @@ async function start(context: TestContext) {
     for (const server of [worker, engine, port]) server.close();
   });
   return {
+    time,
+    cut,
+    quota,
     engine,
     worker,
     sockets,
@@ -55,6 +67,29 @@ for (const end of ['destroy', 'resetAndDestroy'] as const) {
     sockets.tunnel?.[end]();
     const [{ code, details }] = await failed;
     assert.equal(code, status.UNAVAILABLE, details);
+  });
+}
+
+for (const bodyBytes of [15_000, 60_000]) {
+  it(`a worker bounds unread responses of ${bodyBytes} bytes that the engine has sent`, async (context) => {
+    const { time, cut, quota, engine, address } = await start(context);
+    const client = connect(`http://${address}`);
+    context.after(() => settlePromises().then(() => client.destroy()));
+    await new Promise((resolve) => client.settings({ initialWindowSize: 0 }, resolve));
+    let sent = 0;
+    engine.on('stream', (stream) => {
+      stream.respond();
+      stream.on('close', () => sent++).end(Buffer.alloc(bodyBytes));
+    });
+    const responses = Array.from({ length: 40 }, () => client.request({ ':path': '/' }));
+    await until('all are charged', () => sent === 40 && quota.bytes >= 40 * bodyBytes);
+    await time.advance(60_000);
+    const heldBytes = (40 - cut.length) * bodyBytes;
+    assert.ok(heldBytes > 256 * 1024 && heldBytes <= 512 * 1024, `${cut.length} were cut off`);
+    client.settings({ initialWindowSize: 65_535 });
+    for (const body of await Promise.all(responses.map(buffer)))
+      assert.equal(body.length, bodyBytes);
+    await until('the quota is released', () => quota.bytes === 0);
   });
 }
 

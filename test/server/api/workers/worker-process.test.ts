@@ -29,7 +29,7 @@ it('a client that reuses a port does not inherit the previous identity', async (
   const tunnel = { port, secret: '' };
   const worker = new WorkerProcess(
     components,
-    { paths: [], tunnel, tls: undefined },
+    { paths: [], tunnel, tls: undefined, responseBytesMax: 1e8 },
     () => undefined,
   );
   after(() => {
