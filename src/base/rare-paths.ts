@@ -13,6 +13,7 @@ export const rarePaths = [
   'cas: local replica refuses a cached ballot',
   'cas: lagging replica withholds its promise',
   'cas: decisive request repeats an accept',
+  'cas: repairs a replica to resolve an attempt',
   'cas: lease outlasts its expiry time',
   'expire: key changes between read and write',
   'founding: baseline follows a rollback',

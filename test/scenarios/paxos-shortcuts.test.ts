@@ -101,6 +101,35 @@ describe('a coordinator that guesses from its own replica', () => {
     }
   });
 
+  it('applies a write that it has proposed on a record replaced at the only other live replica', async () => {
+    const { cluster, time, clientAt } = await start();
+    const [client, writer] = [await clientAt('replica0'), await clientAt('replica2')];
+    await time.settle(Promise.all([client.increment('a'), client.increment('b')]));
+    await time.advance(100);
+    cluster.network.cut('replica2', 'replica0');
+    await time.settle(Promise.all([writer.put('a', '5'), writer.put('b', '5')]));
+    cluster.kill('replica2');
+    await time.advance(10);
+    cluster.network.heal();
+    await time.advance(5_000);
+    const startMs = time.nowMs;
+    assert.equal((await time.settle(client.increment('a'))).value, 6);
+    assert.ok(await time.settle(client.expire('b', 60_000)));
+    assert.ok(time.nowMs - startMs < 300, 'no call needed a retry by the client');
+    assert.equal(await time.settle(client.get('b')), '5');
+  });
+
+  it('does not wait for a slow third replica because its own lags', async () => {
+    const { cluster, time, clientAt, other } = await start();
+    await time.settle(other.put('a', 'old', { consistency: 'ALL' }));
+    let ifVersion = '';
+    await missing(cluster, async () => ({ version: ifVersion } = await other.put('a', 'new')));
+    cluster.network.delayMs = (...ends) => (ends.includes('replica2') ? 700 : 1);
+    await time.advance(10_000);
+    const client = await clientAt('replica0');
+    assert.ok((await time.settle(client.put('a', 'next', { ifVersion, timeoutMs: 300 }))).applied);
+  });
+
   it('neither renews nor releases a lock whose next holder it has missed', async () => {
     const { cluster, time, locksAt } = await start();
     const acquire = (name: string) => locksAt('replica1').acquire({ name });

@@ -143,6 +143,9 @@ export class ConditionalCore {
         return undefined;
       case 'again':
         return backoff;
+      case 'behind':
+        reached('cas: repairs a replica to resolve an attempt');
+        return { kind: 'repair' };
       case 'unpromised':
         // The condition failed at some replicas, but they may be stale.
         if (this.#outcomeOn(step.base).kind === 'unmet') return { kind: 'read', unmet: step.base };

@@ -1,5 +1,7 @@
 import { assert } from '../../../base/assert.ts';
+import type { QuorateError } from '../../../base/quorate-error.ts';
 import { reached } from '../../../base/rare-paths.ts';
+import type { ReadRequest, ReadResult } from '../../../model/request.ts';
 import type { Version } from '../../../model/version.ts';
 import { abridged } from '../../../model/versioned-value.ts';
 import { Proposer } from '../../paxos/proposer.ts';
@@ -105,6 +107,8 @@ export class ConditionalOperation {
         return this.#commit(phase);
       case 'read':
         return this.#read(phase);
+      case 'repair':
+        return this.#repair();
       case 'backoff':
         return phase.cause === 'lease' ? this.#awaitLease() : this.#retry();
       case 'done':
@@ -155,8 +159,10 @@ export class ConditionalOperation {
       },
       () => {
         const next = this.#core.afterPrepare(replies);
-        if (next === undefined) this.#awaitReplies(replies.proposer);
-        else this.#enter(next);
+        if (next !== undefined) this.#enter(next);
+        else if (!replies.hasIgnored) this.#awaitReplies(replies.proposer);
+        // The missing promise may be slow, whereas the lagging replica will give one when forced.
+        else this.#acceptors.wakeIn(this.#context.hedgingDelay.ms, () => this.#prepare());
       },
     );
   }
@@ -252,25 +258,39 @@ export class ConditionalOperation {
   }
 
   #read(phase: ReadPhase): void {
-    const prepare = this.#round?.prepare;
-    assert(prepare !== undefined, 'a read follows a prepare');
-    const isOpen = this.#acceptors.begin();
-    const { key, level } = this.#plan;
-    const read = new ReadOperation(
-      this.#context,
-      { key, level, isExplained: this.#request.isExplained, timeoutMs: this.#acceptors.leftMs },
-      this.#plan,
-      (result) => {
-        if (isOpen()) this.#enter(this.#core.afterRead(phase, result));
-      },
+    this.#resumeRead(
+      { isExplained: this.#request.isExplained },
+      (result) => this.#enter(this.#core.afterRead(phase, result)),
       ({ code, details, message }) => {
-        if (!isOpen()) return;
         if (code === 'REPLICA_FAILURE') return this.#retry();
         const writeCode = code === 'READ_TIMEOUT' ? 'WRITE_TIMEOUT' : code;
         this.#enter({ kind: 'failed', code: writeCode, details, message });
       },
     );
-    read.resume(prepare.replies.readReplies(), prepare.sentAtMs);
+  }
+
+  #repair(): void {
+    const retry = () => this.#retry();
+    this.#resumeRead({ isExplained: false, isRaw: true }, retry, retry);
+  }
+
+  /** Completes a read from the prepare replies. It writes the newest record back if necessary. */
+  #resumeRead(
+    options: Pick<ReadRequest, 'isExplained' | 'isRaw'>,
+    onResult: (result: ReadResult) => void,
+    onError: (error: QuorateError) => void,
+  ): void {
+    const prepare = this.#round?.prepare;
+    assert(prepare !== undefined, 'a read follows a prepare');
+    const isOpen = this.#acceptors.begin();
+    const { key, level } = this.#plan;
+    new ReadOperation(
+      this.#context,
+      { key, level, timeoutMs: this.#acceptors.leftMs, ...options },
+      this.#plan,
+      (result) => isOpen() && onResult(result),
+      (error) => isOpen() && onError(error),
+    ).resume(prepare.replies.readReplies(), prepare.sentAtMs);
   }
 
   /** Waits for more replies, but only briefly once an acceptor has refused. */

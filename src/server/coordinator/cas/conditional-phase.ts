@@ -2,10 +2,9 @@
  * The phases of a conditional write. ConditionalCore selects the next one, and ConditionalOperation
  * performs it.
  *
- *     prepare ──► accept ──► commit ──► done
- *        │ ▲         │          │
- *        │ └─ backoff ◄─────────┘
- *        └──► read ──► done
+ *     prepare, accept, commit, done    the condition holds; a cached ballot skips the prepare
+ *     prepare, read, done              the condition fails, or an earlier attempt was applied
+ *     ..., backoff, prepare, ...       a ballot fails
  */
 import type { QuorateErrorCode, QuorateErrorDetails } from '../../../base/quorate-error.ts';
 import type { ConditionalResult } from '../../../model/request.ts';
@@ -46,6 +45,11 @@ export type ReadPhase =
   /** The condition failed on this base, which only a minority may have stored. */
   | { readonly kind: 'read'; readonly unmet: Base };
 
+/** A read brings lagging replicas up to date, so that the next prepare can resolve an earlier attempt. */
+interface RepairPhase {
+  readonly kind: 'repair';
+}
+
 /** Waits before the next prepare: after a failed ballot, or for the timer of an expired lease. */
 interface BackoffPhase {
   readonly kind: 'backoff';
@@ -69,6 +73,7 @@ export type Phase =
   | AcceptPhase
   | CommitPhase
   | ReadPhase
+  | RepairPhase
   | BackoffPhase
   | DonePhase
   | FailedPhase;

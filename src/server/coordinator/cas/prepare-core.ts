@@ -16,6 +16,8 @@ export type PrepareStep =
   | { readonly kind: 'wait' }
   /** This ballot cannot decide the write; retry with a new one. */
   | { readonly kind: 'again' }
+  /** Some replicas lack the record or GC threshold that has passed the earlier attempt. */
+  | { readonly kind: 'behind' }
   /** Some replicas withheld their promise because the condition failed on their record. */
   | { readonly kind: 'unpromised'; readonly base: Base }
   /** This record may be chosen, so it must be completed first. */
@@ -67,6 +69,8 @@ export class PrepareCore {
   readonly #asked: readonly string[];
   #prepared: NodeMap<Prepared>;
   readonly #failed: NodeSet;
+  /** Whether {@link ignoreUnpromised} has discarded a reply. */
+  hasIgnored = false;
 
   /** @param asked the replicas that can take part. */
   constructor(plan: ReplicaPlan, asked: readonly string[], ballot: Version) {
@@ -103,6 +107,7 @@ export class PrepareCore {
       (this.#asked.includes(node) && !this.#failed.has(node));
     if (!isMet(this.#plan.quorums, mayPromise)) return false;
     reached('cas: lagging replica withholds its promise');
+    this.hasIgnored = true;
     const answers = this.answers();
     this.#prepared = new NodeMap(this.#plan.replicas);
     for (const [node, reply] of answers) {
@@ -181,9 +186,8 @@ export class PrepareCore {
     if (isChosen || answers.some(({ known }) => known === 'chosen')) return { kind: 'applied' };
     if (answers.some(({ known }) => known === 'other')) return undefined;
     if (this.#isExcluded(own, fate === 'lost')) return undefined;
-    // The newer record or GC threshold will soon reach the lagging replicas too.
-    const isBehind = answers.some(({ version }) => compareVersions(version, own) < 0);
-    if (isBehind || fate === 'open') return { kind: 'again' };
+    if (answers.some(({ version }) => compareVersions(version, own) < 0)) return { kind: 'behind' };
+    if (fate === 'open') return { kind: 'again' };
     if (answers.length === this.#plan.replicas.length) return { kind: 'forgotten' };
     // The replicas that have not replied may know the outcome.
     return answers.length + this.#failed.size === this.#asked.length

@@ -119,20 +119,20 @@ describe('PrepareCore', () => {
     const absent = (clock: bigint, known: AttemptKnowledge) =>
       holding(thresholdVersion(clock) ?? v1, { record: undefined, known });
 
-    it('retries until a GC threshold above the attempt has reached all replicas', () => {
+    it('repairs replicas that lack a GC threshold above the attempt', () => {
       const [before, after] = [next.clock - 1n, next.clock + 1n];
       core.add('a', absent(after, 'never'));
       core.add('b', absent(before, 'accepted'));
       core.add('c', absent(before, 'accepted'));
-      assert.equal(core.step(next).kind, 'again');
+      assert.equal(core.step(next).kind, 'behind');
       core.add('b', absent(after, 'never'));
       assert.equal(core.step(next).kind, 'judge');
     });
 
-    it('retries until a superseding version has reached all replicas', () => {
+    it('repairs replicas that lack a superseding version', () => {
       core.add('a', holding(v2, { known: 'never' }));
       core.add('b', holding(v1, { known: 'accepted' }));
-      assert.equal(core.step(next).kind, 'again');
+      assert.equal(core.step(next).kind, 'behind');
     });
 
     it('reevaluates if it was accepted only under lost ballots', () => {
