@@ -225,6 +225,31 @@ describe('a cluster that was restored from snapshots', () => {
     }
   });
 
+  it('protects its deletes although one snapshot was taken by a slow clock', async () => {
+    const cluster = await start(3, [1, 2]);
+    const exported = await exportOf(cluster, 'replica0');
+    await purge(cluster, Uint8Array.of(1));
+    await cluster.put('replica0', 3, 'new', 'ALL');
+    cluster.host('replica2').skewMs = -3_600_000;
+    const snapshots = await cluster.time.settle(takeSnapshots(cluster));
+    await keepOnly(cluster);
+    for (const node of cluster.names) cluster.restore(node, snapshots?.get(node));
+    await keepOnly(cluster, ...cluster.names);
+    const { entries } = await salvageFrom(cluster, ['replica0'], exported);
+    assert.deepEqual(valuesOf(entries), { 2: 'old', 3: 'new' });
+  });
+
+  it('estimates the time if an older release restored the snapshot', async () => {
+    const { cluster, older, early } = await backedUp();
+    cluster.restore('replica1', early?.get('replica1'));
+    await keepOnly(cluster, 'replica1');
+    Object.defineProperty(cluster.engine('replica1').parts.snapshotTime, 'ms', {
+      value: undefined,
+    });
+    const { entries } = await salvageFrom(cluster, ['replica1'], older);
+    assert.deepEqual(valuesOf(entries), { 2: 'old' });
+  });
+
   it('is salvaged from a rebuilt node without the keys deleted before the snapshots', async () => {
     const { cluster, older, newer, early } = await backedUp();
     await restoreAll(cluster, (node) => early?.get(node));

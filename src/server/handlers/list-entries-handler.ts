@@ -13,6 +13,7 @@ import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { withNumberKey } from '../../wire/key-proto.ts';
 import type { StreamContext } from '../api/request/engine.ts';
 import { Retained } from '../api/request/response-quota.ts';
+import type { LinkSet } from '../peers/link-set.ts';
 import type { Rebuild } from '../repair/rebuild.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
@@ -25,6 +26,7 @@ export interface ListEntriesComponents {
   readonly node: string;
   readonly bootstrap: Pick<Bootstrap, 'isBootstrapped'>;
   readonly gcThresholds: Pick<GcThresholdStore, 'gcThresholdOf'>;
+  readonly links: Pick<LinkSet, 'isJoined'>;
   readonly rebuild: Pick<Rebuild, 'status'> | undefined;
   readonly ring: RingView;
   readonly snapshotTime: Pick<SnapshotTime, 'ms'>;
@@ -44,6 +46,10 @@ export function* listEntries(
   let remaining = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
   let start: Uint8Array = request.pageToken;
   while (remaining > 0) {
+    // The scan may find a corrupt record, after which the storage no longer reports its newest clock.
+    const snapshotTimeMs =
+      components.snapshotTime.ms ??
+      (snapshotClusterId ? estimateSnapshotTimeMs(components) : undefined);
     const limit = Math.min(remaining, sliceEntriesMax);
     const slice = firstMessageOf(storage.range({ start, limit, bytesMax: sliceBytesMax }));
     // Each record is held twice: as it was read, and encoded.
@@ -53,10 +59,7 @@ export function* listEntries(
     const last = slice.at(-1);
     const next = last && firstKeyFrom(storage, keyAfter(last.key));
     const coverage = request.withCoverage
-      ? {
-          ...coverageOf(components, { start, end: next }),
-          ...snapshotOf(components, snapshotClusterId),
-        }
+      ? { ...coverageOf(components, { start, end: next }), snapshotClusterId, snapshotTimeMs }
       : undefined;
     yield withLazyEntries({ nextPageToken: Buffer.from(next ?? []), coverage }, () => {
       const entries = slice.map((keyed) => entryToWire(keyed, ring.current));
@@ -89,11 +92,17 @@ function coverageOf(
   };
 }
 
-function snapshotOf(
-  { ring, snapshotTime }: ListEntriesComponents,
-  snapshotClusterId: string | undefined,
-): Pick<EntryCoverage, 'snapshotClusterId' | 'snapshotTimeMs'> {
-  // Releases up to 0.3.0 recorded only the time of the restore, as the version baseline.
-  const restoredMs = snapshotClusterId && clockToMs(ring.current.versionBaseline);
-  return { snapshotClusterId, snapshotTimeMs: snapshotTime.ms ?? (restoredMs || undefined) };
+/**
+ * Releases up to 0.3.0 do not record the time of a snapshot. A node that they restored stores nothing until
+ * its cluster forms, which sets a new version baseline, so the newest record or that baseline bounds it.
+ */
+function estimateSnapshotTimeMs({
+  links,
+  ring,
+  storage,
+}: ListEntriesComponents): number | undefined {
+  const newest = storage.newestClock();
+  if (newest === undefined) return undefined;
+  const { versionBaseline } = ring.current;
+  return clockToMs(links.isJoined && versionBaseline < newest ? versionBaseline : newest);
 }

@@ -134,8 +134,7 @@ export async function restoreSnapshot(
   createJournal(files, directory, dataId);
   files.flushFolder(directory);
   const restored = { ...identity, dataId };
-  const marks = [RestoreMarker.change, SnapshotTime.change(snapshotMs)];
-  await writeIdentity(components, join(directory, dataFileName), restored, marks);
+  await writeIdentity(components, join(directory, dataFileName), restored, snapshotMs);
   reached('restore: snapshot is converted');
   return restored;
 }
@@ -158,7 +157,7 @@ async function writeIdentity(
   components: DiskComponents,
   path: string,
   identity: DirectoryIdentity,
-  otherChanges: readonly TableChange[] = [],
+  restoredSnapshotMs?: number,
 ): Promise<void> {
   const tables = components.files.openDatabase(components, path);
   const peers: Uint8Array[] = [];
@@ -176,7 +175,8 @@ async function writeIdentity(
       // GC thresholds from snapshots taken at different times would be inconsistent; see SnapshotTime.
       { table: 'meta', key: thresholdsKey, value: undefined },
       ...checkpointChanges(undefined),
-      ...otherChanges,
+      ...(identity.snapshotMs === undefined ? [RestoreMarker.change] : []),
+      SnapshotTime.reset(tables, restoredSnapshotMs),
       ...peers.map((key) => ({ table: 'meta', key, value: undefined }) as const),
     ]);
   } finally {

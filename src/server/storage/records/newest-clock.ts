@@ -49,4 +49,6 @@ export class NewestClock {
 }
 
 const markKey: Uint8Array = encodeText('newest clock');
-const aheadBy = clockAtMs(500);
+/** The most by which the stored mark exceeds the newest record. */
+export const markAheadMs = 500;
+const aheadBy = clockAtMs(markAheadMs);
