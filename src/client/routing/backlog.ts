@@ -74,7 +74,7 @@ export class Backlog {
   isTooLongFor(withinMs: number, pending: number): boolean {
     if (pending < pendingMin) return false;
     const latencyMs =
-      pending < manyPending
+      pending < manyPending && withinMs > shortTimeoutMsMax
         ? Math.min(this.#waitedMs, this.#fastestMs, this.#fastestBeforeMs)
         : this.#waitedMs;
     if (latencyMs - this.#latencyMsMin <= withinMs * saturationFraction) return false;
@@ -110,8 +110,9 @@ const waitFractionMax = 1 / 2;
 const saturationFraction = 1 / 4;
 /** With fewer outstanding calls, the estimate is too coarse to use. */
 const pendingMin = 16;
-/** From this many outstanding calls on, waiting for a whole slow sample would admit too many more. */
+/** With this many calls or so little time, waiting for a whole slow sample would admit too many more. */
 const manyPending = 512;
+const shortTimeoutMsMax = 1_000;
 /** Spans several response batches, which a busy node sends every 10 to 50 ms. */
 const sampleMsMin = 100;
 /** Keeps the sampling error near 25% for slow nodes. */
