@@ -138,14 +138,14 @@ describe('a conditional write', () => {
     assert.equal(await roundTrips(write), 2);
   });
 
-  it('trades one round trip for one flush when a replica coordinates it', async () => {
+  it('takes one round trip and one flush when a replica coordinates it', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, flushMs: () => 10 });
     cluster.network.delayMs = () => 100;
     const write = () => cluster.writeIf('replica0', key, add(1));
     await write();
     const startMs = cluster.time.nowMs;
     await write();
-    assert.equal(cluster.time.nowMs - startMs, 220);
+    assert.equal(cluster.time.nowMs - startMs, 210);
   });
 
   it('survives a crash of all replicas before the record is flushed', async () => {
@@ -223,7 +223,10 @@ describe('a conditional write', () => {
       Promise.allSettled(
         Array.from({ length: 5 }, (_, n) =>
           // Increments with a request id are not batched.
-          cluster.startWriteIf('replica0', key, add(1), { timeoutMs: 500, requestId: `r${n}` }),
+          cluster.startWriteIf('replica0', key, add(1), {
+            timeoutMs: n < 4 ? 500 : 150,
+            requestId: `r${n}`,
+          }),
         ),
       ),
     );

@@ -168,6 +168,8 @@ describe('a lease', () => {
   it('with a TTL of days follows the wall clock after an hour', async () => {
     const { time, take, setClocks } = await start();
     await take('lock:a', 48 * hourMs);
+    // The third replica receives the commit after the response.
+    await time.advance(10);
     time.skip(2 * hourMs, 4_000);
     await time.advance(4_000);
     assert.equal((await take('lock:a')).applied, false);

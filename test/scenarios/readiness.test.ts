@@ -73,7 +73,7 @@ describe('relative readiness', () => {
       const { names, network, time } = cluster;
       const unavailability = () =>
         cluster.engine('replica0').parts.healthMonitor.unavailability('QUORUM')?.code;
-      network.delayMs = (...ends) => (isSlow(ends) ? 400 : 1);
+      network.delayMs = (...ends) => (isSlow(ends) ? 600 : 1);
       await time.advance(5_000);
       assert.equal(unavailability(), undefined);
       const clients = await time.settle(
