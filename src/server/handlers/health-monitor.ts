@@ -35,7 +35,7 @@ const measureEveryMs = 5_000;
 const warnedLeadMsMin = 60_000;
 /** Paxos repair resolves fewer keys than this before the next heartbeat. */
 const reportedDoubtsMin = 64;
-/** A conditional write takes three round trips, so a longer one leaves it no time to spare. */
+/** A conditional write takes up to three round trips, so a longer one leaves it no time to spare. */
 const roundTripMsMax = timeoutMsDefault / 4;
 const readKinds: readonly RequestKind[] = ['get', 'list', 'watch'];
 const conditionalKinds: readonly RequestKind[] = ['cas', 'increment'];

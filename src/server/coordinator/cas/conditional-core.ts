@@ -16,6 +16,7 @@ import { OwnBallots } from './own-ballots.ts';
 import type { Base, PrepareCore } from './prepare-core.ts';
 import { endsSoon, isBlockedByLease, presumedRunning, writeTimeOf } from './takeover.ts';
 
+/** A request with the ID by which its record is recognized. */
 export type IdentifiedRequest = ConditionalRequest & { readonly requestId: string };
 
 /** The coordinator's clocks, as one conditional write sees them. */

@@ -6,10 +6,12 @@ import { everything } from '../../../model/key-range.ts';
 import { tokenCount } from '../../../model/partitioner.ts';
 import type { Ring } from '../../../model/ring.ts';
 import { TokenSet } from '../../../model/token-set.ts';
+import { clockToMs } from '../../../model/version.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
 import { drawId } from '../../../runtime/random.ts';
 import { lineageOf } from '../../protocol/cluster-lineage.ts';
 import { decodeHint, encodeHint } from '../records/hint-row.ts';
+import { markAheadMs, NewestClock } from '../records/newest-clock.ts';
 import { decodeRecord, encodeRecord } from '../records/record-format.ts';
 import { DiskStateFile, type StateFormat } from '../state/disk-state-file.ts';
 import { thresholdsKey } from '../state/gc-threshold-store.ts';
@@ -170,13 +172,15 @@ async function writeIdentity(
   try {
     // This scans every record, so it runs during the restore, when the node is not serving.
     if (identity.snapshotMs === undefined) resetPaxosState(tables);
+    const newestRecordMs = clockToMs(new NewestClock(tables).clock ?? 0n) - markAheadMs;
     tables.writeNow([
       ...metaChanges(metaKeys.identity, encodeIdentity(identity)),
       // GC thresholds from snapshots taken at different times would be inconsistent; see SnapshotTime.
       { table: 'meta', key: thresholdsKey, value: undefined },
       ...checkpointChanges(undefined),
       ...(identity.snapshotMs === undefined ? [RestoreMarker.change] : []),
-      SnapshotTime.reset(tables, restoredSnapshotMs),
+      // The node's wall clock may have been slow, but a snapshot is never older than its records.
+      SnapshotTime.change(restoredSnapshotMs && Math.max(restoredSnapshotMs, newestRecordMs)),
       ...peers.map((key) => ({ table: 'meta', key, value: undefined }) as const),
     ]);
   } finally {

@@ -1,6 +1,4 @@
 import { encodeText } from '../../../base/bytes.ts';
-import { clockToMs } from '../../../model/version.ts';
-import { markAheadMs, NewestClock } from '../records/newest-clock.ts';
 import type { TableChange, Tables } from '../tables/tables.ts';
 import { encodeTextRow, readTextRow } from './text-row.ts';
 
@@ -20,12 +18,10 @@ export class SnapshotTime {
   readonly #tables: Pick<Tables, 'get' | 'write'>;
   #ms: number | undefined;
 
-  /** The change that records the time of a restored snapshot, or removes that of an earlier restore. */
-  static reset(tables: Tables, snapshotMs: number | undefined): TableChange {
-    if (snapshotMs === undefined) return { table: 'meta', key: rowKey, value: undefined };
-    // The node's wall clock may have been slow, but a snapshot is never older than its records.
-    const newestMs = clockToMs(new NewestClock(tables).clock ?? 0n) - markAheadMs;
-    return encodeTextRow(rowKey, format, [Math.floor(Math.max(snapshotMs, newestMs))]);
+  /** The change that stores a time, or removes that of an earlier restore. */
+  static change(ms: number | undefined): TableChange {
+    if (ms === undefined) return { table: 'meta', key: rowKey, value: undefined };
+    return encodeTextRow(rowKey, format, [Math.floor(ms)]);
   }
 
   constructor(tables: Pick<Tables, 'get' | 'write'>) {
@@ -42,6 +38,6 @@ export class SnapshotTime {
   learn(ms: number): void {
     if (this.#ms !== undefined && this.#ms <= ms) return;
     this.#ms = ms;
-    this.#tables.write([encodeTextRow(rowKey, format, [ms])]).catch(() => undefined);
+    this.#tables.write([SnapshotTime.change(ms)]).catch(() => undefined);
   }
 }
