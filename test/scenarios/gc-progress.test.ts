@@ -45,6 +45,21 @@ describe('tombstone GC', () => {
     assert.equal(await cluster.get('replica3', 7, 'ALL'), undefined);
   });
 
+  it('does not block creates for a link that becomes slow during the copy step', async () => {
+    const { cluster, time, untilStored } = await start();
+    const { gcParticipant, gcThresholds } = cluster.engine('replica1').parts;
+    await cluster.delete('replica0', 7, 'ALL');
+    await time.until(() => gcParticipant.trackedBelow(7) > 0n, 40_000, 1);
+    await time.advance(20);
+    cluster.network.delayMs = (from, to) => ([from, to].includes('replica2') ? 600 : 1);
+    for (let step = 0; step < 200; step++) {
+      await time.advance(100);
+      assert.ok(!gcThresholds.isRoundPending(7), 'the round has closed');
+    }
+    cluster.network.delayMs = () => 1;
+    await untilStored(0);
+  });
+
   for (const older of ['replica1', 'replica3']) {
     it(`waits for every node while ${older} lacks the purge-aware change log`, async () => {
       const release = {

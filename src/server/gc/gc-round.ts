@@ -85,6 +85,7 @@ export class GcRound {
     if (!(await this.#open(before))) return 'blocked';
     if (!(await this.#copyAll())) return 'blocked';
     if (!(await this.#step('gc-settle'))) return 'blocked';
+    if (!this.#areLinksFast()) return 'blocked';
     const hasVote = this.#context.capabilities.allSupport('gc-consensus');
     this.#phase = 'closing';
     const isClosed = await this.#step(hasVote ? 'gc-prepare' : 'gc-close');
@@ -126,7 +127,7 @@ export class GcRound {
    * cost once the round has closed. Full disks relax the limits, because they need GC to recover.
    */
   async #open(before: GcThresholds): Promise<boolean> {
-    const { clock, logger, replicas: directory } = this.#context;
+    const { clock, replicas: directory } = this.#context;
     const replicas = this.#replicas;
     const open = { operation: 'gc-open', round: this.#id, thresholds: before.toBytes() } as const;
     const beganMs = clock.monotonicMs();
@@ -141,10 +142,24 @@ export class GcRound {
     const roundTripMs = Math.max(...replicas.map((node) => directory.distanceMs(node)));
     const isAnyFull = replicas.some((node) => !directory.takesWrites(node));
     const limitMs = isAnyFull ? stepMsMax : Math.min(roundTripMs + diskMsMax, stepMsMax);
-    if (tookMs <= limitMs || !hasWritableQuorum(directory, replicas)) return true;
+    return tookMs <= limitMs || !this.#postponeFor(slowest, tookMs);
+  }
+
+  /** Checks again before the round closes, because a link can become slow during the copy step. */
+  #areLinksFast(): boolean {
+    const roundTripMsOf = (node: string) => Math.round(this.#context.replicas.distanceMs(node));
+    const slow = this.#replicas.find((node) => roundTripMsOf(node) > stepMsMax);
+    return slow === undefined || !this.#postponeFor(slow, roundTripMsOf(slow));
+  }
+
+  /** @returns false if the round must continue, because full disks block writes anyway. */
+  #postponeFor(slowest: string, tookMs: number): boolean {
+    const { logger, replicas: directory } = this.#context;
+    const replicas = this.#replicas;
+    if (!hasWritableQuorum(directory, replicas)) return false;
     logger.warn('tombstone GC postponed: a replica is slow', { replicas: replicas.join(), tookMs });
     this.#problem = `the disk or link of ${slowest} is too slow for a round; reduce its load or give it a faster disk`;
-    return false;
+    return true;
   }
 
   /** Makes each replica stream the tokens from all others. @returns whether all succeeded. */
