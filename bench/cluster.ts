@@ -10,11 +10,13 @@ import { usageError } from '../src/cli/framework/exit-code.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { NodeClient } from '../src/client/transport/node-client.ts';
 import type { RepairMode } from '../src/model/choices.ts';
+import { peerPortOffset } from '../src/model/node-address.ts';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
 import type { Certificates } from './certificates.ts';
 import { parseVariant } from './flags.ts';
 import { freePorts, host } from './free-ports.ts';
 import { withWorkers } from './node-usage.ts';
+import type { PeerProxy } from './peer-proxy.ts';
 import type { RunScope } from './run-scope.ts';
 import { ServerProcess } from './server-process.ts';
 
@@ -35,6 +37,8 @@ interface NodeOptions {
   readonly flags?: string;
   /** Enables mutual TLS on both ports. */
   readonly certificates?: Certificates | undefined;
+  /** Carries the peer traffic of the initial nodes. A cluster with a proxy cannot restart nodes. */
+  readonly proxy?: PeerProxy | undefined;
   /** Receives each line that a node logs. By default, errors are printed. */
   readonly onLog?: (node: string, line: string) => void;
   /** Called when a node exits unexpectedly. By default, the exit is printed. */
@@ -79,13 +83,14 @@ export class Cluster {
   readonly #options: ClusterOptions;
 
   constructor(clock: Clock, options: ClusterOptions) {
-    const { folder, ports, mode } = options;
+    const { folder, ports, mode, proxy } = options;
     this.#clock = clock;
     this.#options = options;
     const lines = ports.map((port, index) => `n${index} ${host} ${port}\n`);
     writeFileSync(join(folder, replicasFile), lines.join(''));
-    this.addresses = ports.map((port) => `${host}:${port}`);
+    this.addresses = ports.map((port) => `${proxy?.nodeHost ?? host}:${port}`);
     const args = mode === undefined ? [replicasFile] : [replicasFile, mode];
+    if (proxy) args.push(`--host=${proxy.nodeHost}`);
     this.nodes = ports.map((port, index) => this.#createNode(index, port, args));
   }
 
@@ -102,7 +107,10 @@ export class Cluster {
   /** Starts the stopped nodes and waits until the cluster is ready. @throws QuorateError */
   async start(signal?: AbortSignal): Promise<void> {
     const stopped = this.nodes.filter(({ state }) => state === 'stopped');
-    await Promise.all(stopped.map((node) => node.start()));
+    const { proxy, ports } = this.#options;
+    // New nodes are not ready until they have reached their peers.
+    const forwarding = proxy?.forwardWhenListening(ports.map((port) => port + peerPortOffset));
+    await Promise.all([...stopped.map((node) => node.start()), forwarding]);
     await this.waitUntilReady(signal);
   }
 

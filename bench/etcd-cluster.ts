@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
 import type { Certificates } from './certificates.ts';
 import { freePorts, host } from './free-ports.ts';
+import type { PeerProxy } from './peer-proxy.ts';
 
 /** A local cluster of the `etcd` on `PATH`, with default settings. */
 export interface EtcdCluster {
@@ -16,6 +17,12 @@ export interface EtcdCluster {
   stop(): Promise<void>;
 }
 
+interface EtcdOptions {
+  readonly certificates?: Certificates | undefined;
+  /** Carries the peer traffic. */
+  readonly proxy?: PeerProxy | undefined;
+}
+
 const startMsMax = 15_000;
 const pollMs = 100;
 const quotaBytes = 8 * 2 ** 30;
@@ -25,9 +32,10 @@ export async function startEtcd(
   clock: Clock,
   folder: string,
   nodes: number,
-  certificates?: Certificates,
+  { certificates, proxy }: EtcdOptions,
 ): Promise<EtcdCluster | string> {
   const ports = await freePorts(3 * nodes);
+  await proxy?.forward(ports.slice(nodes, 2 * nodes));
   const urlOf = (index: number) => `${certificates ? 'https' : 'http'}://${host}:${ports[index]}`;
   const httpUrlOf = (index: number) =>
     certificates ? `http://${host}:${ports[2 * nodes + index]}` : urlOf(index);
@@ -37,6 +45,7 @@ export async function startEtcd(
   let failure: string | undefined;
   const exits = names.map((name, index) => {
     const args = argsOf(name, urlOf(index), urlOf(nodes + index), cluster, folder);
+    args.push(`--listen-peer-urls=${urlOf(nodes + index).replace(host, proxy?.nodeHost ?? host)}`);
     if (certificates) args.push(...tlsArgsOf(certificates, index, httpUrlOf(index)));
     const child = spawn('etcd', args, {
       stdio: 'ignore',
@@ -82,7 +91,6 @@ function argsOf(name: string, client: string, peer: string, cluster: string, fol
     `--data-dir=${join(folder, name)}`,
     `--listen-client-urls=${client}`,
     `--advertise-client-urls=${client}`,
-    `--listen-peer-urls=${peer}`,
     `--initial-advertise-peer-urls=${peer}`,
     `--initial-cluster=${cluster}`,
     `--quota-backend-bytes=${quotaBytes}`,

@@ -21,6 +21,8 @@ const help = `npm run bench:workloads -- [options]: compares Quorate with etcd o
   --callers N,N      concurrent callers; 1,16,256
   --workloads A,B    ${defaultWorkloadNames.join(', ')}; all of these. Also:
                      cas, cas-one-key: compare-and-set with retries (node client only)
+                     create: put if absent with a TTL, on new keys (grpc-go only)
+                     increment, increment-one-key: --keys counters or one counter (grpc-go only)
                      list, put-one-key, get-one-key: calls to a single node (grpc-go only)
                      lock, lock-any-node, lock-one-node: acquire and release one lock through a
                      fixed node per caller, random nodes or one shared node (grpc-go only)

@@ -10,8 +10,10 @@ const [name] = process.argv.splice(2, 1);
 const names = [
   'get-put',
   'backup',
+  'failover',
   'growth',
   'hot-key',
+  'latency',
   'limits',
   'locks',
   'transfer',

@@ -21,7 +21,7 @@ import { type Contender, fill, type Job, scatteredKeys, workloads } from './work
 
 const pageKeysMax = 1_000;
 /** Warm-up time as a multiple of `--seconds`. Locks make few calls, so their JIT needs longer. */
-const warmUpFactors = { mix: 3, cas: 3, list: 3, lock: 15 };
+const warmUpFactors = { mix: 3, cas: 3, create: 3, increment: 3, list: 3, lock: 15 };
 
 /** Runs the comparison. @throws QuorateError */
 export async function compareWorkloads(
@@ -126,7 +126,7 @@ async function startEtcdContender(
   nodes: number,
   certificates: Certificates | undefined,
 ): Promise<Contender> {
-  const etcd = await startEtcd(scope.clock, scope.folder, nodes, certificates);
+  const etcd = await startEtcd(scope.clock, scope.folder, nodes, { certificates });
   if (typeof etcd === 'string') throw usageError(etcd);
   scope.defer(() => etcd.stop());
   const tls = certificates && {

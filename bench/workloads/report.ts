@@ -72,6 +72,8 @@ const pipelineNote =
 const microbenchmarkNote = `
 - As an exception, list, put-one-key and get-one-key call only Quorate's first node and etcd's leader. A list reads up to 1,000 keys with their values. Quorate coalesces concurrent requests for one key, so single-key rows overstate its rate on many keys.
 - A cas operation includes its retries. etcd's leader receives its transactions through plain grpc-js.`;
+const conditionalNote = `
+- create writes a new key with a TTL if it is absent; etcd needs a lease grant and a transaction. increment picks a uniformly random counter, which is absent until its first increment; etcd needs a read and a compare-and-set, and the operation includes its retries.`;
 
 /** Formats one table per client, followed by the method. */
 export function formatWorkloads(
@@ -83,6 +85,9 @@ export function formatWorkloads(
   const hasMicrobenchmarks = scenarios.some(
     ({ workload }) =>
       workloads[workload].operation === 'cas' || workloads[workload].routing === 'coordinator',
+  );
+  const hasConditionals = scenarios.some(({ workload }) =>
+    ['create', 'increment'].includes(workloads[workload].operation),
   );
   const tables = clients.map((name) => {
     const rows = results.filter(({ client }) => client === name);
@@ -96,7 +101,7 @@ ${tables.join('\n\n')}
 
 - Each cluster has ${nodes} durable nodes${etcdNodes === nodes ? '' : ` (etcd: ${etcdNodes})`} and ${keys === 1 ? 'a single key' : `${formatCount(keys)} keys`} with ${value.length}-byte values. Clients use all nodes.
 - Flags and consistency levels are the defaults unless shown. etcd has a larger storage quota and logs only errors.
-- ${settings.tls ? tlsNote : 'Neither store uses TLS.'}${clients.includes('grpc-go-pipeline') ? pipelineNote : ''}${hasMicrobenchmarks ? microbenchmarkNote : ''}
+- ${settings.tls ? tlsNote : 'Neither store uses TLS.'}${clients.includes('grpc-go-pipeline') ? pipelineNote : ''}${hasMicrobenchmarks ? microbenchmarkNote : ''}${hasConditionals ? conditionalNote : ''}
 - put and get use uniformly random keys. The YCSB mixes use Zipfian keys (exponent 0.99): A has 50% reads and 50% writes, B 95% reads and 5% writes, and F 50% reads and 50% read-modify-writes (a get, then an unconditional put).
 - Each caller waits for its response, and every value read is checked.
 - CPU is the time of all server processes per successful operation. The main thread column is the part spent on the main threads of all Quorate nodes together, without workers and background threads.

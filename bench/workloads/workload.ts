@@ -13,6 +13,9 @@ export const workloadNames = [
   'get-one-key',
   'cas',
   'cas-one-key',
+  'create',
+  'increment',
+  'increment-one-key',
   'list',
   'lock',
   'lock-any-node',
@@ -27,7 +30,7 @@ export interface Workload {
   /** The clients that implement the workload. */
   readonly clients: readonly ClientName[];
   /** `mix` consists of gets and puts. `lock` acquires and releases a single lock. */
-  readonly operation: 'mix' | 'cas' | 'list' | 'lock';
+  readonly operation: 'mix' | 'cas' | 'create' | 'increment' | 'list' | 'lock';
   readonly readShare: number;
   /** YCSB's read-modify-write: a get and an unconditional put, counted as one operation. */
   readonly readBeforeWrite: boolean;
@@ -50,6 +53,7 @@ const put: Workload = {
 const ycsb: Workload = { ...put, clients: ['grpc-go', 'node'], distribution: 'zipf' };
 const goOnly: Workload = { ...put, clients: ['grpc-go'], routing: 'coordinator' };
 const cas: Workload = { ...put, clients: ['node'], operation: 'cas' };
+const increment: Workload = { ...goOnly, operation: 'increment', routing: 'any-node' };
 
 export const workloads: Readonly<Record<WorkloadName, Workload>> = {
   put,
@@ -61,6 +65,9 @@ export const workloads: Readonly<Record<WorkloadName, Workload>> = {
   'get-one-key': { ...goOnly, distribution: 'one-key', readShare: 1 },
   cas,
   'cas-one-key': { ...cas, distribution: 'one-key' },
+  create: { ...goOnly, operation: 'create', routing: 'any-node' },
+  increment,
+  'increment-one-key': { ...increment, distribution: 'one-key' },
   list: { ...goOnly, operation: 'list' },
   lock: { ...goOnly, operation: 'lock', routing: 'own-node' },
   'lock-any-node': { ...goOnly, operation: 'lock', routing: 'any-node' },

@@ -80,7 +80,7 @@ func etcdAcquirer(conn *grpc.ClientConn) acquirer {
 	defer cancel()
 	lease := rand.Uint64() >> 1
 	grant := appendNumber(appendNumber(nil, 1, etcdLeaseSeconds), 2, lease)
-	must(conn.Invoke(ctx, "/etcdserverpb.Lease/LeaseGrant", grant, new([]byte)))
+	must(conn.Invoke(ctx, etcdLeaseGrant, grant, new([]byte)))
 	request := appendNumber(appendField(nil, 1, lockName), 2, lease)
 	return func(ctx context.Context, next func() *grpc.ClientConn) ([]byte, error) {
 		var response []byte
@@ -95,12 +95,22 @@ func appendNumber(to []byte, number protowire.Number, value uint64) []byte {
 
 // field returns the content of a length-delimited field, or nil if the message has none.
 func field(message []byte, wanted protowire.Number) []byte {
+	content, _ := protowire.ConsumeBytes(encodedField(message, wanted))
+	return content
+}
+
+// numberField returns the value of a varint field, or 0 if the message has none.
+func numberField(message []byte, wanted protowire.Number) uint64 {
+	value, _ := protowire.ConsumeVarint(encodedField(message, wanted))
+	return value
+}
+
+func encodedField(message []byte, wanted protowire.Number) []byte {
 	for len(message) > 0 {
-		number, kind, length := protowire.ConsumeField(message)
+		number, _, length := protowire.ConsumeField(message)
 		must(protowire.ParseError(length))
-		if number == wanted && kind == protowire.BytesType {
-			content, _ := protowire.ConsumeBytes(message[protowire.SizeTag(number):])
-			return content
+		if number == wanted {
+			return message[protowire.SizeTag(number):length]
 		}
 		message = message[length:]
 	}

@@ -37,7 +37,7 @@ type job struct {
 	Value           string
 	ReadShare       float64
 	ReadBeforeWrite bool
-	Operation       string // "mix", "list" or "lock".
+	Operation       string // "mix", "list", "lock", "create" or "increment".
 	Routing         string // Where lock calls go: "own-node", "any-node" or "first-node".
 	PageKeys        int    // The number of keys that a list reads.
 }
@@ -65,6 +65,8 @@ var apis = map[string]api{
 const (
 	connectionsPerNode = 2
 	operationTimeout   = 10 * time.Second
+	etcdTxn            = "/etcdserverpb.KV/Txn"
+	etcdLeaseGrant     = "/etcdserverpb.Lease/LeaseGrant"
 )
 
 var errWrongValue = errors.New("wrong value")
@@ -184,6 +186,12 @@ func (j *job) run() result {
 		case "list":
 			conns := j.connect()
 			operations[caller] = func(int) error { return j.list(conns[caller%len(conns)]) }
+		case "create":
+			conns := j.connect()
+			operations[caller] = func(int) error { return j.create(conns[rand.N(len(conns))]) }
+		case "increment":
+			conns := j.connect()
+			operations[caller] = func(key int) error { return j.increment(conns[rand.N(len(conns))], key) }
 		default:
 			operations[caller] = func(key int) error { return j.operate(stores[rand.N(len(stores))], key) }
 		}
