@@ -66,3 +66,9 @@ export const frameBytesMax = mebibyte;
 
 /** Node.js timers fire immediately if given a longer delay. */
 export const timerMsMax = 2 ** 31 - 1;
+
+/**
+ * How a node keeps its persisted clock bounds ahead of time. They are renewed for a while after the last
+ * write, so that a write after a short pause needs no fsync for them.
+ */
+export const boundRenewal = { everyMs: 100, lingerMs: 5_000 } as const;

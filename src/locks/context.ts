@@ -14,6 +14,8 @@ export interface RecipeContext {
   readonly openWork: OpenWork;
   /** Identifies this process to operators, for example as `hostname:pid`. */
   readonly process: string;
+  /** Whether a node is responding. Only nodes set it, and their tickets then carry `process` as the node. */
+  readonly isResponsive?: (node: string) => boolean;
 }
 
 /** Linearizable access to keys with JSON values. */

@@ -20,6 +20,8 @@ export interface CreateOptions {
   readonly label?: string | undefined;
   /** A lease that its holder has given up. If set, the write replaces it and nothing else. */
   readonly replaced?: Holding | undefined;
+  /** Receives the holder ID before it is written. */
+  readonly onAttempt?: ((holder: string) => void) | undefined;
 }
 
 /** How long to keep retrying to resolve a put whose outcome is unknown. */
@@ -41,6 +43,7 @@ export async function create(
   const { label = context.process, retryForMs = 0 } = options;
   openWork.signal.throwIfAborted();
   const holder = `${label}:${drawId(random)}`;
+  options.onAttempt?.(holder);
   let lost: { readonly error: QuorateError; readonly sentAt: ClockReading } | undefined;
   const startMs = clock.monotonicMs();
   const abandon = (lastError: QuorateError): QuorateError => {

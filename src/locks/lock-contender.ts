@@ -19,8 +19,15 @@ const busyPollMs = 3;
 const watchDelayMs = 20;
 /** How long the ticket of a cancelled waiter with an ID is kept for its retry. */
 const retryMsMax = 1_000;
-/** Bounds the delay of new tickets, and of clients that ignore the queue. */
-const batchMsMax = 50;
+/** How soon after a grant its first renewal usually arrives. */
+const renewalMs = 20;
+/**
+ * The length of a batch bounds the delay of new tickets, and of clients that ignore the queue. It
+ * grows with the number of waiters, as do their waits and the cost of a write to the queue.
+ */
+const batchMsPerWaiter = 4;
+const batchMsMin = 50;
+const batchMsMax = 250;
 
 /** The latest version of a lock. */
 interface SeenVersion {
@@ -134,8 +141,13 @@ export class LockContender {
     // After clocks are set back, an abandoned lease reads as held long after it can be taken over.
     if (mayBeFree || this.#unchangedMs >= first.ttlMs) await this.#tryLock(first);
     this.#waiters.rejectWith((waiter) => waiter.onHeld?.());
-    if (this.#waiters.size === 0) return;
+    if (this.#waiters.size === 0) return this.#yieldToRenewal(first);
     await this.#release.wait(Math.min(await this.#publish(), this.#busyPollMs()));
+  }
+
+  /** A grant with a short first term is renewed at once, which must not wait for the queue's fsync. */
+  async #yieldToRenewal({ firstTermMs, ttlMs }: LockWaiter): Promise<void> {
+    if (firstTermMs !== undefined && firstTermMs() < ttlMs) await pause(this.#context, renewalMs);
   }
 
   /**
@@ -201,14 +213,15 @@ export class LockContender {
   /** @returns whether the write was applied. */
   async #tryLock(waiter: LockWaiter, replaced?: Holding): Promise<boolean> {
     const { clock } = this.#context;
-    const { label } = waiter;
+    const { label, onAttempt } = waiter;
     const ttlMs = waiter.firstTermMs?.() ?? waiter.ttlMs;
-    const grant = await create(this.#context, this.#key, { label, ttlMs, replaced });
+    const grant = await create(this.#context, this.#key, { label, ttlMs, replaced, onAttempt });
     if (!grant.isCreated) return false;
     this.#see(grant.version);
     if (replaced === undefined) {
       this.#queue?.skipTo(waiter);
-      this.#batchEndMs ??= clock.monotonicMs() + batchMsMax;
+      const batchMs = Math.max(batchMsMin, batchMsPerWaiter * this.#waiters.size);
+      this.#batchEndMs ??= clock.monotonicMs() + Math.min(batchMs, batchMsMax);
     }
     // The response may have come after the lease expired or the waiter gave up.
     const isValid = !isInDoubt(clock, grant.since, ttlMs);

@@ -85,11 +85,26 @@ export class LockQueue {
     );
   }
 
+  /** The tickets of other clients that may claim the lock before `owner`. */
   ticketsBefore(owner: TicketOwner): readonly Ticket[] {
+    return this.#storedBefore(owner).filter((ticket) => !this.#isOrphaned(ticket));
+  }
+
+  #storedBefore(owner: TicketOwner): readonly Ticket[] {
     const ticket = this.#foreignTicketOf(owner) === undefined ? owner.ticket : undefined;
     return this.#foreignTickets.filter(
       (other) => ticket === undefined || compareTickets(other, ticket) < 0,
     );
+  }
+
+  /**
+   * Whether a foreign ticket names a failed node, or an earlier contender of this node. It stays
+   * stored while the lock is held, so that a retry of its call can take it over.
+   */
+  #isOrphaned({ node }: Ticket): boolean {
+    const { isResponsive, process } = this.#context;
+    if (node === undefined || isResponsive === undefined) return false;
+    return node === process || !isResponsive(node);
   }
 
   /** Records that the lock was taken, renewed or released. */
@@ -104,7 +119,10 @@ export class LockQueue {
 
   /** Drops the clients that were ahead of a waiter that has taken the lock. */
   skipTo(owner: TicketOwner): void {
-    for (const { client } of this.ticketsBefore(owner)) this.#skipped.add(client);
+    for (const ticket of this.#storedBefore(owner)) {
+      if (this.#isOrphaned(ticket)) reached('lock: ticket of a failed node is skipped');
+      this.#skipped.add(ticket.client);
+    }
   }
 
   /**
@@ -162,8 +180,13 @@ export class LockQueue {
     const { waiterId } = owner;
     const retried = this.#foreignTicketOf(owner);
     if (retried !== undefined) reached('lock: retry takes over a ticket');
-    const ticket = { client: this.#client, number: retried?.number ?? nextNumber() };
-    return waiterId === undefined ? ticket : { ...ticket, waiterId };
+    const { isResponsive, process: node } = this.#context;
+    return {
+      client: this.#client,
+      number: retried?.number ?? nextNumber(),
+      ...(waiterId !== undefined && { waiterId }),
+      ...(isResponsive !== undefined && { node }),
+    };
   }
 
   async #publishOnce(owners: readonly TicketOwner[]): Promise<boolean> {

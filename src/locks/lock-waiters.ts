@@ -1,10 +1,13 @@
 import type { QuorateError } from '../base/quorate-error.ts';
 import type { Ticket } from '../model/queue-state.ts';
+import type { CreateOptions } from './create.ts';
 import type { Grant } from './grant.ts';
 import type { TicketOwner } from './lock-queue.ts';
 
 /** The settings of one wait for a lock. */
-export interface WaitOptions extends Pick<TicketOwner, 'waiterId'> {
+export interface WaitOptions
+  extends Pick<TicketOwner, 'waiterId'>,
+    Pick<CreateOptions, 'onAttempt'> {
   readonly ttlMs: number;
   /** The TTL of a lease that is granted now, until its first renewal. Defaults to `ttlMs`. */
   readonly firstTermMs?: () => number;

@@ -29,6 +29,10 @@ export const capabilities = [
   'import-batches',
   // The change log tells a lagging watch of purged tombstones, so GC need not wait for the watch's node.
   'purge-aware-change-log',
+  // The node serves the LockService calls that a peer forwards.
+  'lock-forwarding',
+  // A ballot passes between coordinators with the advisory lease, and an accept names its sender.
+  'ballot-handoff',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

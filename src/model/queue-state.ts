@@ -12,6 +12,8 @@ export interface Ticket {
   readonly number: number;
   /** Lets a retry of the call take over the ticket. */
   readonly waiterId?: string;
+  /** The node that serves the waiter, if it uses LockService. Releases up to 0.3.0 omit it. */
+  readonly node?: string;
 }
 
 /** The stored queue. Its property names are shared with clients of other releases. */

@@ -53,7 +53,7 @@ export const livenessMutants: readonly Mutant[] = [
   {
     name: 'lets a lease be taken over by the wall clock',
     mode: 'liveness',
-    firstSeed: 12,
+    firstSeed: 26,
     edits: [{ file: acceptor, find: 'leases.isRunning(key, record)', replace: 'undefined' }],
     profile: {},
   },

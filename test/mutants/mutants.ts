@@ -187,7 +187,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'counts a refusal as an acknowledgement',
-    firstSeed: 21,
+    firstSeed: 25,
     edits: [
       {
         file: write,
@@ -200,6 +200,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'reports a write as not applied when its connection broke',
+    firstSeed: 2,
     edits: [
       {
         file: 'src/server/peers/open-requests.js',
@@ -275,7 +276,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'reports the timestamp of the last write instead of the highest',
-    firstSeed: 25,
+    firstSeed: 27,
     edits: [
       {
         file: 'src/server/storage/records/newest-clock.js',
@@ -298,7 +299,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'does not break ties between versions of two nodes',
-    firstSeed: 4,
+    firstSeed: 7,
     edits: [
       {
         file: 'src/model/version.js',
@@ -328,7 +329,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'removes hints before they are delivered',
-    firstSeed: 17,
+    firstSeed: 23,
     edits: [
       {
         file: 'src/server/hinted-handoff/hint-dispatcher.js',
@@ -346,7 +347,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'drops hints over the limit without marking tokens dirty',
-    firstSeed: 101,
+    firstSeed: 112,
     edits: [
       {
         file: 'src/server/hinted-handoff/hint-store.js',
@@ -358,7 +359,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'stores no hint for a replica that timed out',
-    firstSeed: 14,
+    firstSeed: 20,
     edits: [
       {
         file: write,
@@ -419,7 +420,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'ignores versions in anti-entropy digests',
-    firstSeed: 852,
+    firstSeed: 947,
     edits: [
       {
         file: 'src/server/storage/records/version-sums.js',
@@ -431,7 +432,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'serves reads from a node that lost its disk',
-    firstSeed: 35,
+    firstSeed: 39,
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
@@ -443,7 +444,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'treats a corrupt record as absent',
-    firstSeed: 109,
+    firstSeed: 157,
     edits: [
       {
         file: 'src/server/storage/records/corrupt-keys.js',
@@ -542,7 +543,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'rebases a retry although the first attempt may still apply',
-    firstSeed: 4,
+    firstSeed: 6,
     edits: [
       {
         file: conditionalCore,
@@ -565,7 +566,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'rejects a conditional write from a result cached before it arrived',
-    firstSeed: 1,
+    firstSeed: 2,
     edits: [
       {
         file: 'src/server/coordinator/cas/reject-from-last-write.js',
@@ -577,7 +578,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'does not complete an inherited proposal first',
-    firstSeed: 2,
+    firstSeed: 3,
     edits: [
       {
         file: prepare,
@@ -589,13 +590,13 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'accepts under a ballot below the one it has promised',
-    firstSeed: 8,
+    firstSeed: 13,
     edits: [{ file: acceptor, find: 'if (!mayAccept(promised, ballot))', replace: 'if (false)' }],
     profile: votingWithCuts,
   },
   {
     name: 'exposes uncommitted proposals to reads',
-    firstSeed: 1,
+    firstSeed: 2,
     edits: [
       {
         file: 'src/server/replica/replica-reads.js',
@@ -608,7 +609,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'accepts a proposal older than its stored record',
-    firstSeed: 355,
+    firstSeed: 434,
     edits: [
       {
         file: acceptor,
@@ -620,7 +621,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'assumes an earlier attempt failed because a newer record exists',
-    firstSeed: 4,
+    firstSeed: 6,
     edits: [
       {
         file: prepare,
@@ -632,7 +633,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'serves reads after a restart that may have lost a visible write',
-    firstSeed: 68,
+    firstSeed: 70,
     edits: [
       {
         file: 'src/server/replica/request-router.js',
@@ -644,7 +645,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'evaluates conditions after a restart that may have lost a visible write',
-    firstSeed: 82,
+    firstSeed: 101,
     edits: [
       {
         file: acceptor,
@@ -656,7 +657,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'trusts its records after a restart without Paxos repair',
-    firstSeed: 67,
+    firstSeed: 87,
     edits: [
       {
         file: 'src/server/repair/paxos-repair.js',

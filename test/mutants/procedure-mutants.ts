@@ -63,7 +63,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'shrinks a preference list without streaming',
-    firstSeed: 77,
+    firstSeed: 79,
     edits: [
       {
         file: 'src/server/ring/ring-change.js',

@@ -47,7 +47,7 @@ export const watchMutants: readonly Mutant[] = [
   },
   {
     name: 'lets a fast clock advance a watch position past an undelivered expiry',
-    firstSeed: 15,
+    firstSeed: 23,
     edits: [
       {
         file: expiries,

@@ -4,6 +4,9 @@ import type { Mutant, ScenarioPlant } from './mutants.ts';
 const incrementBatch = 'src/server/coordinator/cas/increment-batch.js';
 
 const counting: Partial<Profile> = { counters: 2, conditional: 0.8, olderReleases: [] };
+const sharedCounters = 'test/scenarios/shared-counters.test.js';
+const sharedLocks = 'test/scenarios/shared-locks.test.js';
+const leaseTable = 'test/server/replica/advisory-lease-table.test.js';
 const locking: Partial<Profile> = { lockers: 3, clients: 2, durationMs: 6_000 };
 
 /** Bugs that only the counter, lock and TTL workloads can expose. */
@@ -71,7 +74,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'lets lock waiters ignore the tickets of other clients',
-    firstSeed: 5,
+    firstSeed: 7,
     edits: [
       {
         file: 'src/locks/lock-contender.js',
@@ -83,12 +86,12 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'derives the holder ID of a lock from the waiter ID',
-    firstSeed: 16,
+    firstSeed: 24,
     edits: [
       {
         file: 'src/locks/lock-contender.js',
-        find: '{ label, ttlMs, replaced }',
-        replace: '{ label, ttlMs, replaced, id: waiter.waiterId }',
+        find: 'replaced, onAttempt }',
+        replace: 'replaced, onAttempt, id: waiter.waiterId }',
       },
       {
         file: 'src/locks/create.js',
@@ -100,7 +103,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'has a caller of LockService that works on a late grant without renewing it',
-    firstSeed: 11,
+    firstSeed: 12,
     edits: [
       {
         file: 'test/simulation/lock-service-caller.js',
@@ -117,11 +120,95 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
     name: 'states the full validity of a lease that has a short first term',
     edits: [
       {
-        file: 'src/server/locks/locks.js',
+        file: 'src/server/locks/local-locks.js',
         find: 'isPrompt() ? options.ttlMs',
         replace: 'false ? options.ttlMs',
       },
     ],
     test: ['test/scenarios/lock-service.test.js', 'excludes others for as long as'],
+  },
+  {
+    name: 'keeps a ballot that it passes to the next coordinator',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/advisory-leases.js',
+        find: 'this.#lastWrites.delete(mapKey);',
+        replace: '',
+      },
+    ],
+    test: [sharedCounters, 'never has two proposers'],
+  },
+  {
+    name: 'passes one ballot to two holders of the advisory lease',
+    edits: [
+      {
+        file: 'src/server/replica/advisory-lease-table.js',
+        find: 'this.#ballots.delete(mapKey);',
+        replace: '',
+      },
+    ],
+    test: [leaseTable, 'to one later holder'],
+  },
+  {
+    name: 'passes a ballot into another ring epoch',
+    edits: [
+      {
+        file: 'src/server/replica/advisory-lease-table.js',
+        find: 'epoch === first.epoch',
+        replace: 'true',
+      },
+    ],
+    test: [leaseTable, 'of another ring epoch'],
+  },
+  {
+    name: 'passes a ballot on while a node runs 0.3.0',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/advisory-leases.js',
+        find: "!this.#context.capabilities?.allSupport('ballot-handoff')",
+        replace: 'false',
+      },
+    ],
+    test: [sharedCounters, 'keeps each ballot at its node'],
+  },
+  {
+    name: 'attributes an accept to the node that prepared its ballot',
+    edits: [
+      {
+        file: 'src/server/replica/key-acceptor.js',
+        find: 'request.sender ?? ballot.node',
+        replace: 'ballot.node',
+      },
+    ],
+    test: [sharedCounters, 'attributes an accept'],
+  },
+  {
+    name: 'revokes a forwarded grant that it has delivered',
+    edits: [
+      {
+        file: 'src/server/locks/lock-forwarder.js',
+        find: "if (reply.outcome === 'lock')\n                    return resolve(reply);",
+        replace: "if (reply.outcome === 'lock') return resolve(reply), revokeGrant(reply);",
+      },
+    ],
+    test: [sharedLocks, 'stays with the caller'],
+  },
+  {
+    name: 'never revokes an undelivered grant',
+    edits: [
+      { file: 'src/server/locks/lock-forwarder.js', find: 'holders.length === 0', replace: 'true' },
+    ],
+    test: [sharedLocks, 'its first replica dies'],
+  },
+  {
+    name: 'sends a grant whose offer was not accepted',
+    edits: [
+      {
+        file: 'src/server/locks/peer-lock-calls.js',
+        find: 'await offers.get(grant.holder);',
+        replace: '',
+      },
+    ],
+    test: [sharedLocks, 'whose node freezes'],
   },
 ];

@@ -302,14 +302,14 @@ describe('the waiters of LockService', () => {
     cluster.host('replica0').pause();
     await time.settle(at(1).release(lease));
     const refused = acquire(1, { noWait: true });
-    await time.advance(500);
+    await time.advance(150);
     cluster.host('replica0').resume();
     assert.equal((await time.settle(refused, 500)).acquired, false);
     const dead = acquire(0).catch(() => undefined);
     await time.advance(100);
     cluster.kill('replica0');
     await time.settle(Promise.all([dead, at(1).release((await slow).lease)]));
-    assert.equal((await time.settle(acquire(1, { noWait: true }), 2_500)).acquired, true);
+    assert.equal((await time.settle(acquire(1, { noWait: true }), 500)).acquired, true);
   });
 
   for (const hasIds of [false, true]) {

@@ -147,11 +147,10 @@ describe('a coordinator that guesses from its own replica', () => {
   });
 
   it('lets an earlier waiter go first', async () => {
-    const { time, locksAt } = await start();
+    const { time, locksAt, other } = await start();
     const { lease } = await time.settle(locksAt('replica0').acquire({ name: 'a' }));
-    const earlier = locksAt('replica1')
-      .acquire({ name: 'a' })
-      .then(() => 'earlier');
+    // If it waited at a node, the later calls would be forwarded.
+    const earlier = other.lock('a', () => 'earlier');
     await time.advance(500);
     await time.settle(locksAt('replica0').release(lease));
     const later = locksAt('replica0')

@@ -70,6 +70,20 @@ const rows: Readonly<Record<string, Row>> = {
       assert.ok((await run.count(() => run.client().put(`a${index}`, 1, options))).applied);
     },
   },
+  'a put after an idle second': {
+    roundTrips: [2, 2],
+    open: async (run) => async (index) => {
+      await run.time.sleep(1_000);
+      await run.count(() => run.client().put('a', index));
+    },
+  },
+  'a create after an idle second': {
+    roundTrips: [2, 2],
+    open: async (run) => async (index) => {
+      await run.time.sleep(1_000);
+      await run.count(() => run.client().put(`a${index}`, 1, { ifAbsent: true }));
+    },
+  },
   'a compare-and-set': {
     roundTrips: [1, 2],
     open: async (run) => {
@@ -125,8 +139,8 @@ const rows: Readonly<Record<string, Row>> = {
   },
   'a handoff, with the renewal of the grant': {
     roundTrips: [6, 8],
-    // Three writes, the removal of the ticket, and the clock ceiling after the idle wait.
-    fsyncs: 5,
+    // The release, the grant and its renewal.
+    fsyncs: 3,
     open: async (run) => {
       let lease = await acquire(run);
       const wait = async () => {

@@ -1,17 +1,26 @@
 import { type Release, unannouncedRelease } from '../../src/model/capabilities.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
+const capabilitiesOf020 = [
+  'release-info',
+  'increment-batches',
+  'version-baseline',
+  'gc-consensus',
+  'zones',
+];
+
 /** What earlier releases announce. These lists are history: never add a capability to one. */
-const olderReleases = {
+export const olderReleases = {
   '0.1.0': unannouncedRelease,
-  '0.2.0': {
-    version: '0.2.0',
+  '0.2.0': { version: '0.2.0', capabilities: capabilitiesOf020 },
+  '0.3.0': {
+    version: '0.3.0',
     capabilities: [
-      'release-info',
-      'increment-batches',
-      'version-baseline',
-      'gc-consensus',
-      'zones',
+      ...capabilitiesOf020,
+      'replication-factor',
+      'founding-baseline',
+      'odd-weak-clocks',
+      'import-batches',
     ],
   },
 } satisfies Record<string, Release>;

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { encodeText, formatHex } from '../../src/base/bytes.ts';
 import { RecordPacker } from '../../src/model/packed-records.ts';
 import { serializeRecord } from '../../src/model/record-layout.ts';
-import { clockMax } from '../../src/model/version.ts';
+import { clockMax, formatVersion } from '../../src/model/version.ts';
 import type { VersionedValue } from '../../src/model/versioned-value.ts';
 import type {
   Hello,
@@ -16,6 +16,8 @@ import { arbitraryKey, arbitraryRecord, arbitraryVersion } from '../model/sample
 import { ringOf } from '../support/node-context.ts';
 
 /** Random generators for every kind of peer frame. */
+
+const heldLease = { holder: 'h', version: formatVersion({ clock: 5n, node: 'a', number: 1 }) };
 
 const uint32 = fc.nat({ max: 0xffff_ffff });
 const clockMs = fc.nat({ max: 2 ** 45 });
@@ -123,6 +125,20 @@ const arbitraryTokenRequest: fc.Arbitrary<ReplicaRequest> = fc.oneof(
     { operation: 'read-bootstrapped' },
     { operation: 'acquire-advisory-lease', key: encodeText('k'), round: 5n },
     { operation: 'release-advisory-lease', key: encodeText('k'), round: 5n },
+    { operation: 'acquire-advisory-lease', key: encodeText('k'), round: 5n, sender: 'a' },
+    {
+      operation: 'acquire-lock',
+      key: encodeText('lock:k'),
+      round: 5n,
+      sender: 'a',
+      ttlMs: 2_000,
+      label: '',
+      waiterId: undefined,
+    },
+    { operation: 'cancel-acquire', round: 5n },
+    { operation: 'offer-lock', round: 5n, holder: 'h' },
+    { operation: 'renew-lock', key: encodeText('lock:k'), ...heldLease, ttlMs: 2_000 },
+    { operation: 'release-lock', key: encodeText('lock:k'), ...heldLease, ttlMs: 2_000 },
     { operation: 'query-clock' },
   ),
   fc.record({
@@ -338,6 +354,8 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
       { outcome: 'refused', reason: 'superseded' },
       { outcome: 'refused', reason: 'stale-ring' },
       { outcome: 'refused', reason: 'unreadable' },
+      { outcome: 'lock', isHeld: false },
+      { outcome: 'lock', isHeld: true, grant: heldLease },
       { outcome: 'copying', isDone: false },
       { outcome: 'copying', isDone: true },
       { outcome: 'unknown', reason: 'failed' },

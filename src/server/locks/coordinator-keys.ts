@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { decodeText, encodeText } from '../../base/bytes.ts';
+import { asBuffer, decodeText, encodeText } from '../../base/bytes.ts';
 import { timeoutMsDefault } from '../../base/limits.ts';
 import type {
   ConditionalKeys,
@@ -93,6 +93,11 @@ export class CoordinatorKeys implements ConditionalKeys {
       ? { applied: true, version: formatVersion(result.record.version) }
       : { applied: false, current: entryOf(result.current) };
   }
+}
+
+/** The key of a lock as the lock protocol names it. */
+export function textOf(key: Uint8Array): string {
+  return asBuffer(key).toString();
 }
 
 function conditionOf(ifVersion: string | undefined): Condition {

@@ -1,113 +1,87 @@
-import { asBuffer } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { acquire } from '../../locks/acquire.ts';
-import type { RecipeContext, StoredEntry } from '../../locks/context.ts';
-import {
-  type Grant,
-  type HeldValue,
-  isHeldBy,
-  validityMsOf,
-  writeAsHolder,
-} from '../../locks/grant.ts';
-import { LockContender } from '../../locks/lock-contender.ts';
+import type { RecipeContext } from '../../locks/context.ts';
+import { validityMsOf } from '../../locks/grant.ts';
 import type { AcquireQuery, LeaseHandle, Validity } from '../../model/lock-request.ts';
 import { OpenWork } from '../../runtime/open-work.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
+import type { LockRequest } from '../protocol/lock-messages.ts';
+import type { ReplicaReply } from '../protocol/replica-messages.ts';
 import { CoordinatorKeys, type KeyComponents } from './coordinator-keys.ts';
-import { WaiterQuota } from './waiter-quota.ts';
+import { type Acquired, LocalLocks, promptMsMax } from './local-locks.ts';
+import { type ForwarderComponents, LockForwarder } from './lock-forwarder.ts';
+import { LockRouter, type RouterComponents } from './lock-router.ts';
+import { PeerLockCalls } from './peer-lock-calls.ts';
 
-/** How long a node without a quorum keeps a waiter, which could be served by another node. */
-const unavailableMsMax = 2_000;
-/**
- * The longest wait after which a grant states its validity. A caller can be paused at any time during
- * a wait, so after a longer one it must prove with a renewal that the lease has not expired unread.
- */
-const promptMsMax = 500;
-/**
- * The TTL of a grant that states no validity. Its caller renews before working, so this only bounds
- * how long a grant that was never received blocks the lock. It allows for a slow write, and for a
- * renewal that is retried at another node.
- */
-const firstTermMsMax = 5_000;
 /** Long enough for the tickets of cancelled waiters to be taken over or removed. */
 const stopMsMax = 2_000;
 
-/** Ends the wait of a caller that may not wait. */
-const busy = new QuorateError('CANCELLED');
-
 /**
- * Runs the lock protocol for the callers of LockService. It keeps state for waiters only: a holder's
- * state is in its lease, so the holder is unaffected if this node fails.
+ * Serves LockService. The calls for a contended lock are forwarded to one node, which hands the lock
+ * from waiter to waiter in one write. All other calls run on this node, as does a forwarded call that
+ * fails for any reason.
  */
 export class Locks {
   readonly #context: RecipeContext;
-  readonly #quota: WaiterQuota;
+  readonly #local: LocalLocks;
+  readonly #router: LockRouter;
+  readonly #forwarder: LockForwarder;
+  readonly #peerCalls: PeerLockCalls;
   #stopped: Promise<void> | undefined;
 
-  constructor(components: NodeContext & KeyComponents) {
-    const { clock, memoryBytes, node, random } = components;
+  constructor(components: KeyComponents & RouterComponents & ForwarderComponents) {
+    const { clock, failures, memoryBytes, node, random } = components;
     const keys = new CoordinatorKeys(components);
-    this.#context = { clock, random, keys, openWork: new OpenWork(), process: node };
-    this.#quota = new WaiterQuota(node, memoryBytes);
+    const { isResponsive } = failures;
+    this.#context = { clock, random, keys, openWork: new OpenWork(), process: node, isResponsive };
+    this.#local = new LocalLocks(this.#context, memoryBytes);
+    this.#router = new LockRouter(components, keys);
+    this.#forwarder = new LockForwarder(components, this.#context, this.#local.quota, this.#router);
+    this.#peerCalls = new PeerLockCalls(components, this.#context, this.#local);
   }
 
   /**
-   * Waits for a lock. Every call gets a new holder ID: if a retry could adopt the lease of an earlier
-   * call, the cleanup of that call would release it.
+   * Waits for a lock.
    *
-   * @param onWait called whenever the caller has to wait for a holder.
-   * @returns no grant if the lock is busy and the caller may not wait.
-   * @throws QuorateError CANCELLED, NODE_NOT_READY, OVERLOADED, or the coordinator's error.
+   * @param onWait called whenever the caller may have to wait for a holder.
+   * @throws QuorateError as {@link LocalLocks.acquire}
    */
-  async acquire(
-    { key: keyBytes, mayWait, ...options }: AcquireQuery,
-    signal: AbortSignal,
-    onWait?: () => void,
-  ): Promise<Validity & { readonly grant: Grant | undefined }> {
-    const { clock, openWork, process: node } = this.#context;
-    const key = textOf(keyBytes);
+  async acquire(query: AcquireQuery, signal: AbortSignal, onWait?: () => void): Promise<Acquired> {
+    const { clock, random } = this.#context;
     const startMs = clock.monotonicMs();
-    // Never turns true again, so a lease with a short first term never states a validity.
-    const isPrompt = () => clock.monotonicMs() - startMs <= promptMsMax;
-    const slot = this.#quota.admit(key);
-    const wait = () => {
+    let mayNote = query.isFair;
+    const onHeld = () => {
+      // This runs for every waiter whenever the holder changes, so it must not read the queue each time.
+      if (mayNote) this.#router.noteHeld(query.key);
+      mayNote = false;
       onWait?.();
-      return slot.wait();
     };
-    try {
-      const grant = await acquire(this.#context, key, {
-        signal,
-        retryForMs: unavailableMsMax,
-        onHeld: mayWait ? wait : () => busy,
-        firstTermMs: () => (isPrompt() ? options.ttlMs : Math.min(options.ttlMs, firstTermMsMax)),
-        ...options,
-      });
-      return { grant, validForMs: isPrompt() ? validityMsOf(options.ttlMs) : undefined };
-    } catch (error: unknown) {
-      if (error === busy) return { grant: undefined, validForMs: undefined };
-      if (!openWork.signal.aborted) throw error;
-      throw new QuorateError(
-        'NODE_NOT_READY',
-        { node, mayHaveApplied: false },
-        `${node} is stopping: use another node`,
-      );
-    } finally {
-      slot.release();
-    }
+    const mayForward = query.isFair && query.mayWait && this.#local.quota.allowsForwarding;
+    const node = mayForward ? this.#router.nodeForWaiter(query.key) : undefined;
+    if (node === undefined) return this.#local.acquire(query, { signal, startMs, onHeld });
+    onWait?.();
+    // The ID lets the waiter keep its place if it returns to this node.
+    const named = { ...query, waiterId: query.waiterId ?? random.uint64().toString(36) };
+    const { grant, isHeld } = (await this.#forwarder.acquire(node, named, signal)) ?? {};
+    if (grant === undefined) return this.#local.acquire(named, { signal, startMs, onHeld });
+    const isPrompt = isHeld && clock.monotonicMs() - startMs <= promptMsMax;
+    return { grant, validForMs: isPrompt ? validityMsOf(query.ttlMs) : undefined };
   }
 
   /** Extends a lease unless it has ended. @throws QuorateError */
-  renew(lease: LeaseHandle, timeoutMs: number): Promise<Validity> {
-    return this.#within(timeoutMs, this.#renew(lease));
+  async renew(lease: LeaseHandle, timeoutMs: number): Promise<Validity> {
+    const isHeld = await this.#within(timeoutMs, this.#asHolder('renew-lock', lease));
+    return { validForMs: isHeld ? validityMsOf(lease.ttlMs) : undefined };
   }
 
   /** @returns false if the lease had already ended. @throws QuorateError */
   release(lease: LeaseHandle, timeoutMs: number): Promise<boolean> {
-    const key = textOf(lease.key);
-    // Each renewal has changed the version.
-    const { version } = this.#guessHeld(key, lease.holder) ?? lease;
-    const holding = { holder: lease.holder, version };
-    return this.#within(timeoutMs, LockContender.release(this.#context, key, holding));
+    return this.#within(timeoutMs, this.#asHolder('release-lock', lease));
+  }
+
+  /** Handles a request of a peer. */
+  handle(request: LockRequest): ReplicaReply | Promise<ReplicaReply> {
+    return request.operation === 'offer-lock'
+      ? this.#forwarder.acceptOffer(request.round, request.holder)
+      : this.#peerCalls.handle(request);
   }
 
   /** Ends all waits. Resolves once their tickets and undelivered leases are removed. Idempotent. */
@@ -117,23 +91,23 @@ export class Locks {
     return this.#stopped;
   }
 
-  async #renew({ key: keyBytes, holder, ttlMs }: LeaseHandle): Promise<Validity> {
-    const { keys } = this.#context;
-    const key = textOf(keyBytes);
-    // An expired value still matches its version, so the write alone would revive the lease.
-    const current = this.#guessHeld(key, holder) ?? (await keys.getEntry(key));
-    if (!isHeldBy(holder, current)) return { validForMs: undefined };
-    const value: HeldValue = { holder };
-    const { applied } = await writeAsHolder({ holder, version: current.version }, (ifVersion) =>
-      keys.put(key, value, { ifVersion, ttlMs }),
-    );
-    return { validForMs: applied ? validityMsOf(ttlMs) : undefined };
-  }
-
-  /** The local replica's entry, if it is unexpired and names the holder. */
-  #guessHeld(key: string, holder: string): StoredEntry | undefined {
-    const guess = this.#context.keys.guessEntry?.(key);
-    return guess && isHeldBy(holder, guess) ? guess : undefined;
+  /** Both calls are idempotent, so they may run on the other node and then again on this one. */
+  async #asHolder(
+    operation: 'renew-lock' | 'release-lock',
+    { key, holder, version, ttlMs }: LeaseHandle,
+  ): Promise<boolean> {
+    const request = { operation, key, holder, version, ttlMs };
+    const node = this.#router.nodeForHolder(key);
+    if (node === undefined) return this.#local.asHolder(request);
+    const reply = await this.#forwarder.ask(node, request);
+    if (reply !== undefined) return reply.isHeld;
+    try {
+      // If a release finds no lease, the peer has probably ended it.
+      return (await this.#local.asHolder(request)) || operation === 'release-lock';
+    } catch (thrown: unknown) {
+      const { code, details, message } = QuorateError.from(thrown);
+      throw new QuorateError(code, { ...details, mayHaveApplied: true }, message);
+    }
   }
 
   /** Ends a call by its deadline. The work continues, within the timeouts of its own requests. */
@@ -149,8 +123,4 @@ export class Locks {
         .finally(() => timer.cancel());
     });
   }
-}
-
-function textOf(key: Uint8Array): string {
-  return asBuffer(key).toString();
 }

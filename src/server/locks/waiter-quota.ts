@@ -27,6 +27,11 @@ export class WaiterQuota {
     this.#callsMax = Math.floor(memoryBudget(callsBytesMax, memoryBytes) / callBytes);
   }
 
+  /** Whether to forward or accept a waiter. Half of the quota is reserved for waiters served locally. */
+  get allowsForwarding(): boolean {
+    return this.#calls < this.#callsMax / 2 && this.#waitersByKey.size < awaitedLocksMax / 2;
+  }
+
   /** @throws QuorateError OVERLOADED */
   admit(key: string): WaiterSlot {
     if (this.#calls >= this.#callsMax) throw this.#refusal(`${this.#callsMax} open Acquire calls`);

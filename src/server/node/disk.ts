@@ -145,7 +145,7 @@ export async function openDisk(
   const bootstrapStates = new BootstrapStates(runtime.node, tables, firstRing);
   const writeGuard = new DurableWriteGuard(context.clock, state);
   const latestMs = context.clock.realtimeMs() + clockDriftMsMax;
-  const promises = new PromisedBallots(tables, clockAtMs(latestMs));
+  const promises = new PromisedBallots(tables, context.clock, clockAtMs(latestMs));
   tables.onState((tablesState, error) => {
     if (tablesState === 'failed') onFailure(error);
   });
@@ -189,6 +189,7 @@ export async function openDisk(
     takeChangeLog: () => directory.takeChangeLog?.(),
     takeLeaseTimers: () => directory.takeLeaseTimers?.(),
     close: async (isClean, changeLog, leaseTimers) => {
+      promises.stop();
       await storage.close();
       await backlog.hints.settled();
       await writeGuard.stop(isClean);

@@ -1,14 +1,14 @@
-import { requestLifeMsMax } from '../../base/limits.ts';
+import { boundRenewal, requestLifeMsMax } from '../../base/limits.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, clockToMs, laterClock } from '../../model/version.ts';
-import type { Clock, Timer } from '../../runtime/clock.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { LingeringTimer } from '../../runtime/lingering-timer.ts';
 import type { WriteGuard } from '../protocol/ports.ts';
 import type { DurableState } from '../storage/state/durable-state.ts';
 import type { NodeState } from '../storage/state/node-state.ts';
 
 const ceilingAheadMs = 250;
-const renewEveryMs = 100;
 
 interface PendingWrite {
   readonly token: Token;
@@ -22,12 +22,13 @@ interface PendingWrite {
  * issues versions only above the ceiling, and assumes that every replica of those tokens missed a
  * write for which no hint was stored.
  *
- * Under load the ceiling is raised in advance, so only the first write after an idle period, or to
+ * The ceiling is raised in advance, so only the first write after several idle seconds, or to
  * a new token, waits for a flush. A token is dropped once no write to it can still be in flight.
  */
 export class DurableWriteGuard implements WriteGuard {
   readonly #clock: Clock;
   readonly #state: DurableState<NodeState>;
+  readonly #renewals: LingeringTimer;
   /** Tokens written in the current and the previous generation. */
   #currentTokens = noTokens;
   #previousTokens = noTokens;
@@ -35,20 +36,18 @@ export class DurableWriteGuard implements WriteGuard {
   #waiting: PendingWrite[] = [];
   /** The highest clock passed to `cover`. */
   #newest = 0n;
-  #isUsed = false;
   #isFailed = false;
-  #timer: Timer | undefined;
 
   constructor(clock: Clock, state: DurableState<NodeState>) {
     this.#clock = clock;
     this.#state = state;
+    this.#renewals = new LingeringTimer(clock, boundRenewal, (idleMs) => this.#save(idleMs));
     this.#rotatesAtMs = clock.monotonicMs() + requestLifeMsMax;
   }
 
   cover(token: Token, clock: bigint, onCovered: (isCovered: boolean) => void): void {
-    this.#isUsed = true;
+    this.#renewals.noteUse();
     this.#newest = laterClock(this.#newest, clock);
-    this.#timer ??= this.#clock.schedule(renewEveryMs, () => this.#renew());
     if (!this.#currentTokens.has(token))
       this.#currentTokens = this.#currentTokens.union(TokenSet.of([token]));
     if (this.#isCovered(token, clock)) return onCovered(true);
@@ -59,26 +58,18 @@ export class DurableWriteGuard implements WriteGuard {
 
   /** @param isClean true if no write is in flight, in which case a clean shutdown is recorded. */
   async stop(isClean: boolean): Promise<void> {
-    this.#timer?.cancel();
+    this.#renewals.stop();
     if (!isClean || this.#isFailed) return;
     await this.#state.update((state) => ({ ...state, writing: noTokens, isClean: true }));
   }
 
-  #renew(): void {
-    this.#timer = undefined;
-    if (!this.#isUsed) return;
-    this.#isUsed = false;
-    this.#save();
-    this.#timer = this.#clock.schedule(renewEveryMs, () => this.#renew());
-  }
-
   /** Persists the recently written tokens and a ceiling slightly ahead of the newest version. */
-  #save(): void {
+  #save(idleMs = 0): void {
     this.#rotateGenerations();
     // Cap the wall clock by the newest version, which has passed the skew check. A ceiling derived
     // from a brief clock jump would block writes after the next restart.
     const newestMs = clockToMs(this.#newest);
-    const pacedMs = Math.min(this.#clock.realtimeMs(), newestMs + renewEveryMs);
+    const pacedMs = Math.min(this.#clock.realtimeMs(), newestMs + boundRenewal.everyMs + idleMs);
     const ceiling = clockAtMs(Math.max(newestMs, pacedMs) + ceilingAheadMs);
     const writing = this.#currentTokens.union(this.#previousTokens);
     this.#state

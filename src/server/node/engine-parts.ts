@@ -7,6 +7,7 @@ import { HealthMonitor } from '../handlers/health-monitor.ts';
 import { Locks } from '../locks/locks.ts';
 import { LinkSet } from '../peers/link-set.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
+import { FailureDetector } from '../protocol/failure-detector.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -53,6 +54,7 @@ interface ReplicaParts {
   readonly changes: RecentChanges;
   readonly leases: LeaseTimers;
   readonly bootstrap: Bootstrap;
+  readonly failures: FailureDetector;
   readonly replica: Replica;
 }
 
@@ -150,8 +152,11 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     bootstrapStates,
     backlog,
   });
+  const failures = new FailureDetector(context.clock, (node) => lazy().links.probe(node));
   const replica = new Replica({
     ...context,
+    failures,
+    handleLock: (request) => lazy().locks.handle(request),
     ring,
     storage,
     gcThresholds,
@@ -181,7 +186,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
       raiseTo: (token, threshold) => lazy().gcParticipant.raiseTo(token, threshold),
     },
   });
-  return { clocks, clockMonitor, hybridClock, changes, leases, bootstrap, replica };
+  return { clocks, clockMonitor, hybridClock, changes, leases, bootstrap, failures, replica };
 }
 
 function createClusterParts(
@@ -341,20 +346,22 @@ function createRepairParts(
 
 function createRequestParts(
   { context, disk, options, onDeparting }: Wiring,
-  { clockMonitor, hybridClock, changes, bootstrap }: ReplicaParts,
+  { clockMonitor, hybridClock, changes, bootstrap, failures }: ReplicaParts,
   { links, replicas, healthMonitor }: ClusterParts,
 ): RequestParts {
   const { ring, storage, gcThresholds, backlog, writeGuard } = disk;
+  const { capabilities } = links;
   const readRepair = new ReadRepair(context.clock, replicas);
   const coordinator = new Coordinator({
     ...context,
     hybridClock,
     clockMonitor,
     replicas,
+    failures,
     writeGuard,
     readRepair,
     mode: options.mode,
-    capabilities: links.capabilities,
+    capabilities,
     hints: backlog.hints,
     dirty: backlog.dirty,
     storageHealth: healthMonitor,
@@ -364,7 +371,7 @@ function createRequestParts(
     onDeparting,
   );
   const watches = new Watches({ ...context, ring, clockMonitor, replicas, coordinator, storage });
-  const locks = new Locks({ ...context, coordinator, watches });
+  const locks = new Locks({ ...context, coordinator, watches, replicas, failures, capabilities });
   const loadMeter = new LoadMeter({ ...context, storage, coordinator });
   const finish = (key: Uint8Array) => coordinator.completePaxosRound(key);
   const paxosRepair = new PaxosRepair({

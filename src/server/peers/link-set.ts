@@ -183,6 +183,11 @@ export class LinkSet {
     return node === this.#context.node || this.#links.get(node)?.isLive() === true;
   }
 
+  /** See `PeerLink.probe`; always true for this node. */
+  probe(node: string): boolean {
+    return node === this.#context.node || this.#links.get(node)?.probe() === true;
+  }
+
   /**
    * Whether the peer completed its handshake and the local ring is at least as new as it announced.
    */

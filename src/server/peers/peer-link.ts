@@ -27,6 +27,10 @@ import { RingGate } from './ring-gate.ts';
 const pingEveryMs = 500;
 /** A ping that exceeds the last round trip by this much invalidates the round-trip estimate. */
 const pingLateMs = 400;
+/** A probe pings a peer that has been silent for longer. */
+const probeAfterMs = 75;
+/** A probe fails if its ping exceeds twice the last round trip by this much. */
+const probeLateMs = 150;
 /** A peer that has been silent for longer is not live. */
 export const liveSilenceMsMax = 1_500;
 /** A link that has been silent for longer reconnects. */
@@ -139,6 +143,17 @@ export class PeerLink {
   /** Whether the peer can be reached now. */
   isLive(): boolean {
     return this.#state === 'up' && this.#silenceMs() <= liveSilenceMsMax;
+  }
+
+  /** Whether the peer is responding; see FailureDetector. */
+  probe(): boolean {
+    if (!this.isLive()) return false;
+    const silenceMs = this.#silenceMs();
+    if (silenceMs <= probeAfterMs) return true;
+    const [oldest] = this.#pings.values();
+    if (oldest === undefined) this.ping();
+    const waitedMs = oldest ? this.#context.clock.monotonicMs() - oldest.monotonicMs : 0;
+    return Math.min(waitedMs, silenceMs) <= 2 * (this.#roundTripMs ?? 0) + probeLateMs;
   }
 
   /** Whether this is the current stream of the link. */

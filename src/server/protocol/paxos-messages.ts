@@ -32,6 +32,8 @@ export type VoteRequest =
        * stores it immediately and replies with its resulting version.
        */
       readonly isDecisive?: boolean | undefined;
+      /** The proposer, if it took over the ballot of another node. */
+      readonly sender?: string | undefined;
     }
   | {
       /** Lists the accepted proposals of the given tokens in key order. */
@@ -89,6 +91,13 @@ export interface AdvisoryLeaseRequest {
   readonly key: Uint8Array;
   /** A random lease ID. */
   readonly round: bigint;
+  /** The node that acquires the lease. Releases up to 0.3.0 omit it. */
+  readonly sender?: string | undefined;
+  /**
+   * With a release: the key's last record and the ballot that chose it, in the ring epoch of the
+   * request. The next grant carries them as the `proposal` of a `prepared` reply.
+   */
+  readonly chosen?: Proposal | undefined;
 }
 
 /** Replies to a {@link VoteRequest}. */

@@ -1,6 +1,7 @@
 import type { BatchReply, BatchRequest } from './batch-messages.ts';
 import type { DataRequest, OkReply } from './data-messages.ts';
 import type { GcReply, GcRequest } from './gc-messages.ts';
+import type { LockReply, LockRequest } from './lock-messages.ts';
 import type { AdvisoryLeaseRequest, PaxosReply, VoteRequest } from './paxos-messages.ts';
 import type { RepairReply, RepairRequest } from './repair-messages.ts';
 import type { SliceReply, SliceRequest } from './slice-messages.ts';
@@ -29,6 +30,7 @@ type RequestBody =
   | VoteRequest
   | BatchRequest
   | GcRequest
+  | LockRequest
   | {
       /** A placeholder for a request that could not be decoded or encoded. It is always refused. */
       readonly operation: 'unreadable';
@@ -55,6 +57,7 @@ export type ReplicaReply =
   | PaxosReply
   | BatchReply
   | GcReply
+  | LockReply
   | {
       /** Certainly nothing was stored. */
       readonly outcome: 'refused';

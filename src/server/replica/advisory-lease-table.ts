@@ -1,37 +1,52 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
+import { RecentMap } from '../../base/recent-map.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
+import type { FailureDetector } from '../protocol/failure-detector.ts';
 import type { AdvisoryLeaseRequest } from '../protocol/paxos-messages.ts';
-import { type ReplicaReply, refused } from '../protocol/replica-messages.ts';
+import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
+
+type LeaseRequest = Extract<ReplicaRequest, AdvisoryLeaseRequest>;
 
 /**
- * Grants per-key advisory leases to coordinators in FIFO order. Competing
- * proposers would otherwise preempt each other until some time out.
+ * Grants per-key advisory leases to coordinators in FIFO order. Competing proposers would otherwise
+ * preempt each other until some time out.
  *
  * A coordinator that gets no lease proceeds without one, so safety does not depend on it. A lease
- * expires after a second in case its holder has failed.
+ * ends when its holder stops responding, and after a second at the latest. A ballot that
+ * arrives with a release is passed to exactly one later holder.
  */
 export class AdvisoryLeaseTable {
   readonly #clock: Clock;
+  readonly #failures: FailureDetector;
   /** The waiters of each key; the first holds the lease. */
   readonly #queues = new Map<string, Waiter[]>();
+  readonly #ballots = new RecentMap<Pick<LeaseRequest, 'chosen' | 'epoch'>>(ballotsMax);
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, failures: FailureDetector) {
+    this.#failures = failures;
     this.#clock = clock;
   }
 
-  handle({ operation, key, round }: AdvisoryLeaseRequest): ReplicaReply | Promise<ReplicaReply> {
-    return operation === 'acquire-advisory-lease'
-      ? this.#acquire(key, round)
-      : this.#release(key, round);
+  handle(request: LeaseRequest): ReplicaReply | Promise<ReplicaReply> {
+    if (request.operation === 'acquire-advisory-lease') return this.#acquire(request);
+    const { chosen, epoch, key, round } = request;
+    const mapKey = bytesToMapKey(key);
+    // Only the current holder passes a ballot on, so a repeated release cannot duplicate it.
+    if (chosen !== undefined && this.#queues.get(mapKey)?.[0]?.round === round)
+      this.#ballots.set(mapKey, { chosen, epoch });
+    return this.#release(key, round);
   }
 
   /** Resolves when the lease is granted or the wait is cancelled. */
-  #acquire(key: Uint8Array, round: bigint): Promise<ReplicaReply> {
+  #acquire({ epoch, key, round, sender }: LeaseRequest): Promise<ReplicaReply> {
     const mapKey = bytesToMapKey(key);
     const queue = this.#queues.get(mapKey) ?? [];
     this.#queues.set(mapKey, queue);
     return new Promise((resolve) => {
-      queue.push({ round, respond: resolve, timer: undefined });
+      const unwatch = sender
+        ? this.#failures.watch(sender, () => this.#release(key, round))
+        : undefined;
+      queue.push({ epoch, round, respond: resolve, unwatch, timer: undefined });
       if (queue.length === 1) this.#grant(key, queue);
     });
   }
@@ -43,6 +58,7 @@ export class AdvisoryLeaseTable {
     const at = queue.findIndex((waiter) => waiter.round === round);
     const [ended] = at === -1 ? [] : queue.splice(at, 1);
     ended?.timer?.cancel();
+    ended?.unwatch?.();
     ended?.respond(refused('not-now'));
     if (queue.length === 0) this.#queues.delete(mapKey);
     else if (at === 0) this.#grant(key, queue);
@@ -52,7 +68,11 @@ export class AdvisoryLeaseTable {
   #grant(key: Uint8Array, [first]: readonly Waiter[]): void {
     if (first === undefined) return;
     first.timer = this.#clock.schedule(leaseMsMax, () => this.#release(key, first.round));
-    first.respond(this.#okReply());
+    const mapKey = bytesToMapKey(key);
+    const { chosen: proposal, epoch } = this.#ballots.get(mapKey) ?? {};
+    this.#ballots.delete(mapKey);
+    const isUsable = proposal !== undefined && epoch === first.epoch;
+    first.respond(isUsable ? { ...ballotReply, proposal } : this.#okReply());
   }
 
   #okReply(): ReplicaReply {
@@ -62,9 +82,21 @@ export class AdvisoryLeaseTable {
 }
 
 interface Waiter {
+  readonly epoch: number | undefined;
   readonly round: bigint;
   readonly respond: (reply: ReplicaReply) => void;
+  readonly unwatch: (() => void) | undefined;
   timer: Timer | undefined;
 }
 
 const leaseMsMax = 1_000;
+/** Each entry holds a value of at most 1 KiB. */
+const ballotsMax = 1_024;
+const ballotReply = {
+  outcome: 'prepared',
+  isPromised: true,
+  version: undefined,
+  record: undefined,
+  hasFullValue: true,
+  known: undefined,
+} as const;

@@ -138,7 +138,7 @@ export class KeyAcceptor {
     if (refusal !== undefined) return refusal;
     if (storage.proposals.count >= proposalsMax && storage.proposalOf(key) === undefined)
       return refused('not-now');
-    outcomes.noteAccepted(key, record, ballot.node);
+    outcomes.noteAccepted(key, record, request.sender ?? ballot.node);
     const durable = Promise.all([
       promises.promise(key, ballot),
       // After a restart, attempts up to the durable bound count as forgotten. It must cover this

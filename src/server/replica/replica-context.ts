@@ -1,8 +1,10 @@
 import type { Token } from '../../model/partitioner.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import type { TokenSet } from '../../model/token-set.ts';
+import type { FailureDetector } from '../protocol/failure-detector.ts';
 import type { GcRequest } from '../protocol/gc-messages.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
+import type { LockRequest } from '../protocol/lock-messages.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
 import type { RingRequest } from '../protocol/topology-messages.ts';
 import type { SharedDigests } from '../storage/records/shared-digests.ts';
@@ -18,6 +20,8 @@ export interface ReplicaContext extends ReplicaReadsContext, KeyAcceptorContext 
   readonly copies: CopyRoundService;
   readonly gcRounds: GcRounds;
   readonly changes: RecentChanges;
+  readonly failures: FailureDetector;
+  readonly handleLock: (request: LockRequest) => ReplicaReply | Promise<ReplicaReply>;
   /** Whether the other replicas' GC thresholds are known; `false` early in a rebuild. */
   readonly knowsThresholds: () => boolean;
   readonly bootstrap: BootstrapProgress;

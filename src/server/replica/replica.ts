@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { reached } from '../../base/rare-paths.ts';
 import type { KeyedRecord } from '../../model/versioned-value.ts';
+import { isLockRequest } from '../protocol/lock-messages.ts';
 import type { AdvisoryLeaseRequest } from '../protocol/paxos-messages.ts';
 import type { StreamAdmission } from '../protocol/ports.ts';
 import {
@@ -44,7 +45,7 @@ export class Replica {
     this.#context = context;
     this.#writes = writes;
     this.#router = new RequestRouter(context, { reads, writes, acceptor }, status);
-    this.#leases = new AdvisoryLeaseTable(context.clock);
+    this.#leases = new AdvisoryLeaseTable(context.clock, context.failures);
     context.ring.onChange((ring, before) => {
       if (ring.lastMove !== before.lastMove) this.#raiseFlushBarrier();
     });
@@ -93,6 +94,7 @@ export class Replica {
   #replyTo(request: ReplicaRequest): RouteResult {
     if (isRingVote(request)) return this.#context.ring.vote(request).catch(() => failed);
     if (isLeaseRequest(request)) return this.#leases.handle(request);
+    if (isLockRequest(request)) return this.#context.handleLock(request);
     if (isFencedOff(this.#context.ring.current, request)) {
       reached('ring: stale request is fenced off');
       return refused('stale-ring');

@@ -3,6 +3,7 @@ import { TokenSet } from '../../model/token-set.ts';
 import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import type { BatchRequest } from '../protocol/batch-messages.ts';
 import type { GcRequest } from '../protocol/gc-messages.ts';
+import type { LockRequest } from '../protocol/lock-messages.ts';
 import type { AdvisoryLeaseRequest, VoteRequest } from '../protocol/paxos-messages.ts';
 import {
   type ReplicaReply,
@@ -20,8 +21,8 @@ import type { ReplicaWrites } from './replica-writes.ts';
 /** A reply, now or later; `undefined` for an admitted write, which the caller applies in a batch. */
 export type RouteResult = ReplicaReply | Promise<ReplicaReply> | undefined;
 
-/** Ring votes and advisory leases bypass the ring fence, and so the router. */
-type FencedRequest = Exclude<ReplicaRequest, RingRequest | AdvisoryLeaseRequest>;
+/** Ring votes, advisory leases and lock calls bypass the ring fence, and so the router. */
+type FencedRequest = Exclude<ReplicaRequest, RingRequest | AdvisoryLeaseRequest | LockRequest>;
 type KeyVoteRequest = Exclude<VoteRequest, { readonly operation: 'list-proposals' }>;
 
 interface Handlers {

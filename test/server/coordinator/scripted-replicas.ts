@@ -11,6 +11,7 @@ import type {
   ReplicaReply,
   ReplicaRequest,
 } from '../../../src/server/protocol/replica-messages.ts';
+import { neverFailing } from '../../support/never-failing.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
@@ -53,6 +54,7 @@ export class ScriptedReplicas {
       keep: (target, _key, record) => this.hints.push([target, record]),
     };
     this.coordinator = new Coordinator({
+      failures: neverFailing,
       ...contextOf(this.host),
       mode,
       hybridClock: new HybridClock(),

@@ -88,9 +88,12 @@ describe('DurableWriteGuard', () => {
     assert.equal(other.isCovered, undefined);
     await time.advance(5);
     assert.equal(other.isCovered, true);
+    await time.advance(4_000);
+    assert.equal(cover(7).isCovered, true, 'a short pause needs no flush');
+    await time.advance(5_200);
     file.writes = 0;
     await time.advance(5_000);
-    assert.ok(file.writes <= 1, 'it does not flush while there are no writes');
+    assert.equal(file.writes, 0, 'an idle node does not flush');
     const late = cover(7);
     assert.equal(late.isCovered, undefined);
     await time.advance(5);
@@ -112,11 +115,10 @@ describe('DurableWriteGuard', () => {
     cover(7);
     await time.advance(5);
     cover(7);
-    const beforeMs = clock.realtimeMs();
     clock.skewMs += 3_600_000;
     await time.advance(1_000);
     clock.skewMs -= 3_600_000;
-    assert.ok(clockToMs(file.state.ceiling) <= beforeMs + 350);
+    assert.ok(clockToMs(file.state.ceiling) <= clock.realtimeMs() + 350);
   });
 
   it('never lowers the ceiling when the clock is set back', async () => {

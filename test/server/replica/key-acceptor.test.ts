@@ -17,6 +17,7 @@ import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
 import { numberKey, textRecord } from '../../model/samples.ts';
+import { neverFailing } from '../../support/never-failing.ts';
 import { contextOf, noBootstrap, ringOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
@@ -36,6 +37,8 @@ describe('KeyAcceptor', () => {
     tables = new MemoryTables({ clock });
     storage = new DurableStorage(tables);
     replica = new Replica({
+      failures: neverFailing,
+      handleLock: () => assert.fail('no test sends a lock call'),
       leases: { isRunning: () => undefined, note: () => {} },
       bootstrap: noBootstrap,
       ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),
@@ -51,7 +54,7 @@ describe('KeyAcceptor', () => {
         untilReopened: () => undefined,
         raiseTo: () => Promise.resolve(false),
       },
-      promises: new PromisedBallots(tables, 0n),
+      promises: new PromisedBallots(tables, clock, 0n),
       outcomes: new OutcomeCache(0n),
       knowsThresholds: () => true,
       sharedDigests: { handle: () => assert.fail('nothing is compared') },

@@ -28,6 +28,7 @@ import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
 import { numberKey, textRecord } from '../../model/samples.ts';
+import { neverFailing } from '../../support/never-failing.ts';
 import { contextOf, noBootstrap, ringOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 
@@ -136,7 +137,7 @@ describe('Replica', () => {
     const knowsThresholds = () => areThresholdsKnown;
     const context = contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3'));
     const votes = {
-      promises: new PromisedBallots(new MemoryTables({ clock }), 0n),
+      promises: new PromisedBallots(new MemoryTables({ clock }), clock, 0n),
       outcomes: new OutcomeCache(0n),
     };
     const changes = new RecentChanges({ clock, storage, incarnation: 1n });
@@ -151,6 +152,8 @@ describe('Replica', () => {
       knowsThresholds,
     };
     replica = new Replica({
+      failures: neverFailing,
+      handleLock: () => assert.fail('no test sends a lock call'),
       leases: { isRunning: () => undefined, note: () => {} },
       bootstrap: noBootstrap,
       ...context,

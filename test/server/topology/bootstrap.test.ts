@@ -42,7 +42,7 @@ describe('Bootstrap', () => {
       storage,
       bootstrapStates,
       gcThresholds: new GcThresholdStore(tables),
-      promises: new PromisedBallots(tables, 0n),
+      promises: new PromisedBallots(tables, clock, 0n),
       outcomes: new OutcomeCache(0n),
       backlog: { dirty: { mark: async () => undefined } },
     });

@@ -362,7 +362,7 @@ export interface PeerRequest {
     | undefined;
   /** A set of tokens as a 256-bit bitmap. Token 0 is the lowest bit of the first byte. */
   tokens: Buffer;
-  /** Identifies a copy request or a GC round. */
+  /** Identifies a copy request, a GC round, an advisory lease or a forwarded lock call. */
   round: bigint;
   /** The GC round's new threshold as an HLC timestamp, or a ballot for the round's outcome. */
   clock: bigint;
@@ -406,7 +406,15 @@ export interface PeerRequest {
     | boolean
     | undefined;
   /** The keys or records of a batch operation. */
-  batch: Batch | undefined;
+  batch:
+    | Batch
+    | undefined;
+  /** The requesting node: of an advisory lease, of a lock, or of an accept under another node's ballot. */
+  sender?:
+    | string
+    | undefined;
+  /** The arguments of a forwarded lock call. */
+  lock: LockCall | undefined;
 }
 
 /** Replica operations. */
@@ -475,10 +483,14 @@ export const PeerRequest_Operation = {
   READ_ARRIVALS: 27,
   /**
    * TAKE_TURN - Acquire the key's advisory lease for a conditional write. The reply is sent when it is
-   * granted.
+   * granted. OUTCOME_PREPARED passes on the ballot and the record of the last release, if they
+   * belong to `epoch`.
    */
   TAKE_TURN: 28,
-  /** END_TURN - Release the advisory lease, or stop waiting for it. */
+  /**
+   * END_TURN - Release the advisory lease, or stop waiting for it. With the capability "ballot-handoff",
+   * `vote` and `record` give the next holder the ballot that chose the key's last record.
+   */
   END_TURN: 29,
   /**
    * DIGEST - Compute range digests of `tokens`, starting at `key`, so that anti-entropy reads only the
@@ -504,6 +516,22 @@ export const PeerRequest_Operation = {
   ACCEPT_BATCH: 37,
   /** SPREAD_BATCH - OPERATION_SPREAD for each record of `batch`. */
   SPREAD_BATCH: 38,
+  /**
+   * ACQUIRE_LOCK - Wait for the lock `key` on behalf of a caller of `sender`. `round` identifies the call.
+   * This operation and the next four require the capability "lock-forwarding".
+   */
+  ACQUIRE_LOCK: 39,
+  /** CANCEL_ACQUIRE - End the wait of the call `round`. */
+  CANCEL_ACQUIRE: 40,
+  /**
+   * OFFER_LOCK - Announce the holder ID that is being written for the call `round`. Rejected if its caller has
+   * left. The lease is granted only after this request has succeeded.
+   */
+  OFFER_LOCK: 41,
+  /** RENEW_LOCK - Extend a lease on `key`. */
+  RENEW_LOCK: 42,
+  /** RELEASE_LOCK - End a lease on `key`. */
+  RELEASE_LOCK: 43,
 } as const;
 
 export type PeerRequest_Operation = typeof PeerRequest_Operation[keyof typeof PeerRequest_Operation];
@@ -548,6 +576,39 @@ export namespace PeerRequest_Operation {
   export type PREPARE_BATCH = typeof PeerRequest_Operation.PREPARE_BATCH;
   export type ACCEPT_BATCH = typeof PeerRequest_Operation.ACCEPT_BATCH;
   export type SPREAD_BATCH = typeof PeerRequest_Operation.SPREAD_BATCH;
+  export type ACQUIRE_LOCK = typeof PeerRequest_Operation.ACQUIRE_LOCK;
+  export type CANCEL_ACQUIRE = typeof PeerRequest_Operation.CANCEL_ACQUIRE;
+  export type OFFER_LOCK = typeof PeerRequest_Operation.OFFER_LOCK;
+  export type RENEW_LOCK = typeof PeerRequest_Operation.RENEW_LOCK;
+  export type RELEASE_LOCK = typeof PeerRequest_Operation.RELEASE_LOCK;
+}
+
+/** The result of a LockService call. */
+export interface LockResult {
+  /** Whether a renewal or a release found the lease, or whether a grant has the full TTL. */
+  isHeld: boolean;
+  /** The holder ID of a granted lease. */
+  holder: string;
+  /** The version that created it. */
+  token: string;
+}
+
+/** The arguments of a LockService call, as in lock.proto. */
+export interface LockCall {
+  /** The TTL of the lease in milliseconds. */
+  ttlMs: number;
+  /** The readable start of a new holder ID. */
+  label?:
+    | string
+    | undefined;
+  /** Keeps the waiter's ticket across retries. */
+  waiterId?:
+    | string
+    | undefined;
+  /** The holder ID of a lease. */
+  holder: string;
+  /** The version that created the lease. */
+  token: string;
 }
 
 /** Part of an import. Sent only to nodes with the `import-batches` capability. */
@@ -803,6 +864,8 @@ export interface PeerReply {
   digests: RangeDigest[];
   /** One byte for each key of a batch: 1 if the operation succeeded for it, otherwise 0. */
   succeeded: Buffer;
+  /** The result of a forwarded lock call. */
+  lock: LockResult | undefined;
 }
 
 /** Reply types. */
@@ -865,6 +928,8 @@ export const PeerReply_Outcome = {
   GC_ABORT: 27,
   /** BATCH - The result of a batch operation is in `succeeded`. A prepare also returns `floors`. */
   BATCH: 28,
+  /** LOCK - The result of a lock call is in `lock`. */
+  LOCK: 29,
 } as const;
 
 export type PeerReply_Outcome = typeof PeerReply_Outcome[keyof typeof PeerReply_Outcome];
@@ -899,6 +964,7 @@ export namespace PeerReply_Outcome {
   export type GC_COMMIT = typeof PeerReply_Outcome.GC_COMMIT;
   export type GC_ABORT = typeof PeerReply_Outcome.GC_ABORT;
   export type BATCH = typeof PeerReply_Outcome.BATCH;
+  export type LOCK = typeof PeerReply_Outcome.LOCK;
 }
 
 /** A digest of the keys and versions in a range. */
@@ -2871,6 +2937,8 @@ function createBasePeerRequest(): PeerRequest {
     firstNumber: undefined,
     coversValues: undefined,
     batch: undefined,
+    sender: undefined,
+    lock: undefined,
   };
 }
 
@@ -2944,6 +3012,12 @@ export const PeerRequest: MessageFns<PeerRequest> = {
     }
     if (message.batch !== undefined) {
       Batch.encode(message.batch, writer.uint32(250).fork()).join();
+    }
+    if (message.sender !== undefined) {
+      writer.uint32(258).string(message.sender);
+    }
+    if (message.lock !== undefined) {
+      LockCall.encode(message.lock, writer.uint32(266).fork()).join();
     }
     return writer;
   },
@@ -3129,6 +3203,22 @@ export const PeerRequest: MessageFns<PeerRequest> = {
             message.batch = Batch.decode(reader, reader.uint32());
             continue;
           }
+          case 32: {
+            if (tag !== 258) {
+              break;
+            }
+
+            message.sender = reader.string();
+            continue;
+          }
+          case 33: {
+            if (tag !== 266) {
+              break;
+            }
+
+            message.lock = LockCall.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3175,6 +3265,190 @@ export const PeerRequest: MessageFns<PeerRequest> = {
     message.firstNumber = object.firstNumber ?? undefined;
     message.coversValues = object.coversValues ?? undefined;
     message.batch = (object.batch !== undefined && object.batch !== null) ? Batch.fromPartial(object.batch) : undefined;
+    message.sender = object.sender ?? undefined;
+    message.lock = (object.lock !== undefined && object.lock !== null) ? LockCall.fromPartial(object.lock) : undefined;
+    return message;
+  },
+};
+
+function createBaseLockResult(): LockResult {
+  return { isHeld: false, holder: "", token: "" };
+}
+
+export const LockResult: MessageFns<LockResult> = {
+  encode(message: LockResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.isHeld !== false) {
+      writer.uint32(8).bool(message.isHeld);
+    }
+    if (message.holder !== "") {
+      writer.uint32(18).string(message.holder);
+    }
+    if (message.token !== "") {
+      writer.uint32(26).string(message.token);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LockResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLockResult();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.isHeld = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.holder = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LockResult>): LockResult {
+    return LockResult.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LockResult>): LockResult {
+    const message = createBaseLockResult();
+    message.isHeld = object.isHeld ?? false;
+    message.holder = object.holder ?? "";
+    message.token = object.token ?? "";
+    return message;
+  },
+};
+
+function createBaseLockCall(): LockCall {
+  return { ttlMs: 0, label: undefined, waiterId: undefined, holder: "", token: "" };
+}
+
+export const LockCall: MessageFns<LockCall> = {
+  encode(message: LockCall, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ttlMs !== 0) {
+      writer.uint32(8).uint32(message.ttlMs);
+    }
+    if (message.label !== undefined) {
+      writer.uint32(18).string(message.label);
+    }
+    if (message.waiterId !== undefined) {
+      writer.uint32(26).string(message.waiterId);
+    }
+    if (message.holder !== "") {
+      writer.uint32(34).string(message.holder);
+    }
+    if (message.token !== "") {
+      writer.uint32(42).string(message.token);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LockCall {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLockCall();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ttlMs = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.label = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.waiterId = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.holder = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.token = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LockCall>): LockCall {
+    return LockCall.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LockCall>): LockCall {
+    const message = createBaseLockCall();
+    message.ttlMs = object.ttlMs ?? 0;
+    message.label = object.label ?? undefined;
+    message.waiterId = object.waiterId ?? undefined;
+    message.holder = object.holder ?? "";
+    message.token = object.token ?? "";
     return message;
   },
 };
@@ -4277,6 +4551,7 @@ function createBasePeerReply(): PeerReply {
     tokens: Buffer.alloc(0),
     digests: [],
     succeeded: Buffer.alloc(0),
+    lock: undefined,
   };
 }
 
@@ -4344,6 +4619,9 @@ export const PeerReply: MessageFns<PeerReply> = {
     }
     if (message.succeeded.length !== 0) {
       writer.uint32(154).bytes(message.succeeded);
+    }
+    if (message.lock !== undefined) {
+      LockResult.encode(message.lock, writer.uint32(162).fork()).join();
     }
     return writer;
   },
@@ -4513,6 +4791,14 @@ export const PeerReply: MessageFns<PeerReply> = {
             message.succeeded = Buffer.from(reader.bytes());
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.lock = LockResult.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4561,6 +4847,9 @@ export const PeerReply: MessageFns<PeerReply> = {
     message.tokens = object.tokens ?? Buffer.alloc(0);
     message.digests = object.digests?.map((e) => RangeDigest.fromPartial(e)) || [];
     message.succeeded = object.succeeded ?? Buffer.alloc(0);
+    message.lock = (object.lock !== undefined && object.lock !== null)
+      ? LockResult.fromPartial(object.lock)
+      : undefined;
     return message;
   },
 };

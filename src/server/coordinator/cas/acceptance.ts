@@ -10,7 +10,7 @@ import type { OwnBallots } from './own-ballots.ts';
 
 /** Which replicas an {@link Acceptance} asks first. */
 export type AcceptStrategy =
-  /** All of them at once, because another write may soon supersede the record. */
+  /** All of them at once. Used after a preemption, because another may soon follow. */
   | 'broadcast'
   /** The local replica, and then one peer: two fsyncs in sequence, and the fewest messages. */
   | 'sequential'

@@ -1,84 +1,154 @@
 import { bytesToMapKey } from '../../../base/bytes.ts';
+import { requestLifeMsMax } from '../../../base/limits.ts';
+import { reached } from '../../../base/rare-paths.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
-import { clockToMs, type Version } from '../../../model/version.ts';
-import type { ReplicaClient } from '../../protocol/ports.ts';
+import { clockToMs, compareVersions, type Version } from '../../../model/version.ts';
+import type { Proposal } from '../../protocol/paxos-messages.ts';
+import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import type { OperationContext } from '../plan/context.ts';
+import { firstLiveReplica } from '../plan/replica-plan.ts';
+import type { LastWrite } from './reject-from-last-write.ts';
 
 /**
- * Acquires an advisory lease from a key's first live replica before a
- * conditional write, if other coordinators recently competed for the key. Uncontended keys skip
- * this step.
+ * Acquires an advisory lease from a key's first live replica before a conditional write, if other
+ * coordinators recently competed for the key. Uncontended keys skip this step. Safety never depends on
+ * the lease, and a write proceeds without one when its time runs short.
  *
- * Safety never depends on the lease. A write waits for it for at most half of its remaining time.
+ * The cached ballot travels with the lease, so the next holder needs no prepare. It is moved and never
+ * copied, because two nodes must not propose different records for one version under one ballot.
  */
 export class AdvisoryLeases {
   readonly #context: OperationContext;
-  /** Per key, the monotonic time until which it counts as contended. */
-  readonly #contended = new RecentMap<number>(contendedMax);
+  readonly #lastWrites: RecentMap<LastWrite>;
+  readonly #contended = new RecentMap<Contention>(contendedMax);
   /** The leases that this node holds, by key. */
   readonly #held = new Map<string, HeldLease>();
+  /** How long this node last held a lease, on any key. */
+  #lastHeldMs = Infinity;
 
-  constructor(context: OperationContext) {
+  /** @param lastWrites the cached ballots. A write removes its key's entry before it uses it. */
+  constructor(context: OperationContext, lastWrites: RecentMap<LastWrite>) {
     this.#context = context;
+    this.#lastWrites = lastWrites;
   }
 
   /** Records a ballot that preempted a write. Only a recent one indicates contention. */
   notePreemption(key: Uint8Array, ballot: Version): void {
-    const { clock } = this.#context;
-    if (clockToMs(ballot.clock) < clock.realtimeMs() - contendedMs) return;
-    this.#contended.set(bytesToMapKey(key), clock.monotonicMs() + contendedMs);
+    const isRecent = clockToMs(ballot.clock) >= this.#context.clock.realtimeMs() - contendedMs;
+    if (isRecent) this.#markContended(bytesToMapKey(key));
   }
 
-  /** Whether another coordinator recently preempted a write of the key. */
+  /** Whether another coordinator recently competed for the key. */
   isContended(key: Uint8Array): boolean {
-    return this.#context.clock.monotonicMs() < (this.#contended.get(bytesToMapKey(key)) ?? 0);
+    const untilMs = this.#contended.get(bytesToMapKey(key))?.untilMs ?? 0;
+    return this.#context.clock.monotonicMs() < untilMs;
   }
 
   /**
-   * @param onAcquired called once, possibly synchronously, with a function that releases the lease.
+   * @param onAcquired called once, possibly synchronously, and without a lease if the key is not
+   * contended.
    */
-  take(key: Uint8Array, deadlineMs: number, onAcquired: (end: () => void) => void): void {
-    const { clock, replicas, ring } = this.#context;
+  take(
+    { key, mayInherit, deadlineMs }: Applicant,
+    onAcquired: (lease?: AdvisoryLease) => void,
+  ): void {
+    const { clock } = this.#context;
     const mapKey = bytesToMapKey(key);
-    const nowMs = clock.monotonicMs();
-    const held = this.#held.get(mapKey);
-    if (held !== undefined && nowMs < held.untilMs) {
+    const share = (held: HeldLease): void => {
       held.writes++;
-      return onAcquired(() => this.#release(mapKey, held));
-    }
-    if (!this.isContended(key)) return onAcquired(() => undefined);
-    const list = ring.current.preferenceList(ring.current.partitioner.tokenOf(key));
-    const grantor = list.find((node) => replicas.servesReads(node) && replicas.takesWrites(node));
-    if (grantor === undefined) return onAcquired(() => undefined);
-    this.#acquire(replicas.clientOf(grantor), key, (nowMs + deadlineMs) / 2, (release) => {
-      const taken = { release, untilMs: clock.monotonicMs() + sharedMsMax, writes: 1 };
+      onAcquired({
+        release: () => this.#release(mapKey, held),
+        isVoid: () => held.grantor !== firstLiveReplica(this.#context, key),
+      });
+    };
+    const held = this.#held.get(mapKey);
+    if (mayInherit && held !== undefined && clock.monotonicMs() < held.untilMs) return share(held);
+    if (!this.isContended(key)) return onAcquired();
+    this.#acquire(key, deadlineMs, (grantor, release) => {
+      const taken = { grantor, release, untilMs: clock.monotonicMs() + sharedMsMax, writes: 0 };
       this.#held.set(mapKey, taken);
-      onAcquired(() => this.#release(mapKey, taken));
+      share(taken);
     });
   }
 
-  /** Calls `onAcquired` when the grantor replies, or at `untilMs` at the latest. */
+  /** Calls `onAcquired` when a grantor replies, or when the write's time runs short. */
   #acquire(
-    grantor: ReplicaClient,
     key: Uint8Array,
-    untilMs: number,
-    onAcquired: (release: () => void) => void,
+    deadlineMs: number,
+    onAcquired: (grantor: string | undefined, release: () => void) => void,
   ): void {
-    const { clock, deadlines, random } = this.#context;
+    const { clock, deadlines, failures, node: sender, random, replicas, ring } = this.#context;
+    const node = firstLiveReplica(this.#context, key);
+    if (node === undefined) return onAcquired(node, () => undefined);
+    const grantor = replicas.clientOf(node);
     const lease = { key, round: random.uint64() };
+    const { epoch } = ring.current;
+    const release = (ballot?: BallotHandoff) => {
+      const request = { operation: 'release-advisory-lease', ...lease, ...ballot } as const;
+      grantor.send(request, clock.monotonicMs() + releaseTimeoutMs, () => undefined);
+    };
     let isWaiting = true;
-    const begin = () => {
-      if (!isWaiting) return;
+    const endWait = (): boolean => {
+      if (!isWaiting) return false;
       isWaiting = false;
       deadlines.remove(deadline);
-      onAcquired(() => {
-        const request = { operation: 'release-advisory-lease', ...lease } as const;
-        grantor.send(request, clock.monotonicMs() + releaseTimeoutMs, () => undefined);
+      unwatch();
+      return true;
+    };
+    const begin = (reply?: ReplicaReply) => {
+      if (!endWait()) return;
+      if (reply?.outcome === 'prepared' && reply.proposal) this.#adopt(key, reply.proposal, epoch);
+      const sinceMs = clock.monotonicMs();
+      onAcquired(node, () => {
+        this.#lastHeldMs = clock.monotonicMs() - sinceMs;
+        release(this.#surrender(key));
       });
     };
-    // The local replica does not enforce deadlines.
-    const deadline = deadlines.add({ onDeadline: begin }, untilMs);
-    grantor.send({ operation: 'acquire-advisory-lease', ...lease }, untilMs, begin);
+    const unwatch = failures.watch(node, () => {
+      if (!endWait()) return;
+      reached('cas: grantor of an advisory lease fails');
+      release();
+      this.#acquire(key, deadlineMs, onAcquired);
+    });
+    const deadline = deadlines.add({ onDeadline: () => begin() }, this.#waitEndMs(deadlineMs));
+    const request = { operation: 'acquire-advisory-lease', epoch, sender, ...lease } as const;
+    grantor.send(request, clock.monotonicMs() + requestLifeMsMax, begin);
+  }
+
+  /**
+   * A write proceeds without the lease after half of its time, since the holder may be faulty. If this
+   * node's own rounds are slow, it waits longer: competing rounds would then all time out.
+   */
+  #waitEndMs(deadlineMs: number): number {
+    const leftMs = deadlineMs - this.#context.clock.monotonicMs();
+    return deadlineMs - leftMs / (this.#lastHeldMs > slowShare * leftMs ? 4 : 2);
+  }
+
+  #adopt(key: Uint8Array, { ballot, record }: Proposal, epoch: number): void {
+    const mapKey = bytesToMapKey(key);
+    const { version } = record;
+    if (compareVersions(version, this.#contended.get(mapKey)?.surrendered) !== 0) {
+      reached('cas: ballot passes to another coordinator');
+      this.#markContended(mapKey);
+    }
+    const base = { version, record, hasFullValue: true };
+    this.#lastWrites.set(mapKey, { ballot, epoch, base, visibleAfterSequence: 0 });
+  }
+
+  /** Removes the key's cached ballot, if it can be passed on. */
+  #surrender(key: Uint8Array): BallotHandoff | undefined {
+    const mapKey = bytesToMapKey(key);
+    const last = this.#lastWrites.get(mapKey);
+    const contention = this.#contended.get(mapKey);
+    if (!last?.base.hasFullValue || last.base.record === undefined || !contention) return undefined;
+    if (!this.#context.capabilities?.allSupport('ballot-handoff')) return undefined;
+    this.#lastWrites.delete(mapKey);
+    contention.surrendered = last.base.version;
+    return { epoch: last.epoch, chosen: { ballot: last.ballot, record: last.base.record } };
+  }
+
+  #markContended(mapKey: string): void {
+    this.#contended.set(mapKey, { untilMs: this.#context.clock.monotonicMs() + contendedMs });
   }
 
   /** Releases the lease, unless the next local write has inherited it. */
@@ -90,13 +160,44 @@ export class AdvisoryLeases {
   }
 }
 
+/** A write that asks for an advisory lease. */
+export interface Applicant {
+  readonly key: Uint8Array;
+  /** Whether it may continue under the lease of the previous local write, ahead of other nodes. */
+  readonly mayInherit: boolean;
+  /** On the monotonic clock. */
+  readonly deadlineMs: number;
+}
+
+/** One write's share of an advisory lease. */
+export interface AdvisoryLease {
+  release(): void;
+  /** Whether other coordinators now get their leases from another node, so this one excludes none. */
+  isVoid(): boolean;
+}
+
+interface Contention {
+  /** The monotonic time until which the key counts as contended. */
+  readonly untilMs: number;
+  /** The version with which this node last passed the ballot on. Any other reveals another writer. */
+  surrendered?: Version | undefined;
+}
+
+interface BallotHandoff {
+  readonly epoch: number;
+  readonly chosen: Proposal;
+}
+
 interface HeldLease {
+  readonly grantor: string | undefined;
   readonly release: () => void;
   readonly untilMs: number;
   /** Reference count: two while one write passes the lease to the next. */
   writes: number;
 }
 
+/** A round is slow if it takes this share of a write's remaining time. */
+const slowShare = 0.1;
 /** How long queued local writes may keep inheriting one lease. */
 const sharedMsMax = 50;
 const contendedMax = 4_096;

@@ -11,7 +11,7 @@ import type { OperationContext } from '../plan/context.ts';
 import { trustedTimeMs } from '../plan/expiry.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 import type { AcceptStrategy } from './acceptance.ts';
-import { AdvisoryLeases } from './advisory-leases.ts';
+import { type AdvisoryLease, AdvisoryLeases } from './advisory-leases.ts';
 import type { ConditionalListener } from './conditional-listener.ts';
 import { ConditionalOperation } from './conditional-operation.ts';
 import { IncrementBatch, type PendingWrite, resumeMember } from './increment-batch.ts';
@@ -22,6 +22,9 @@ import { type LastWrite, rejectFromLastWrite } from './reject-from-last-write.ts
 const cachedBallotsMax = 4_096;
 /** With more requests in flight, the CPU time of another message outweighs the latency of an fsync. */
 const overlappedInFlightMax = 2;
+/** How much longer than its predecessor a round may take. After a failure it needs a prepare. */
+const slowdownAfterSuccess = 1.25;
+const slowdownAfterFailure = 2;
 
 /** The parts of the coordinator that the scheduler uses. */
 interface CasHost {
@@ -50,7 +53,7 @@ export class CasScheduler {
     this.#context = context;
     this.#host = host;
     this.#latches = new KeyLatches(context.clock, context.deadlines);
-    this.#leases = new AdvisoryLeases(context);
+    this.#leases = new AdvisoryLeases(context, this.#lastWrites);
   }
 
   /** Queues a write. It is resolved or rejected by its deadline. */
@@ -62,42 +65,74 @@ export class CasScheduler {
   }
 
   #enqueue(write: PendingWrite): void {
-    const { deadlineMs } = write;
     const { key } = write.request;
     const mapKey = bytesToMapKey(key);
     const sequence = ++this.#sequence;
     const batch = new IncrementBatch(write);
     this.#openBatches.set(mapKey, batch);
-    const closeBatch = () => {
-      if (this.#openBatches.get(mapKey) === batch) this.#openBatches.delete(mapKey);
-      return batch.combine((member) => this.#enqueue(member));
+    const onLatched = (releaseLatch: () => void) => this.#run(key, batch, sequence, releaseLatch);
+    const onOverdue = () => {
+      this.#close(mapKey, batch);
+      for (const member of batch.expire()) this.submit(member);
     };
-    const onLatched = (releaseLatch: () => void) => {
-      this.#leases.take(key, deadlineMs, (releaseLease) => {
-        const { request, resolve, reject } = closeBatch();
-        let isReleased = false;
-        const release = () => {
-          if (isReleased) return;
-          isReleased = true;
-          // In this order, the next local write can inherit the advisory lease.
-          releaseLatch();
-          releaseLease();
-        };
-        const end = <Outcome>(settle: (outcome: Outcome) => void) => {
-          return (outcome: Outcome) => {
-            release();
-            settle(outcome);
-          };
-        };
-        const listener = { onResult: end(resolve), onError: end(reject), onBlocked: release };
-        this.#start({ sequence, ...request }, deadlineMs, listener);
-      });
-    };
-    const onOverdue = () =>
-      closeBatch().reject(new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }));
-    if (this.#latches.enter(key, deadlineMs, onLatched, onOverdue)) return;
+    if (this.#latches.enter(key, write.deadlineMs, onLatched, onOverdue)) return;
+    this.#close(mapKey, batch);
     const message = 'Too many conditional writes are queued for this key';
-    closeBatch().reject(QuorateError.overloaded({ inFlight: this.#host.inFlight() }, message));
+    write.reject(QuorateError.overloaded({ inFlight: this.#host.inFlight() }, message));
+  }
+
+  #close(mapKey: string, batch: IncrementBatch): void {
+    if (this.#openBatches.get(mapKey) === batch) this.#openBatches.delete(mapKey);
+  }
+
+  /** Runs a batch that holds the key's latch, under the advisory lease if the key is contended. */
+  #run(key: Uint8Array, batch: IncrementBatch, sequence: number, releaseLatch: () => void): void {
+    const { clock } = this.#context;
+    const mapKey = bytesToMapKey(key);
+    batch.shedLate(clock.monotonicMs());
+    // A batch grows while it waits, so taking turns with other nodes needs fewer rounds.
+    const applicant = { key, mayInherit: !batch.mayGrow, deadlineMs: batch.deadlineMs };
+    this.#leases.take(applicant, (granted) => {
+      this.#close(mapKey, batch);
+      batch.shedLate(clock.monotonicMs());
+      const { deadlineMs } = batch;
+      const { request, resolve, reject } = batch.combine((member) => this.#enqueue(member));
+      const startMs = clock.monotonicMs();
+      let lease = granted;
+      let isReleased = false;
+      const release = (slowdown: number) => {
+        if (isReleased) return;
+        isReleased = true;
+        const next = this.#openBatches.get(mapKey);
+        if (next !== undefined) next.expectedMs = slowdown * (clock.monotonicMs() - startMs);
+        // In this order, the next local write can inherit the advisory lease.
+        releaseLatch();
+        lease?.release();
+      };
+      this.#start({ sequence, ...request }, deadlineMs, {
+        onResult: (result) => {
+          release(slowdownAfterSuccess);
+          resolve(result);
+        },
+        onError: (error) => {
+          release(slowdownAfterFailure);
+          reject(error);
+        },
+        onBlocked: () => release(0),
+        onPreempted: (ballot, retry) => {
+          this.#leases.notePreemption(key, ballot);
+          if (isReleased || lease?.isVoid() === false) return retry();
+          lease?.release();
+          lease = undefined;
+          const onAcquired = (late?: AdvisoryLease) => {
+            if (isReleased) late?.release();
+            else lease = late;
+            retry();
+          };
+          this.#leases.take({ ...applicant, deadlineMs }, onAcquired);
+        },
+      });
+    });
   }
 
   #start(
@@ -107,7 +142,8 @@ export class CasScheduler {
       onResult,
       onError,
       onBlocked,
-    }: Pick<ConditionalListener, 'onResult' | 'onError' | 'onBlocked'>,
+      onPreempted,
+    }: Pick<ConditionalListener, 'onResult' | 'onError' | 'onBlocked' | 'onPreempted'>,
   ): void {
     const { random } = this.#context;
     const mapKey = bytesToMapKey(request.key);
@@ -150,18 +186,26 @@ export class CasScheduler {
           onStored: this.#host.onWriteEnd,
           onBallotCached: (ballot) =>
             this.#lastWrites.set(mapKey, { visibleAfterSequence, ...ballot }),
-          onPreempted: (ballot) => this.#leases.notePreemption(request.key, ballot),
+          onPreempted,
           onBlocked,
         },
       );
-      operation.start(lastWrite, this.#strategyFor(request.key));
+      operation.start(this.#usable(lastWrite), this.#strategyFor(request.key));
     } catch (error: unknown) {
       onError(QuorateError.from(error));
     }
   }
 
+  /** A replica that was rolled back would attribute an accept under a peer's ballot to that peer. */
+  #usable(cached: LastWrite | undefined): LastWrite | undefined {
+    const { capabilities, node } = this.#context;
+    const mayUse = cached?.ballot.node === node || capabilities?.allSupport('ballot-handoff');
+    return mayUse ? cached : undefined;
+  }
+
   #strategyFor(key: Uint8Array): AcceptStrategy {
-    if (this.#leases.isContended(key)) return 'broadcast';
+    // Other coordinators wait for a contended key, so its latency matters more than CPU time.
+    if (this.#leases.isContended(key)) return 'overlapped';
     return this.#host.inFlight() > overlappedInFlightMax ? 'sequential' : 'overlapped';
   }
 

@@ -19,8 +19,8 @@ export interface ConditionalListener {
   readonly onStored: () => void;
   /** The next write of the key may use this ballot. */
   readonly onBallotCached: (cached: CachedBallot) => void;
-  /** A replica has promised a greater ballot, so another coordinator is writing the key. */
-  readonly onPreempted: (ballot: Version) => void;
+  /** Another coordinator is writing the key under a greater ballot. The write waits for `retry`. */
+  readonly onPreempted: (ballot: Version, retry: () => void) => void;
   /** The write waits for an unresponsive replica or a lease, so the next queued write may start. */
   readonly onBlocked: () => void;
 }

@@ -120,16 +120,19 @@ export class ConditionalOperation {
   }
 
   #prepare(): void {
+    const preempting = this.#round?.proposer.greaterBallot;
+    if (preempting === undefined) return this.#askToPromise();
+    this.#greaterBallot = preempting;
+    this.#strategy = 'broadcast';
+    const isOpen = this.#acceptors.begin();
+    this.#listener.onPreempted(preempting, () => isOpen() && this.#askToPromise());
+  }
+
+  #askToPromise(): void {
     const plan = replan(this.#context, this.#plan);
     if (plan !== undefined) {
       this.#plan = plan;
       this.#acceptors.follow(plan);
-    }
-    const preempting = this.#round?.proposer.greaterBallot;
-    if (preempting !== undefined) {
-      this.#greaterBallot = preempting;
-      this.#strategy = 'broadcast';
-      this.#listener.onPreempted(preempting);
     }
     const clock = nextPaxosClock(this.#context, this.#greaterBallot?.clock);
     if (clock === undefined) return this.#retry();
@@ -193,9 +196,17 @@ export class ConditionalOperation {
   #askToAccept({ record, ballots }: AcceptPhase, { proposer, epoch, prepare }: Round): void {
     const chosenIn = { ballot: proposer.ballot, epoch };
     const { key } = this.#plan;
-    const request = { operation: 'accept', ...chosenIn, key, proposal: record } as const;
+    const { node } = this.#context;
+    const borrowed = proposer.ballot.node !== node && { sender: node };
+    const request = {
+      operation: 'accept',
+      ...chosenIn,
+      key,
+      proposal: record,
+      ...borrowed,
+    } as const;
     new Acceptance(request, {
-      own: this.#context.node,
+      own: node,
       plan: this.#plan,
       acceptors: this.#acceptors,
       hedgeAfterMs: this.#context.hedgingDelay.ms * acceptDelayFactor,
@@ -316,7 +327,8 @@ export class ConditionalOperation {
       return this.#enter({ kind: 'failed', code: 'REPLICA_FAILURE' });
     this.#acceptors.begin();
     if (isBlocked) this.#listener.onBlocked();
-    this.#acceptors.wakeIn(this.#backoff.nextDelayMs(isBlocked), () => this.#prepare());
+    const delayMs = this.#backoff.nextDelayMs(this.#acceptors.nodes, isBlocked);
+    this.#acceptors.wakeIn(delayMs, () => this.#prepare());
   }
 
   #awaitLease(): void {

@@ -33,31 +33,68 @@ export interface PendingWrite {
 
 /** A queued conditional write and, if it is an increment, the increments that arrived directly after it. */
 export class IncrementBatch {
-  readonly #first: PendingWrite;
-  readonly #members: PendingWrite[];
+  /** How long the Paxos round is expected to take, judging by the one before it. */
+  expectedMs = 0;
+  /** The member with the earliest deadline, which is the deadline of the batch. */
+  #first: PendingWrite;
+  #members: PendingWrite[];
 
   constructor(first: PendingWrite) {
     this.#first = first;
     this.#members = [first];
   }
 
-  /** Adds a write if it is compatible. The batch keeps its deadline, which may cost a member half of its time. */
+  get deadlineMs(): number {
+    return this.#first.deadlineMs;
+  }
+
+  /** Whether other writes can join. */
+  get mayGrow(): boolean {
+    return isBatchable(this.#first.request);
+  }
+
+  /** Adds a write if it is compatible. */
   join(write: PendingWrite): boolean {
     const { request } = write;
     const first = this.#first.request;
-    const lostMs = write.deadlineMs - this.#first.deadlineMs;
     const fits =
       this.#members.length < batchSizeMax &&
       isBatchable(first) &&
       isBatchable(request) &&
       request.level === first.level &&
       request.change.ttlMs === first.change.ttlMs &&
-      lostMs >= 0 &&
-      lostMs <= request.timeoutMs / 2;
+      write.deadlineMs >= this.deadlineMs &&
+      request.timeoutMs / 2 <= first.timeoutMs;
     if (!fits) return false;
     reached('cas: increment joins a batch');
     this.#members.push(write);
     return true;
+  }
+
+  /**
+   * Fails the members that have too little time left, unless all have. Their deadline would end the
+   * round for the other members too, and after a stall every later round would fail in the same way.
+   */
+  shedLate(nowMs: number): void {
+    const hasTime = ({ deadlineMs, request }: PendingWrite) =>
+      deadlineMs - nowMs >
+      Math.min(Math.max(this.expectedMs, request.timeoutMs / 4), request.timeoutMs / 2);
+    const members = this.#members;
+    if (members.every(hasTime) || !members.some(hasTime)) return;
+    reached('cas: late increment leaves its batch');
+    this.#members = members.filter(hasTime);
+    this.#first = this.#members.reduce((left, right) =>
+      right.deadlineMs < left.deadlineMs ? right : left,
+    );
+    for (const member of members) if (!hasTime(member)) member.reject(overdue());
+  }
+
+  /** Fails a batch that cannot start in time. @returns the members whose deadlines are much later. */
+  expire(): readonly PendingWrite[] {
+    const isLater = ({ deadlineMs, request }: PendingWrite) =>
+      deadlineMs - this.deadlineMs > request.timeoutMs / 2;
+    for (const member of this.#members) if (!isLater(member)) member.reject(overdue());
+    return this.#members.filter(isLater);
   }
 
   /**
@@ -114,6 +151,10 @@ export function resumeMember(write: PendingWrite): PendingWrite {
     reject: (error) =>
       reject(attemptIn(error)?.requestId === batchId ? errorFor(share, error) : error),
   };
+}
+
+function overdue(): QuorateError {
+  return new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false });
 }
 
 /** Keeps the total of a full batch within 64 bits. */

@@ -2,6 +2,7 @@ import type { CapabilityGate } from '../../../model/capabilities.ts';
 import type { RepairMode } from '../../../model/repair-mode.ts';
 import type { Deadlines } from '../../../runtime/deadlines.ts';
 import type { ClockMonitor } from '../../protocol/clock-monitor.ts';
+import type { FailureDetector } from '../../protocol/failure-detector.ts';
 import type { HybridClock } from '../../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../../protocol/node-context.ts';
 import type {
@@ -20,6 +21,7 @@ export interface CoordinatorContext extends NodeContext {
   readonly hybridClock: HybridClock;
   readonly clockMonitor: ClockMonitor;
   readonly replicas: ReplicaDirectory;
+  readonly failures: FailureDetector;
   /** Without it, the coordinator uses only features that every release supports. */
   readonly capabilities?: Pick<CapabilityGate, 'allSupport' | 'supports'>;
   readonly hints: HintSink;

@@ -5,6 +5,7 @@ import {
 } from '../../../model/consistency-level.ts';
 import type { Token } from '../../../model/partitioner.ts';
 import type { Ring, RingView } from '../../../model/ring.ts';
+import type { FailureDetector } from '../../protocol/failure-detector.ts';
 import type { ReplicaDirectory } from '../../protocol/ports.ts';
 import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
 
@@ -126,6 +127,22 @@ export function isCutOff({ quorums, isDelete }: ReplicaPlan, replicas: LivenessV
     replicas.takesWrites(node, isDelete) &&
     replicas.distanceMs(node) < Number.POSITIVE_INFINITY;
   return !isMet(quorums, isReached);
+}
+
+/** The node at which the coordinators of a contended key meet. They may disagree after a failure. */
+export function firstLiveReplica(
+  context: {
+    readonly ring: RingView;
+    readonly replicas: LivenessView;
+    readonly failures: FailureDetector;
+  },
+  key: Uint8Array,
+): string | undefined {
+  const { failures, replicas } = context;
+  const ring = context.ring.current;
+  const isLive = (node: string) =>
+    replicas.servesReads(node) && replicas.takesWrites(node) && failures.isResponsive(node);
+  return ring.preferenceList(ring.partitioner.tokenOf(key)).find(isLive);
 }
 
 /** Sorted by distance, and otherwise in the order of the preference list. */

@@ -25,6 +25,8 @@ export const requestTags = {
   firstNumber: varint(19),
   coversValues: varint(30),
   batch: bytes(31),
+  sender: bytes(32),
+  lock: bytes(33),
 } as const;
 
 /** PeerReply. `id` has the same tag as in PeerRequest, which `readId` relies on. */
@@ -48,6 +50,7 @@ export const replyTags = {
   tokens: bytes(17),
   digests: bytes(18),
   succeeded: bytes(19),
+  lock: bytes(20),
 } as const;
 
 export const recordTags = {

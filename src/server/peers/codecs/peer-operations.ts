@@ -13,10 +13,12 @@ import { keyBytesMax } from '../../../base/limits.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
+import type { LockRequest } from '../../protocol/lock-messages.ts';
 import type { ComparedVersion } from '../../protocol/repair-messages.ts';
 import type { ReplicaRequest } from '../../protocol/replica-messages.ts';
 import { batchRequestOf, writeBatch } from './batch-codec.ts';
 import { requestTags as tags } from './field-tags.ts';
+import { lockRequestOf, writeLockRequest } from './lock-codec.ts';
 import { type VoteParts, writeVote } from './paxos-codec.ts';
 import {
   check,
@@ -42,6 +44,7 @@ interface ReceivedFields {
   readonly record: VersionedValue | undefined;
   readonly isHeld: boolean | undefined;
   readonly vote: VoteParts | undefined;
+  readonly sender: string | undefined;
   readonly compared: readonly ComparedVersion[] | undefined;
   /** Decodes the whole message with the generated code. */
   readonly decodeAll: () => PeerRequest;
@@ -84,28 +87,42 @@ const keyedRecord: Format<'store' | 'replicate'> = {
 const vote: Format<'prepare' | 'accept'> = {
   write(writer, request) {
     writeVote(writer.uint32(tags.key).bytes(request.key).uint32(tags.vote), request);
-    if (request.operation === 'accept') writeRecord(writer.uint32(tags.record), request.proposal);
+    if (request.operation === 'prepare') return;
+    writeRecord(writer.uint32(tags.record), request.proposal);
+    if (request.sender !== undefined) writer.uint32(tags.sender).string(request.sender);
   },
   read(operation, fields) {
-    const { epoch, record } = fields;
+    const { epoch, record, sender } = fields;
     const key = validKey(fields.key);
     check(fields.vote !== undefined, 'a vote without a ballot');
     const { isDecisive, ...prepare } = fields.vote;
     if (operation === 'prepare') return { operation, epoch, key, ...prepare };
     check(record?.origin !== undefined, 'a proposal that is not a conditional write');
-    return { operation, epoch, key, ballot: prepare.ballot, proposal: record, isDecisive };
+    const accept = { operation, epoch, key, ballot: prepare.ballot, proposal: record, isDecisive };
+    return sender === undefined ? accept : { sender, ...accept };
   },
 };
 
 const advisoryLease: Format<'acquire-advisory-lease' | 'release-advisory-lease'> = {
-  write: (writer, { key, round }) =>
-    writer.uint32(tags.key).bytes(key).uint32(tags.round).fixed64(round),
-  read: (operation, { epoch, key, decodeAll }) => ({
-    operation,
-    epoch,
-    key: validKey(key),
-    round: decodeAll().round,
-  }),
+  write(writer, { key, round, sender, chosen }) {
+    writer.uint32(tags.key).bytes(key).uint32(tags.round).fixed64(round);
+    if (sender !== undefined) writer.uint32(tags.sender).string(sender);
+    if (chosen === undefined) return;
+    const { ballot, record: proposal } = chosen;
+    writeVote(writer.uint32(tags.vote), { operation: 'accept', key, ballot, proposal });
+    writeRecord(writer.uint32(tags.record), proposal);
+  },
+  read(operation, { epoch, key, record, sender, vote, decodeAll }) {
+    // The table retains the record, which must not keep the whole frame alive.
+    const chosen = vote && record && { ballot: vote.ballot, record: copyOf(record) };
+    const lease = { operation, epoch, key: validKey(key), round: decodeAll().round };
+    return { ...lease, ...(sender && { sender }), ...(chosen && { chosen }) };
+  },
+};
+
+const lock: Format<LockRequest['operation']> = {
+  write: writeLockRequest,
+  read: (operation, { epoch, decodeAll }) => ({ epoch, ...lockRequestOf(operation, decodeAll()) }),
 };
 
 const batch: Format<'prepare-batch' | 'accept-batch' | 'replicate-batch'> = {
@@ -263,9 +280,19 @@ export const peerOperations: { readonly [Name in PeerOperation]: readonly [Wire,
   'prepare-batch': [Wire.PREPARE_BATCH, batch],
   'accept-batch': [Wire.ACCEPT_BATCH, batch],
   'replicate-batch': [Wire.SPREAD_BATCH, batch],
+  'acquire-lock': [Wire.ACQUIRE_LOCK, lock],
+  'cancel-acquire': [Wire.CANCEL_ACQUIRE, lock],
+  'offer-lock': [Wire.OFFER_LOCK, lock],
+  'renew-lock': [Wire.RENEW_LOCK, lock],
+  'release-lock': [Wire.RELEASE_LOCK, lock],
 };
 
 function validTokens(tokens: Uint8Array): Uint8Array {
   check(tokens.length === tokenSetBytes, 'tokens of invalid length');
   return tokens;
+}
+
+function copyOf(record: VersionedValue): VersionedValue {
+  const { value } = record;
+  return { ...record, value: value && { ...value, bytes: new Uint8Array(value.bytes) } };
 }

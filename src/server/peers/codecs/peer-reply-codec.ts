@@ -6,6 +6,7 @@ import { tokenSetBytes } from '../../../model/token-set.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
+import type { LockReply } from '../../protocol/lock-messages.ts';
 import type { KeyedProposal } from '../../protocol/paxos-messages.ts';
 import type { RangeDigest, VersionDifference } from '../../protocol/repair-messages.ts';
 import { type RefusalReason, type ReplicaReply, refused } from '../../protocol/replica-messages.ts';
@@ -13,6 +14,7 @@ import type { SliceReply } from '../../protocol/slice-messages.ts';
 import type { RingVote } from '../../protocol/topology-messages.ts';
 import { replyTags } from './field-tags.ts';
 import type { LinkReply } from './frames.ts';
+import { readLockResult, writeLockResult } from './lock-codec.ts';
 import { noPromise, type PromiseParts, readPromise, writePromise } from './paxos-codec.ts';
 import {
   check,
@@ -77,7 +79,9 @@ function writeRare(writer: BinaryWriter, reply: ReplicaReply): void {
   if (reply.outcome === 'slice') writeSlice(writer.uint32(replyTags.slice), reply);
   else if (reply.outcome === 'gc-vote') writer.uint32(replyTags.versionClock).fixed64(reply.ballot);
   else if (reply.outcome === 'digested') writeDigests(writer, reply.digests);
-  else if (reply.outcome === 'batch') {
+  else if (reply.outcome === 'lock') {
+    writeLockResult(writer.uint32(replyTags.lock), reply);
+  } else if (reply.outcome === 'batch') {
     writer.uint32(replyTags.succeeded).bytes(reply.succeeded);
     if (reply.thresholds !== undefined) writer.uint32(replyTags.thresholds).bytes(reply.thresholds);
   } else if (reply.outcome === 'compared') {
@@ -199,6 +203,7 @@ interface RareReply {
   accepted: RingVote | undefined;
   tokens: Uint8Array;
   succeeded: Uint8Array;
+  lock: LockReply | undefined;
   readonly digests: RangeDigest[];
 }
 
@@ -216,6 +221,7 @@ function noRareReply(): RareReply {
     accepted: undefined,
     tokens: noBytes,
     succeeded: noBytes,
+    lock: undefined,
     digests: [],
   };
 }
@@ -233,6 +239,7 @@ function readRareReplyPart(tag: number, reader: PeerReader, rare: RareReply): vo
   else if (tag === replyTags.ringVote) rare.accepted = readRingVote(reader);
   else if (tag === replyTags.tokens) rare.tokens = reader.bytes();
   else if (tag === replyTags.succeeded) rare.succeeded = reader.bytes();
+  else if (tag === replyTags.lock) rare.lock = readLockResult(reader);
   else if (tag === replyTags.digests) rare.digests.push(readDigest(reader));
   else reader.skip(tag & 7, tag >>> 3);
 }
@@ -249,6 +256,9 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
       if (thresholds.length === 0) return { outcome: 'batch', succeeded: rare.succeeded };
       check(thresholds.length === thresholdsBytes, 'thresholds of invalid length');
       return { outcome: 'batch', succeeded: rare.succeeded, thresholds };
+    case PeerReply_Outcome.LOCK:
+      check(rare.lock !== undefined, 'a lock reply without a result');
+      return rare.lock;
     case PeerReply_Outcome.COMPARED:
       return { outcome: 'compared', differences };
     case PeerReply_Outcome.CHANGES:
@@ -302,6 +312,7 @@ const outcomes = {
   'ring-promised': PeerReply_Outcome.RING_PROMISED,
   digested: PeerReply_Outcome.DIGESTED,
   batch: PeerReply_Outcome.BATCH,
+  lock: PeerReply_Outcome.LOCK,
 } as const;
 
 function outcomeOf(reply: ReplicaReply): number {

@@ -79,6 +79,7 @@ function readParts(reader: PeerReader, end: number): LinkRequest {
   let record: VersionedValue | undefined;
   let isHeld: boolean | undefined;
   let vote: VoteParts | undefined;
+  let sender: string | undefined;
   let compared: ComparedVersion[] | undefined;
   while (reader.pos < end) {
     const tag = reader.uint32();
@@ -107,6 +108,9 @@ function readParts(reader: PeerReader, end: number): LinkRequest {
       case requestTags.vote:
         vote = readVote(reader);
         break;
+      case requestTags.sender:
+        sender = reader.nodeName();
+        break;
       case requestTags.compared:
         compared ??= [];
         compared.push(readComparedVersion(reader));
@@ -123,6 +127,6 @@ function readParts(reader: PeerReader, end: number): LinkRequest {
     check(reader.pos === end, 'a malformed request');
     return all;
   };
-  const fields = { epoch, key, record, isHeld, vote, compared, decodeAll };
+  const fields = { epoch, key, record, isHeld, vote, sender, compared, decodeAll };
   return { id, timeoutMs, request: formatOf(operation).read(operation, fields) };
 }

@@ -30,7 +30,7 @@ export class OutcomeCache {
     this.#horizon = laterClock(this.#horizon, clock);
   }
 
-  /** Records that a write was accepted under a ballot of `proposer`. */
+  /** Records that a write was accepted from the node `proposer`. */
   noteAccepted(key: Uint8Array, record: VersionedValue, proposer: string): void {
     this.#note(key, record, (outcome) => {
       if (!outcome.proposers.includes(proposer))
@@ -82,7 +82,7 @@ export class OutcomeCache {
 interface Outcome {
   readonly requestId: string;
   readonly madeAtClock: bigint;
-  /** The nodes under whose ballots it was accepted. */
+  /** The nodes from which it was accepted. */
   proposers: readonly string[];
   isChosen: boolean;
 }

@@ -1,6 +1,9 @@
 import { bytesToMapKey, encodeText } from '../../../base/bytes.ts';
+import { boundRenewal } from '../../../base/limits.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
 import { clockAtMs, compareVersions, laterClock, type Version } from '../../../model/version.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { LingeringTimer } from '../../../runtime/lingering-timer.ts';
 import type { Tables } from '../tables/tables.ts';
 import { decodeVersion, encodeRecord } from './record-format.ts';
 
@@ -15,21 +18,25 @@ import { decodeVersion, encodeRecord } from './record-format.ts';
  */
 export class PromisedBallots {
   readonly #tables: Tables;
+  readonly #renewals: LingeringTimer;
   readonly #recent: RecentMap<Version>;
   /** The ballot that counts as promised for every key. */
   #all: Version;
   /** The durable high-water mark. */
   #durable: bigint;
-  /** The highest clock passed to {@link cover}. */
+  /** The highest clock promised or covered. */
   #latest = 0n;
-  #writing: { readonly clock: bigint; readonly written: Promise<void> } | undefined;
+  #writing: MarkWrite | undefined;
 
   /**
    * @param latest an upper bound on the promises of previous runs, used if the mark is corrupt.
    * @param recentMax minimum number of promises retained before eviction.
    */
-  constructor(tables: Tables, latest: bigint, recentMax: number = recentMaxDefault) {
+  constructor(tables: Tables, clock: Clock, latest: bigint, recentMax: number = recentMaxDefault) {
     this.#tables = tables;
+    this.#renewals = new LingeringTimer(clock, boundRenewal, (idleMs) =>
+      this.#renew(this.#latest + clockAtMs(Math.floor(idleMs))),
+    );
     this.#recent = new RecentMap(recentMax, (ballot) => {
       if (compareVersions(ballot, this.#all) > 0) this.#all = ballot;
     });
@@ -67,17 +74,15 @@ export class PromisedBallots {
    */
   promise(key: Uint8Array, ballot: Version): Promise<void> | undefined {
     this.#recent.set(bytesToMapKey(key), ballot);
-    return this.cover(ballot.clock);
+    // An early renewal would delay the accept that follows, which instead renews in its own flush.
+    return ballot.clock < this.#durable ? this.#note(ballot.clock) : this.cover(ballot.clock);
   }
 
   /** Advances the mark past a clock. The result is the same as for {@link promise}. */
   cover(clock: bigint): Promise<void> | undefined {
-    this.#latest = laterClock(this.#latest, clock);
-    const isCovered = clock < this.#durable;
-    const hasHeadroom = clock + aheadBy / 2n < this.#durable;
-    if (hasHeadroom) return undefined;
-    const writing = this.#writing ?? this.#write(clock + aheadBy);
-    if (isCovered) return undefined;
+    this.#note(clock);
+    const writing = this.#renew(clock);
+    if (writing === undefined || clock < this.#durable) return undefined;
     if (clock < writing.clock) return writing.written;
     return writing.written.then(() => this.cover(clock));
   }
@@ -89,7 +94,22 @@ export class PromisedBallots {
     await this.cover(clock);
   }
 
-  #write(clock: bigint) {
+  stop(): void {
+    this.#renewals.stop();
+  }
+
+  #note(clock: bigint): undefined {
+    this.#latest = laterClock(this.#latest, clock);
+    this.#renewals.noteUse();
+  }
+
+  /** Raises the mark unless it is well ahead of a clock. @returns the write in progress, if needed. */
+  #renew(clock: bigint): MarkWrite | undefined {
+    const hasHeadroom = clock + aheadBy / 2n < this.#durable;
+    return hasHeadroom ? undefined : (this.#writing ?? this.#write(clock + aheadBy));
+  }
+
+  #write(clock: bigint): MarkWrite {
     const version = { clock: laterClock(clock, this.#durable), node: 'mark' };
     const value = encodeRecord(markKey, { version, value: undefined });
     const written = this.#tables.write([{ table: 'meta', key: markKey, value }]).then(
@@ -107,6 +127,11 @@ export class PromisedBallots {
     this.#writing = { clock: version.clock, written };
     return this.#writing;
   }
+}
+
+interface MarkWrite {
+  readonly clock: bigint;
+  readonly written: Promise<void>;
 }
 
 const markKey: Uint8Array = encodeText('promised');

@@ -11,6 +11,7 @@ import type {
   ReplicaRequest,
 } from '../../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
+import { neverFailing } from '../../../support/never-failing.ts';
 import { contextOf } from '../../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
 
@@ -44,6 +45,7 @@ describe('a QUORUM get at a replica', () => {
       }),
     };
     const coordinator = new Coordinator({
+      failures: neverFailing,
       ...contextOf(host),
       mode: 'BOTH',
       hybridClock: new HybridClock(),

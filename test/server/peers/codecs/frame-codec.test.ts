@@ -29,6 +29,7 @@ import type {
   ResponseFrame,
 } from '../../../../src/server/peers/codecs/frames.ts';
 import { isBatch } from '../../../../src/server/protocol/batch-messages.ts';
+import { isLockRequest } from '../../../../src/server/protocol/lock-messages.ts';
 import type { ComparedVersion } from '../../../../src/server/protocol/repair-messages.ts';
 import type {
   ReplicaReply,
@@ -80,6 +81,11 @@ const operations = {
   'acquire-advisory-lease': 28,
   'release-advisory-lease': 29,
   digest: 30,
+  'acquire-lock': 39,
+  'cancel-acquire': 40,
+  'offer-lock': 41,
+  'renew-lock': 42,
+  'release-lock': 43,
   'gc-prepare': 32,
   'gc-promise': 33,
   'gc-commit': 34,
@@ -221,7 +227,29 @@ function wireRequest({ id, timeoutMs, request }: LinkRequest) {
   const partKeys = 'partKeys' in request ? request.partKeys : 0;
   const firstNumber = 'firstNumber' in request ? request.firstNumber : undefined;
   const range = { endKey, partKeys, firstNumber, batch: wireBatch(request) };
-  return { id, operation, timeoutMs, epoch, key, record, isHeld, ...range, ...rare };
+  const sender = 'sender' in request ? request.sender : undefined;
+  const forwarded = { sender, lock: wireLockCall(request) };
+  return { id, operation, timeoutMs, epoch, key, record, isHeld, ...range, ...rare, ...forwarded };
+}
+
+function wireLockCall(request: ReplicaRequest) {
+  if (!isLockRequest(request)) return undefined;
+  return {
+    ttlMs: 'ttlMs' in request ? request.ttlMs : 0,
+    label: 'label' in request ? request.label : undefined,
+    waiterId: 'waiterId' in request ? request.waiterId : undefined,
+    holder: 'holder' in request ? request.holder : '',
+    token: 'version' in request ? request.version : '',
+  };
+}
+
+function wireLockResult(reply: ReplicaReply) {
+  if (reply.outcome !== 'lock') return undefined;
+  return {
+    isHeld: reply.isHeld,
+    holder: reply.grant?.holder ?? '',
+    token: reply.grant?.version ?? '',
+  };
 }
 
 function wireWatched({ end, since, isLongPoll }: WatchPoll) {
@@ -257,6 +285,7 @@ function outcomeOf({ reply }: LinkReply): PeerReply_Outcome {
   if (reply.outcome === 'digested') return 24;
   if (reply.outcome === 'gc-vote') return reply.isCommit ? 26 : 27;
   if (reply.outcome === 'batch') return 28;
+  if (reply.outcome === 'lock') return 29;
   return refusals[reply.reason];
 }
 
@@ -284,6 +313,7 @@ function wireReply(linkReply: LinkReply) {
     nextKey: Buffer.from((listed ?? proposals)?.next ?? []),
     promise: wirePromise(reply),
     slice: wireSlice(reply),
+    lock: wireLockResult(reply),
     proposals: (proposals?.proposals ?? []).map((proposal) => ({
       key: Buffer.from(proposal.key),
       ballot: wireVersion(proposal.ballot),
@@ -386,6 +416,7 @@ function sentRequest(change: Readonly<Record<string, unknown>>): PeerRequest {
     slice: undefined,
     ringVote: undefined,
     batch: undefined,
+    lock: undefined,
     record,
     ...change,
   };

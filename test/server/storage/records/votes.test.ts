@@ -8,6 +8,9 @@ import { OutcomeCache } from '../../../../src/server/storage/records/outcome-cac
 import { PromisedBallots } from '../../../../src/server/storage/records/promised-ballots.ts';
 import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
+
+const clock = new SimulatedHost(new SimulatedTime());
 
 function tablesOf(flushes: { count: number } = { count: 0 }, from?: MemoryTables): MemoryTables {
   const flush = async () => {
@@ -19,7 +22,7 @@ function tablesOf(flushes: { count: number } = { count: 0 }, from?: MemoryTables
 describe('promises', () => {
   it('rarely wait for a flush', async () => {
     const flushes = { count: 0 };
-    const promises = new PromisedBallots(tablesOf(flushes), 0n);
+    const promises = new PromisedBallots(tablesOf(flushes), clock, 0n);
     await promises.promise(numberKey(1), versionAt(0));
     for (let ms = 1; ms < 1_000; ms++) {
       await promises.promise(numberKey(ms % 7), versionAt(ms));
@@ -29,14 +32,14 @@ describe('promises', () => {
 
   it('are acknowledged only once durable, and apply to every key after a restart', async () => {
     const tables = tablesOf();
-    const promises = new PromisedBallots(tables, 0n);
+    const promises = new PromisedBallots(tables, clock, 0n);
     const told = promises.promise(numberKey(1), versionAt(5));
     assert.ok(told !== undefined);
     assert.equal(compareVersions(promises.of(numberKey(1)), versionAt(5)), 0);
     assert.ok(compareVersions(promises.of(numberKey(2)), versionAt(5)) < 0);
     await told;
     await tables.close();
-    const next = new PromisedBallots(tablesOf(undefined, tables), 0n);
+    const next = new PromisedBallots(tablesOf(undefined, tables), clock, 0n);
     for (const key of [1, 2]) {
       assert.ok(compareVersions(next.of(numberKey(key)), versionAt(5)) > 0);
     }
@@ -44,21 +47,21 @@ describe('promises', () => {
 
   it('apply to every key up to the present if the mark is corrupt', async () => {
     const tables = tablesOf();
-    await new PromisedBallots(tables, 0n).promise(numberKey(1), versionAt(5));
+    await new PromisedBallots(tables, clock, 0n).promise(numberKey(1), versionAt(5));
     await tables.write([{ table: 'meta', key: encodeText('promised'), value: Uint8Array.of(1) }]);
-    const next = new PromisedBallots(tables, versionAt(9).clock);
+    const next = new PromisedBallots(tables, clock, versionAt(9).clock);
     assert.ok(compareVersions(next.of(numberKey(1)), versionAt(5)) > 0);
     assert.equal(next.all, versionAt(9).clock);
   });
 
   it('report a bound without the headroom of the mark', async () => {
-    const promises = new PromisedBallots(tablesOf(), 0n);
+    const promises = new PromisedBallots(tablesOf(), clock, 0n);
     await promises.promise(numberKey(1), versionAt(5));
     assert.equal(promises.bound, versionAt(5).clock);
   });
 
   it('apply to every key once evicted', async () => {
-    const promises = new PromisedBallots(tablesOf(), 0n, 2);
+    const promises = new PromisedBallots(tablesOf(), clock, 0n, 2);
     for (const key of [1, 2, 3, 4, 5]) await promises.promise(numberKey(key), versionAt(key));
     assert.ok(compareVersions(promises.of(numberKey(1)), versionAt(1)) >= 0);
     assert.ok(compareVersions(promises.of(numberKey(9)), versionAt(1)) >= 0);

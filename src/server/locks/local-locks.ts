@@ -1,0 +1,134 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import { acquire } from '../../locks/acquire.ts';
+import type { RecipeContext, StoredEntry } from '../../locks/context.ts';
+import {
+  type HeldValue,
+  type Holding,
+  isHeldBy,
+  validityMsOf,
+  writeAsHolder,
+} from '../../locks/grant.ts';
+import { LockContender } from '../../locks/lock-contender.ts';
+import type { WaitOptions } from '../../locks/lock-waiters.ts';
+import type { AcquireQuery, Validity } from '../../model/lock-request.ts';
+import type { HolderRequest } from '../protocol/lock-messages.ts';
+import { textOf } from './coordinator-keys.ts';
+import { WaiterQuota } from './waiter-quota.ts';
+
+/** The result of a wait. It has no grant if the lock is busy and the caller may not wait. */
+export interface Acquired extends Validity {
+  readonly grant: Holding | undefined;
+}
+
+interface Call extends Pick<WaitOptions, 'onAttempt'> {
+  readonly signal: AbortSignal;
+  /** When the call reached this node, on the monotonic clock. */
+  readonly startMs: number;
+  /** Called whenever the caller has to wait for a holder. */
+  readonly onHeld?: () => void;
+}
+
+/** How long a node without a quorum keeps a waiter, which could be served by another node. */
+const unavailableMsMax = 2_000;
+/**
+ * The longest wait after which a grant states its validity. A caller can be paused at any time during
+ * a wait, so after a longer one it must prove with a renewal that the lease has not expired unread.
+ */
+export const promptMsMax = 500;
+/**
+ * The TTL of a grant that states no validity. Its caller renews before working, so this only bounds
+ * how long a grant that was never received blocks the lock. It allows for a slow write, and for a
+ * renewal that is retried at another node.
+ */
+const firstTermMsMax = 5_000;
+
+/** Ends the wait of a caller that may not wait. */
+const busy = new QuorateError('CANCELLED');
+
+/**
+ * Runs the lock protocol on this node. It keeps state for waiters only: a holder's
+ * state is in its lease, so the holder is unaffected if this node fails.
+ */
+export class LocalLocks {
+  readonly quota: WaiterQuota;
+  readonly #context: RecipeContext;
+
+  /** @param memoryBytes see NodeContext. */
+  constructor(context: RecipeContext, memoryBytes: number | undefined) {
+    this.#context = context;
+    this.quota = new WaiterQuota(context.process, memoryBytes);
+  }
+
+  /**
+   * Waits for a lock. Every call gets a new holder ID: if a retry could adopt the lease of an earlier
+   * call, the cleanup of that call would release it.
+   *
+   * @throws QuorateError CANCELLED, NODE_NOT_READY, OVERLOADED, or the coordinator's error.
+   */
+  async acquire(
+    { key: keyBytes, mayWait, ...options }: AcquireQuery,
+    { signal, startMs, onHeld, onAttempt }: Call,
+  ): Promise<Acquired> {
+    const { clock, openWork, process: node } = this.#context;
+    const key = textOf(keyBytes);
+    // Never turns true again, so a lease with a short first term never states a validity.
+    const isPrompt = () => clock.monotonicMs() - startMs <= promptMsMax;
+    const slot = this.quota.admit(key);
+    const wait = () => {
+      onHeld?.();
+      return slot.wait();
+    };
+    try {
+      const grant = await acquire(this.#context, key, {
+        signal,
+        onAttempt,
+        retryForMs: unavailableMsMax,
+        onHeld: mayWait ? wait : () => busy,
+        firstTermMs: () => (isPrompt() ? options.ttlMs : Math.min(options.ttlMs, firstTermMsMax)),
+        ...options,
+      });
+      return { grant, validForMs: isPrompt() ? validityMsOf(options.ttlMs) : undefined };
+    } catch (error: unknown) {
+      if (error === busy) return { grant: undefined, validForMs: undefined };
+      if (!openWork.signal.aborted) throw error;
+      throw new QuorateError(
+        'NODE_NOT_READY',
+        { node, mayHaveApplied: false },
+        `${node} is stopping: use another node`,
+      );
+    } finally {
+      slot.release();
+    }
+  }
+
+  /** Renews or releases a lease. @returns false if it had already ended. @throws QuorateError */
+  asHolder(request: HolderRequest): Promise<boolean> {
+    return request.operation === 'renew-lock' ? this.#renew(request) : this.#release(request);
+  }
+
+  #release(lease: HolderRequest): Promise<boolean> {
+    const key = textOf(lease.key);
+    // Each renewal has changed the version.
+    const { version } = this.#guessHeld(key, lease.holder) ?? lease;
+    return LockContender.release(this.#context, key, { holder: lease.holder, version });
+  }
+
+  async #renew({ key: keyBytes, holder, ttlMs }: HolderRequest): Promise<boolean> {
+    const { keys } = this.#context;
+    const key = textOf(keyBytes);
+    // An expired value still matches its version, so the write alone would revive the lease.
+    const current = this.#guessHeld(key, holder) ?? (await keys.getEntry(key));
+    if (!isHeldBy(holder, current)) return false;
+    const value: HeldValue = { holder };
+    const { applied } = await writeAsHolder({ holder, version: current.version }, (ifVersion) =>
+      keys.put(key, value, { ifVersion, ttlMs }),
+    );
+    return applied;
+  }
+
+  /** The local replica's entry, if it is unexpired and names the holder. */
+  #guessHeld(key: string, holder: string): StoredEntry | undefined {
+    const guess = this.#context.keys.guessEntry?.(key);
+    return guess && isHeldBy(holder, guess) ? guess : undefined;
+  }
+}

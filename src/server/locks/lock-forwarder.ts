@@ -1,0 +1,170 @@
+import { reached } from '../../base/rare-paths.ts';
+import type { RecipeContext } from '../../locks/context.ts';
+import { isHeldBy } from '../../locks/grant.ts';
+import { LockContender } from '../../locks/lock-contender.ts';
+import type { AcquireQuery } from '../../model/lock-request.ts';
+import { pause } from '../../runtime/backoff.ts';
+import { abortWith, onAbort } from '../../runtime/on-abort.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
+import type { FailureDetector } from '../protocol/failure-detector.ts';
+import {
+  forwardedWaitMsMax,
+  type HolderRequest,
+  type LockReply,
+  type LockRequest,
+} from '../protocol/lock-messages.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import { type ReplicaReply, refused } from '../protocol/replica-messages.ts';
+import { textOf } from './coordinator-keys.ts';
+import type { LockRouter } from './lock-router.ts';
+import type { WaiterQuota } from './waiter-quota.ts';
+
+/** The parts of the engine that a {@link LockForwarder} uses. */
+export interface ForwarderComponents extends NodeContext {
+  readonly coordinator: Pick<Coordinator, 'completePaxosRound'>;
+  readonly replicas: ReplicaDirectory;
+  readonly failures: FailureDetector;
+}
+
+/** The pauses before each search for an undelivered lease. Together they outlast the peer's write. */
+const revokeDelaysMs = [0, 250, 750, 1_500];
+/** Time for the reply that ends the longest wait. */
+const replyMsMax = 2_000;
+/** A renewal or a release continues locally after this time, plus that of its round trips. */
+const holderCallMsMax = 300;
+const holderCallRoundTrips = 4;
+
+/**
+ * Sends lock calls to a peer's PeerLockCalls, and gives up as soon as the peer stops responding or
+ * proves slow.
+ *
+ * The peer may fail after it has written a lease and before it replies. It therefore offers each
+ * holder ID while it writes it. If no reply follows, this node revokes the offered leases, which is
+ * safe because no caller has received them.
+ */
+export class LockForwarder {
+  readonly #components: ForwarderComponents;
+  readonly #context: RecipeContext;
+  readonly #quota: WaiterQuota;
+  readonly #router: LockRouter;
+  /** The holder IDs that were offered to each waiting call. */
+  readonly #offers = new Map<bigint, string[]>();
+
+  constructor(
+    components: ForwarderComponents,
+    context: RecipeContext,
+    quota: WaiterQuota,
+    router: LockRouter,
+  ) {
+    this.#components = components;
+    this.#context = context;
+    this.#quota = quota;
+    this.#router = router;
+  }
+
+  /** @returns `undefined` if the call was cancelled, or must continue on this node. */
+  acquire(node: string, query: AcquireQuery, signal: AbortSignal): Promise<LockReply | undefined> {
+    reached('lock: waiter is forwarded');
+    const { clock, openWork, process: sender, random } = this.#context;
+    const { key, ttlMs, label, waiterId } = query;
+    const round = random.uint64();
+    const ending = new AbortController();
+    if (signal.aborted || openWork.signal.aborted) return Promise.resolve(undefined);
+    const slot = this.#quota.admit(textOf(key));
+    const stopListening = abortWith(ending, [signal, openWork.signal]);
+    const offered: string[] = [];
+    this.#offers.set(round, offered);
+    return new Promise<LockReply | undefined>((resolve) => {
+      onAbort(ending.signal, () => {
+        this.#offers.delete(round);
+        void askReplica(this.#components, node, { operation: 'cancel-acquire', round }, 'urgent');
+        resolve(undefined);
+      });
+      const call = { sender, round, key, ttlMs, label, waiterId };
+      const timeoutMs = forwardedWaitMsMax + replyMsMax;
+      const revokeGrant = (reply: ReplicaReply) =>
+        this.#revoke(key, reply.outcome === 'lock' && reply.grant ? [reply.grant.holder] : []);
+      const onLate = (reply: ReplicaReply) => void openWork.add(revokeGrant(reply));
+      const sentMs = clock.monotonicMs();
+      const replied = this.#send(node, { operation: 'acquire-lock', ...call }, timeoutMs, onLate);
+      const settle = async (reply: ReplicaReply): Promise<void> => {
+        stopListening();
+        slot.release();
+        this.#offers.delete(round);
+        if (reply.outcome === 'unknown') {
+          ending.abort();
+          return this.#revoke(key, offered);
+        }
+        if (ending.signal.aborted) return revokeGrant(reply);
+        if (reply.outcome === 'lock') return resolve(reply);
+        if (clock.monotonicMs() - sentMs < forwardedWaitMsMax) this.#router.avoid(node);
+        resolve(undefined);
+      };
+      // A stopping node waits only for the work that is open now, so this includes the revocation.
+      void openWork.add(replied.then(settle));
+    });
+  }
+
+  /** Forwards a renewal or a release. @returns `undefined` if it must also run on this node. */
+  async ask(node: string, request: HolderRequest): Promise<LockReply | undefined> {
+    const roundTripsMs = holderCallRoundTrips * this.#components.replicas.distanceMs(node);
+    const timeoutMs = Math.min(holderCallMsMax + roundTripsMs, replyMsMax);
+    const reply = await this.#send(node, request, timeoutMs);
+    if (reply.outcome === 'lock') return reply;
+    this.#router.avoid(node);
+    return undefined;
+  }
+
+  acceptOffer(round: bigint, holder: string): ReplicaReply {
+    const offered = this.#offers.get(round);
+    if (offered === undefined) return refused('not-now');
+    offered.push(holder);
+    return { outcome: 'lock', isHeld: false };
+  }
+
+  /** @param onLate receives the reply if it arrives after the peer was given up. */
+  #send(
+    node: string,
+    request: LockRequest,
+    timeoutMs: number,
+    onLate?: (reply: ReplicaReply) => void,
+  ): Promise<ReplicaReply> {
+    const { clock, replicas } = this.#components;
+    return new Promise((resolve) => {
+      let onReply = (reply: ReplicaReply): void => {
+        if (reply.outcome !== 'lock') reached('lock: forwarded call falls back');
+        onReply = (late) => onLate?.(late);
+        unwatch();
+        timer.cancel();
+        resolve(reply);
+      };
+      const giveUp = () => onReply({ outcome: 'unknown', reason: 'failed' });
+      const unwatch = this.#router.failures.watch(node, giveUp);
+      const timer = clock.schedule(timeoutMs, giveUp);
+      const deadlineMs = clock.monotonicMs() + timeoutMs + replyMsMax;
+      replicas.clientOf(node).send(request, deadlineMs, (reply) => onReply(reply));
+    });
+  }
+
+  /** Releases the lock if one of these holders has it or is about to. Never rejects. */
+  async #revoke(key: Uint8Array, holders: readonly string[]): Promise<void> {
+    if (holders.length === 0) return;
+    const { keys, openWork } = this.#context;
+    const name = textOf(key);
+    const tryOnce = async (): Promise<boolean> => {
+      await this.#components.coordinator.completePaxosRound(key);
+      const current = await keys.getEntry(name);
+      const holder = holders.find((each) => isHeldBy(each, current));
+      if (holder === undefined) return false;
+      reached('lock: undelivered grant is revoked');
+      await LockContender.release(this.#context, name, { holder, version: current.version });
+      return true;
+    };
+    for (const delayMs of revokeDelaysMs) {
+      await pause(this.#context, delayMs, openWork.signal);
+      if (await tryOnce().catch(() => false)) return;
+    }
+  }
+}

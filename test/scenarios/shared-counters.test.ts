@@ -1,0 +1,176 @@
+/** One counter that is incremented through every node. Its first replica is replica0. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { QuorateError } from '../../src/base/quorate-error.ts';
+import { takeReachedPaths } from '../../src/base/rare-paths.ts';
+import { formatVersion } from '../../src/model/version.ts';
+import { OutcomeCache } from '../../src/server/storage/records/outcome-cache.ts';
+import { olderReleases } from '../simulation/releases.ts';
+import {
+  SimulatedCluster,
+  type SimulatedClusterOptions,
+  textOf,
+} from '../support/simulated-cluster.ts';
+
+const key = 7;
+const nodes = ['replica0', 'replica1', 'replica2'];
+const handoff = 'cas: ballot passes to another coordinator';
+
+async function start(options: SimulatedClusterOptions = {}) {
+  const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, ...options });
+  const { time } = cluster;
+  const sums = new Set<string>();
+  const calls: { node: string; tookMs: number; error?: QuorateError }[] = [];
+  const add = async (node: string) => {
+    const startMs = time.nowMs;
+    const result = await cluster
+      .startWriteIf(node, key, { kind: 'add', by: 1n })
+      .catch(QuorateError.from);
+    const tookMs = time.nowMs - startMs;
+    if (result instanceof QuorateError) return void calls.push({ node, tookMs, error: result });
+    assert.ok(result.isApplied && result.record.value);
+    const sum = textOf(result.record.value);
+    assert.ok(!sums.has(sum), `two increments returned ${sum}`);
+    sums.add(sum);
+    calls.push({ node, tookMs });
+  };
+  /** Runs one caller for each entry. The caller must advance time. */
+  const load = (through: readonly string[], durationMs: number) => {
+    const endMs = time.nowMs + durationMs;
+    const loop = async (node: string) => {
+      while (time.nowMs < endMs) await add(node).then(() => time.sleep(1));
+    };
+    return through.map(loop);
+  };
+  takeReachedPaths();
+  return { cluster, time, sums, calls, add, load };
+}
+
+/** Collects the ballots under which replicas accept two different records for one version. */
+function trackConflicts(cluster: SimulatedCluster): readonly string[] {
+  const requests = new Map<string, string | undefined>();
+  const conflicts: string[] = [];
+  for (const node of cluster.names) {
+    const { storage } = cluster.engine(node).parts;
+    const propose = storage.propose.bind(storage);
+    storage.propose = (proposals) => {
+      for (const { ballot, record } of proposals) {
+        const slot = `${formatVersion(ballot)} ${formatVersion(record.version)}`;
+        const id = record.origin?.requestId;
+        if ((requests.get(slot) ?? id) !== id) conflicts.push(slot);
+        requests.set(slot, id);
+      }
+      return propose(proposals);
+    };
+  }
+  return conflicts;
+}
+
+describe('a counter that every node increments', () => {
+  it('passes its ballot between the coordinators, and no call fails', async () => {
+    const { cluster, time, sums, calls, load } = await start();
+    await time.settle(Promise.all(load([...nodes, ...nodes], 1_000)));
+    assert.ok((takeReachedPaths().get(handoff) ?? 0) > 10);
+    assert.equal(sums.size, calls.length);
+    assert.equal(await cluster.get('replica1', key), `${calls.length}`);
+  });
+
+  it('attributes an accept under a borrowed ballot to its sender', async () => {
+    const outcomes = new OutcomeCache(0n);
+    const senders = new Map<string | undefined, Set<string>>();
+    outcomes.noteAccepted = (_key, { origin }, sender) => {
+      const writer = origin?.requestId.split('-')[0];
+      senders.set(writer, (senders.get(writer) ?? new Set()).add(sender));
+    };
+    const { cluster, time, add } = await start({ diskOf: () => ({ outcomes }) });
+    await time.settle(Promise.all(nodes.map(add)));
+    senders.clear();
+    for (const [index, node] of [...nodes, ...nodes].entries())
+      await cluster.writeIf(node, key, { kind: 'add', by: 1n }, { requestId: `${node}-${index}` });
+    assert.ok(takeReachedPaths().has(handoff));
+    for (const node of nodes) assert.deepEqual(senders.get(node), new Set([node]));
+  });
+
+  it('keeps each ballot at its node while a node runs 0.3.0', async () => {
+    const releaseOf = (node: string) => (node === 'replica2' ? olderReleases['0.3.0'] : undefined);
+    const { time, sums, calls, load } = await start({ releaseOf });
+    await time.settle(Promise.all(load(nodes, 1_000)));
+    assert.equal(takeReachedPaths().get(handoff), undefined);
+    assert.equal(sums.size, calls.length);
+  });
+
+  it('never has two proposers under one ballot, although writes proceed without the lease', async () => {
+    const { cluster, time, add, load } = await start();
+    const conflicts = trackConflicts(cluster);
+    const writers = ['replica1', 'replica2'];
+    // A short deadline ends the wait for the lease, which a slow link to the grantor delays.
+    const hurry = (node: string) =>
+      cluster.startWriteIf(node, key, { kind: 'add', by: 1n }, { timeoutMs: 80 }).catch(() => {});
+    for (let round = 0; round < 5; round++) {
+      cluster.network.delayMs = () => 1;
+      await time.settle(Promise.all(load([...writers, ...writers], 200)));
+      for (const node of writers) await time.settle(add(node));
+      await time.advance(10);
+      cluster.network.delayMs = (_, to) => (to === 'replica0' ? 100 : 1);
+      await time.settle(Promise.all(writers.map(hurry)));
+      await time.advance(300);
+    }
+    assert.deepEqual(conflicts, []);
+    assert.ok(takeReachedPaths().has(handoff));
+  });
+
+  const faults: Record<string, (cluster: SimulatedCluster, node: string) => void> = {
+    freezes: (cluster, node) => cluster.host(node).pause(),
+    dies: (cluster, node) => cluster.kill(node),
+    'is partitioned': (cluster, node) => cluster.network.isolate(node),
+  };
+  for (const [name, fail] of Object.entries(faults)) {
+    for (const victim of ['replica0', 'replica1']) {
+      it(`pauses for less than 700 ms at the other nodes when ${victim} ${name}`, async () => {
+        const { cluster, time, calls, load } = await start();
+        const healthy = nodes.filter((node) => node !== victim);
+        load([victim], 300);
+        const running = load(healthy, 1_000);
+        await time.advance(300);
+        fail(cluster, victim);
+        await time.settle(Promise.all(running));
+        const late = calls.filter(({ error, tookMs }) => error || tookMs >= 700);
+        assert.deepEqual(
+          late.filter(({ node }) => node !== victim),
+          [],
+        );
+      });
+    }
+  }
+
+  it('serves the other nodes while two coordinators with slow disks take turns', async () => {
+    const { cluster, time, calls, add } = await start({ nodes: 5 });
+    const slow = ['replica3', 'replica4'];
+    const running: Promise<unknown>[] = [];
+    for (let round = 0; round < 60; round++) {
+      if (round === 10) for (const node of slow) cluster.disk(node).fileSystem.slownessMs = 1_500;
+      running.push(...cluster.names.map(add));
+      await time.advance(80);
+    }
+    await time.settle(Promise.all(running));
+    assert.deepEqual(
+      calls.filter(({ node, error }) => error && !slow.includes(node)),
+      [],
+    );
+  });
+
+  it('fails at most 5% of its calls when each fsync takes 200 ms', async () => {
+    let flushMs = 1;
+    const { cluster, time, calls, add } = await start({ flushMs: () => flushMs });
+    flushMs = 200;
+    const running: Promise<unknown>[] = [];
+    for (let index = 0; index < 100; index++) {
+      const node = nodes[index % 3] ?? '';
+      running.push(add(node), cluster.startWrite(node, 100 + index, undefined, 'QUORUM', 10_000));
+      await time.advance(200);
+    }
+    await time.settle(Promise.all(running));
+    const failed = calls.filter(({ error }) => error).length;
+    assert.ok(failed <= 5, `${failed} failed`);
+  });
+});
