@@ -53,3 +53,23 @@ describe('a node that is stopped while it starts', () => {
     await assert.rejects(cluster.put('replica0', 7, 'a'), { code: 'NODE_NOT_READY' });
   });
 });
+
+describe('a get whose newest version is on one replica only', () => {
+  it('succeeds if that replica freezes between reporting the version and sending the value', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, mode: 'NONE' });
+    const { network, time } = cluster;
+    network.delayMs = (from, to) => ([from, to].includes('replica2') ? 5 : 1);
+    const { version } = await cluster.put('replica0', 7, 'old', 'ALL');
+    await time.advance(1_000);
+    const newer = {
+      version: { clock: version.clock + 2n, node: 'replica1' },
+      value: textValue('new'),
+    };
+    await cluster.give('replica1', Uint8Array.of(7), newer);
+    const read = cluster.startRead('replica0', 7, 'QUORUM', 2_000);
+    await time.advance(1.5);
+    cluster.host('replica1').pause();
+    const { record } = await time.settle(read, 500);
+    assert.deepEqual(record?.version, version);
+  });
+});

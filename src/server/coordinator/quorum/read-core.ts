@@ -150,6 +150,11 @@ export class ReadCore {
     return this.#failed.has(node);
   }
 
+  /** Whether the other replicas that have answered form a quorum. */
+  hasQuorumWithout(node: string): boolean {
+    return isMet(this.#plan.quorums, (other) => other !== node && this.#held.has(other));
+  }
+
   wasAsked(node: string): boolean {
     return this.#asked.has(node);
   }

@@ -195,10 +195,7 @@ export class ReadOperation implements Operation {
         this.#ask(step.node, true, this.#context.clock.monotonicMs());
         return true;
       case 'fetch':
-        this.#core.markFetching(step.node);
-        this.#send(step.node, this.#requestFor('read-value'), (reply) =>
-          this.#onReply(step.node, reply, true),
-        );
+        this.#fetch(step.node);
         return true;
       case 'write-back':
         for (const node of step.nodes) {
@@ -221,6 +218,20 @@ export class ReadOperation implements Operation {
         else this.#fail('REPLICA_FAILURE', { failed: this.#core.failed, mayHaveApplied: false });
         return false;
     }
+  }
+
+  /** No hedged request can replace a fetch, so it is abandoned if its replica stops responding. */
+  #fetch(node: string): void {
+    const core = this.#core;
+    core.markFetching(node);
+    const unwatch = this.#context.failures.watch(node, () => {
+      if (core === this.#core && core.hasQuorumWithout(node))
+        this.#onReply(node, { outcome: 'unknown', reason: 'failed' });
+    });
+    this.#send(node, this.#requestFor('read-value'), (reply) => {
+      unwatch();
+      this.#onReply(node, reply, true);
+    });
   }
 
   #respond(newest: VersionedValue | undefined): void {
