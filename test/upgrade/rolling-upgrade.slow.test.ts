@@ -16,6 +16,7 @@ import { programVersion } from '../../src/server/process/program-version.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
 import { serverFlags } from '../support/cluster-certificates.ts';
 import { freePorts, runCli, until } from '../support/processes.ts';
+import { RoundRobinCaller } from './round-robin-caller.ts';
 import { type Release, releases, UpgradeCluster } from './upgrade-cluster.ts';
 import { UpgradeTraffic } from './upgrade-traffic.ts';
 
@@ -68,9 +69,11 @@ async function upgradeUnderTraffic(cluster: UpgradeCluster, t: TestContext): Pro
       each.connect(target, { ...cluster.credentials, timeoutMs: 10_000 }),
     ),
   );
-  const traffic = new UpgradeTraffic(clients, agedCounter);
+  const caller = new RoundRobinCaller(cluster);
+  const traffic = new UpgradeTraffic(clients, caller, agedCounter);
   t.after(async () => {
     await traffic.stop();
+    caller.close();
     await Promise.all(clients.map((client) => client.close()));
   });
   await traffic.progress();
@@ -88,7 +91,7 @@ async function upgradeUnderTraffic(cluster: UpgradeCluster, t: TestContext): Pro
     await cluster.restartAs(node, release);
     await cluster.untilMet();
     await assertVersions(cluster);
-    await untilTransportMatches(cluster);
+    if (!cluster.release.hasSocketLinks) await untilTransportMatches(cluster);
     await traffic.progress();
   }
   traffic.phase = 'upgraded';

@@ -13,6 +13,9 @@ export interface Release {
   readonly client: string;
   /** A known defect: replicas reject conditional writes below the GC threshold. */
   readonly rejectsAgedKeys: boolean;
+  readonly hasLockService?: boolean;
+  /** Whether its peer links use a plain socket instead of gRPC. */
+  readonly hasSocketLinks?: boolean;
 }
 
 /** The releases that support a rolling upgrade, oldest first. */
@@ -24,6 +27,14 @@ export const releases: readonly Release[] = [
     rejectsAgedKeys: true,
   },
   { commit: 'fbc268d', version: '0.2.0', client: '../client/index.js', rejectsAgedKeys: false },
+  {
+    commit: '93f88da',
+    version: '0.3.0',
+    client: '../client/index.js',
+    rejectsAgedKeys: false,
+    hasLockService: true,
+    hasSocketLinks: true,
+  },
 ];
 
 /** Durable nodes that each run an earlier release, until they are restarted as this build. */

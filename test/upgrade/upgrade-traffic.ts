@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { QuorateError } from '../../src/base/quorate-error.ts';
+import { QuorateError } from '../../src/base/quorate-error.ts';
 import { type QuorateClient, text } from '../../src/client/index.ts';
 import type { Call } from '../checkers/history.ts';
 import { linearizabilityOf } from '../checkers/linearizability.ts';
 import { until } from '../support/processes.ts';
+import type { RoundRobinCaller } from './round-robin-caller.ts';
 
 export interface FailedCall {
   readonly kind: string;
@@ -28,6 +29,7 @@ export class UpgradeTraffic {
   readonly #watching: Promise<void>;
   readonly #watchAbort = new AbortController();
   readonly #client: QuorateClient;
+  readonly #shared = { versions: new Set<string>(), uncertain: 0 };
   #fencingToken = '';
   #isLockHeld = false;
   #sequence = 0;
@@ -36,21 +38,26 @@ export class UpgradeTraffic {
   #isStopped = false;
 
   /** @param agedCounter a counter with the value 0 and a version below its token's GC threshold. */
-  constructor(clients: readonly QuorateClient[], agedCounter: string) {
+  constructor(clients: readonly QuorateClient[], caller: RoundRobinCaller, agedCounter: string) {
     this.#client = clients[0] ?? assert.fail();
     this.#watching = this.#attempt('watch', () => this.#watch());
     this.#loops = clients.flatMap((client, index) => [
       ...registers.map((key) => this.#repeat('cas', () => this.#swap(client, `${index}`, key))),
       this.#repeat('ttl', () => this.#expire(client)),
-      this.#repeat('lock', () => this.#lock(client)),
+      this.#repeat('lock', () => client.lock('job', (lock) => this.#hold(lock))),
     ]);
     this.#loops.push(this.#repeat('aged', () => this.#increment(agedCounter)));
+    for (let index = 0; index < 3; index++) {
+      this.#loops.push(this.#repeat('shared', () => this.#incrementShared(caller)));
+      const lock = () => caller.lock('job', (lock) => this.#hold(lock));
+      if (caller.hasLockService) this.#loops.push(this.#repeat('lock service', lock));
+    }
   }
 
   /** Waits until every kind of call has run several more times. */
   async progress(): Promise<void> {
     const count = (kind: string) => this.attempts.get(kind) ?? 0;
-    const targets = Object.entries({ cas: 20, ttl: 4, lock: 4, aged: 2 }).map(
+    const targets = Object.entries({ cas: 20, ttl: 4, lock: 4, aged: 2, shared: 20 }).map(
       ([kind, more]) => [kind, count(kind) + more] as const,
     );
     await until(
@@ -79,6 +86,9 @@ export class UpgradeTraffic {
       const verdict = linearizabilityOf(this.#history.filter((call) => call.key === key));
       assert.deepEqual(verdict, { kind: 'linearizable' });
     }
+    const { versions, uncertain } = this.#shared;
+    const extra = (await this.#client.increment('shared', 0)).value - versions.size;
+    assert.ok(extra >= 0 && extra <= uncertain, `the shared counter is off by ${extra}`);
     assert.deepEqual(this.#violations, []);
   }
 
@@ -142,14 +152,24 @@ export class UpgradeTraffic {
     assert.equal(await client.get(key), undefined);
   }
 
-  #lock(client: QuorateClient): Promise<void> {
-    return client.lock('job', async ({ token }) => {
-      assert.ok(!this.#isLockHeld, 'the lock has two holders');
-      assert.ok(token > this.#fencingToken, 'the fencing token did not grow');
-      [this.#isLockHeld, this.#fencingToken] = [true, token];
-      await sleep(10);
-      this.#isLockHeld = false;
-    });
+  async #hold({ token }: { token: string }): Promise<void> {
+    assert.ok(!this.#isLockHeld, 'the lock has two holders');
+    assert.ok(token > this.#fencingToken, 'the fencing token did not grow');
+    [this.#isLockHeld, this.#fencingToken] = [true, token];
+    await sleep(10);
+    this.#isLockHeld = false;
+  }
+
+  /** A call to a node that is restarting may fail. */
+  async #incrementShared(caller: RoundRobinCaller): Promise<void> {
+    const result = await caller.increment('shared').catch(QuorateError.from);
+    if (typeof result !== 'string') {
+      if (result.mayHaveApplied) this.#shared.uncertain++;
+      if (!['CONNECTION_FAILED', 'NODE_NOT_READY'].includes(result.code)) throw result;
+      return;
+    }
+    assert.ok(!this.#shared.versions.has(result), 'two increments have one version');
+    this.#shared.versions.add(result);
   }
 
   /** The only writer of its counter, so the sum grows by one plus any earlier failed increments. */
