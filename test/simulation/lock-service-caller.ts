@@ -24,19 +24,21 @@ interface HeldLease {
 
 /**
  * A program in another language, which takes locks through LockService as lock.proto prescribes. It
- * keeps a node until a call fails.
+ * either spreads its calls over the nodes, or mostly keeps a node until a call fails.
  */
 export class LockServiceCaller {
   /** Whether it uses short deadlines and `no_wait`, changes nodes, and is paused while waiting. */
   isErratic = true;
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
+  readonly #moveShare: number;
   #node: string;
 
   constructor(cluster: SimulatedCluster, random: SeededRandom) {
     this.#cluster = cluster;
     this.#random = random;
     this.#node = random.pick(cluster.names);
+    this.#moveShare = random.pick([0.1, 1]);
   }
 
   /** Runs `work` under the lock. @throws QuorateError CANCELLED */
@@ -109,7 +111,8 @@ export class LockServiceCaller {
   /** @returns `undefined` after a failure that a retry may not have. */
   async #call<T>(send: (connection: SimulatedConnection) => Promise<T>): Promise<T | undefined> {
     const { names, time } = this.#cluster;
-    if (this.#sometimes(0.1) || !names.includes(this.#node)) this.#node = this.#random.pick(names);
+    if (this.#sometimes(this.#moveShare) || !names.includes(this.#node))
+      this.#node = this.#random.pick(names);
     const connection = new SimulatedConnection(this.#cluster, this.#node);
     try {
       await connection.connect();
