@@ -9,6 +9,8 @@ import type { FileKind } from '../support/simulated-file-system.ts';
 
 const victim = 'replica0';
 const operations = 100;
+/** The distance between the failure points that are tried. The long suite tries all. */
+const stride = process.env['QUORATE_TEST_LONG'] === undefined ? 3 : 1;
 const keys = [1, 2, 3, 70, 130, 131, 200, 201, 202];
 /** A key that the victim replicates and the script does not use. */
 const otherKey = 4;
@@ -74,7 +76,7 @@ describe('a disk that fails', () => {
     it(`at any flush of its ${file} stops the node and loses no acknowledged write`, async (t) => {
       const flushes = await flushesOf(file);
       assert.ok(flushes > (file === 'tables' ? 50 : 3), `only ${flushes} flushes`);
-      for (let nth = 1; nth <= flushes; nth++) {
+      for (let nth = 1; nth <= flushes; nth += stride) {
         const script = await Script.begin();
         const { cluster } = script;
         cluster.disk(victim).fileSystem.fail(file, nth);
@@ -88,14 +90,14 @@ describe('a disk that fails', () => {
         if (stepsDown < 20) void cluster.boot(victim);
         await script.check();
       }
-      t.diagnostic(`${flushes} flushes of ${file}, each failed once`);
+      t.diagnostic(`${flushes} flushes of ${file}, tried in steps of ${stride}`);
     });
   }
 });
 
 describe('a temporarily full disk', () => {
   it('fails no write whenever it fills, and its node serves reads and later catches up', async () => {
-    for (let nth = 1; nth <= operations; nth++) {
+    for (let nth = 1; nth <= operations; nth += stride) {
       const script = await Script.begin();
       const { cluster } = script;
       const { fileSystem } = cluster.disk(victim);

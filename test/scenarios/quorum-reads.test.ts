@@ -17,6 +17,8 @@ async function storePartialWrite(
   await cluster.give(node, Uint8Array.of(key), record);
 }
 
+const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
+
 describe('a get at QUORUM', () => {
   for (const mode of repairModes) {
     it(`writes back a partial write before responding (${mode})`, async () => {
@@ -33,7 +35,8 @@ describe('a get at QUORUM', () => {
     });
 
     it(`stays linearizable under pauses and partitions (${mode})`, async () => {
-      for (const seed of [1, 2, 3]) assert.deepEqual(await historyUnderFaults(mode, seed), []);
+      const seeds = isLong ? [1, 2, 3] : [1 + (repairModes.indexOf(mode) % 3)];
+      for (const seed of seeds) assert.deepEqual(await historyUnderFaults(mode, seed), []);
     });
   }
 

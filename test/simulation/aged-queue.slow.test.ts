@@ -8,7 +8,8 @@ import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { numberedKeys, storeKeys } from '../support/stored-keys.ts';
 
-const minutes = Number(process.env['QUEUE_MINUTES'] ?? 30);
+const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
+const minutes = Number(process.env['QUEUE_MINUTES'] ?? (isLong ? 30 : 18));
 const jobsPerMinute = 600;
 /** Tombstones are due after ten minutes, and a scan, a round and the purge take up to three more. */
 const tombstonesMax = 13 * jobsPerMinute;
