@@ -74,7 +74,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'lets lock waiters ignore the tickets of other clients',
-    firstSeed: 7,
+    firstSeed: 8,
     edits: [
       {
         file: 'src/locks/lock-contender.js',
@@ -86,7 +86,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'derives the holder ID of a lock from the waiter ID',
-    firstSeed: 24,
+    firstSeed: 31,
     edits: [
       {
         file: 'src/locks/lock-contender.js',
@@ -103,7 +103,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'has a caller of LockService that works on a late grant without renewing it',
-    firstSeed: 12,
+    firstSeed: 14,
     edits: [
       {
         file: 'test/simulation/lock-service-caller.js',
