@@ -146,3 +146,11 @@ export function recordBytes(key: Uint8Array, record: VersionedValue | undefined)
 }
 
 const recordOverheadBytes = 64;
+
+/** Copies the value out of a buffer that is reused or must not be retained. */
+export function copyValue(record: VersionedValue): VersionedValue {
+  const { value } = record;
+  return value === undefined
+    ? record
+    : { ...record, value: { ...value, bytes: Buffer.from(value.bytes) } };
+}

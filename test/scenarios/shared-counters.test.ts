@@ -6,6 +6,7 @@ import { takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { formatVersion } from '../../src/model/version.ts';
 import { OutcomeCache } from '../../src/server/storage/records/outcome-cache.ts';
 import { olderReleases } from '../simulation/releases.ts';
+import { nodeFaults } from '../support/node-faults.ts';
 import {
   SimulatedCluster,
   type SimulatedClusterOptions,
@@ -119,12 +120,7 @@ describe('a counter that every node increments', () => {
     assert.ok(takeReachedPaths().has(handoff));
   });
 
-  const faults: Record<string, (cluster: SimulatedCluster, node: string) => void> = {
-    freezes: (cluster, node) => cluster.host(node).pause(),
-    dies: (cluster, node) => cluster.kill(node),
-    'is partitioned': (cluster, node) => cluster.network.isolate(node),
-  };
-  for (const [name, fail] of Object.entries(faults)) {
+  for (const [name, fail] of Object.entries(nodeFaults)) {
     for (const victim of ['replica0', 'replica1']) {
       it(`pauses for less than 700 ms at the other nodes when ${victim} ${name}`, async () => {
         const { cluster, time, calls, load } = await start();

@@ -4,6 +4,7 @@ import { describe, it } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
 import { takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { olderReleases } from '../simulation/releases.ts';
+import { nodeFaults } from '../support/node-faults.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../support/simulated-cluster.ts';
 import { SimulatedConnection } from '../support/simulated-connection.ts';
 
@@ -74,12 +75,6 @@ async function start(options: SimulatedClusterOptions = {}) {
   };
 }
 
-const faults: Record<string, (cluster: SimulatedCluster, node: string) => void> = {
-  freezes: (cluster, node) => cluster.host(node).pause(),
-  dies: (cluster, node) => cluster.kill(node),
-  'is partitioned': (cluster, node) => cluster.network.isolate(node),
-};
-
 describe('a contended lock', () => {
   it('keeps 60% of its rate through one node when calls go to every node', async () => {
     const { cluster, first, rateThrough } = await start();
@@ -129,7 +124,7 @@ describe('a contended lock', () => {
     assert.equal((await time.settle(at(third).renew(grant?.lease ?? ''))).held, true);
   });
 
-  for (const [name, fail] of Object.entries(faults)) {
+  for (const [name, fail] of Object.entries(nodeFaults)) {
     it(`reaches a forwarded waiter within a second if its first replica ${name} during the handoff`, async () => {
       for (let delayMs = 0; delayMs < 9; delayMs++) {
         const { cluster, time, first, third, at, holdWithForwardedWaiter } = await start();

@@ -16,7 +16,7 @@ import {
 } from '../protocol/lock-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
-import { type ReplicaReply, refused } from '../protocol/replica-messages.ts';
+import { failedReply, type ReplicaReply, refused } from '../protocol/replica-messages.ts';
 import { textOf } from './coordinator-keys.ts';
 import type { LockRouter } from './lock-router.ts';
 import type { WaiterQuota } from './waiter-quota.ts';
@@ -140,7 +140,7 @@ export class LockForwarder {
         timer.cancel();
         resolve(reply);
       };
-      const giveUp = () => onReply({ outcome: 'unknown', reason: 'failed' });
+      const giveUp = () => onReply(failedReply);
       const unwatch = this.#router.failures.watch(node, giveUp);
       const timer = clock.schedule(timeoutMs, giveUp);
       const deadlineMs = clock.monotonicMs() + timeoutMs + replyMsMax;

@@ -98,6 +98,9 @@ export type RefusalReason =
   | 'stale-ring'
   | 'unreadable';
 
+/** The reply for a request that failed with an unknown outcome. */
+export const failedReply: ReplicaReply = { outcome: 'unknown', reason: 'failed' };
+
 export function refused(reason: RefusalReason): ReplicaReply {
   return { outcome: 'refused', reason };
 }

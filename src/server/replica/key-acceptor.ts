@@ -25,7 +25,12 @@ import {
   type VoteRequest,
 } from '../protocol/paxos-messages.ts';
 import type { Leases } from '../protocol/ports.ts';
-import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
+import {
+  failedReply,
+  type ReplicaReply,
+  type ReplicaRequest,
+  refused,
+} from '../protocol/replica-messages.ts';
 import type { OutcomeCache } from '../storage/records/outcome-cache.ts';
 import type { PromisedBallots } from '../storage/records/promised-ballots.ts';
 import type { Storage } from '../storage/records/storage.ts';
@@ -347,5 +352,5 @@ function isSameRequest(before: Proposal | undefined, { record }: Proposal): bool
 /** The reply when a vote could not be persisted, so that the proposer must not count it. */
 function failure(error: unknown): ReplicaReply {
   const isFull = error instanceof StorageError && error.code === 'NO_SPACE';
-  return isFull ? refused('read-only') : { outcome: 'unknown', reason: 'failed' };
+  return isFull ? refused('read-only') : failedReply;
 }

@@ -18,7 +18,12 @@ import { isAbsentBefore } from '../../model/versioned-value.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
-import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
+import {
+  failedReply,
+  type ReplicaReply,
+  type ReplicaRequest,
+  refused,
+} from '../protocol/replica-messages.ts';
 import type { SliceRequest } from '../protocol/slice-messages.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
@@ -76,7 +81,7 @@ export class ReplicaSlices {
       .then(() => this.#read(request))
       .catch((error: unknown): ReplicaReply => {
         this.#logger.error('reading failed', { reason: String(error) });
-        return { outcome: 'unknown', reason: 'failed' };
+        return failedReply;
       });
     this.#lastRead = read;
     return read;

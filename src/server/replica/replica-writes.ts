@@ -14,6 +14,7 @@ import { isFromTheFuture, isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import type { StreamAdmission } from '../protocol/ports.ts';
 import {
   canStore,
+  failedReply,
   type ReplicaReply,
   type ReplicaStatus,
   refused,
@@ -215,9 +216,7 @@ export class ReplicaWrites {
         return refused('corrupt');
       }
     } catch (error: unknown) {
-      return isCorruptionError(error)
-        ? refused('corrupt')
-        : { outcome: 'unknown', reason: 'failed' };
+      return isCorruptionError(error) ? refused('corrupt') : failedReply;
     }
     return this.#store(key, record);
   }
@@ -263,9 +262,7 @@ export class ReplicaWrites {
         });
         // Part of the batch may be stored without being in the change log.
         this.#context.changes.forget();
-        const reply: ReplicaReply = isDiskFull(error)
-          ? refused('read-only')
-          : { outcome: 'unknown', reason: 'failed' };
+        const reply: ReplicaReply = isDiskFull(error) ? refused('read-only') : failedReply;
         for (let index = 0; index < stores.length; index++) respond(index, reply);
       },
     );

@@ -5,6 +5,7 @@ import { isLockRequest } from '../protocol/lock-messages.ts';
 import type { AdvisoryLeaseRequest } from '../protocol/paxos-messages.ts';
 import type { StreamAdmission } from '../protocol/ports.ts';
 import {
+  failedReply,
   type ReplicaReply,
   type ReplicaRequest,
   type ReplicaStatus,
@@ -92,7 +93,7 @@ export class Replica {
   }
 
   #replyTo(request: ReplicaRequest): RouteResult {
-    if (isRingVote(request)) return this.#context.ring.vote(request).catch(() => failed);
+    if (isRingVote(request)) return this.#context.ring.vote(request).catch(() => failedReply);
     if (isLeaseRequest(request)) return this.#leases.handle(request);
     if (isLockRequest(request)) return this.#context.handleLock(request);
     if (isFencedOff(this.#context.ring.current, request)) {
@@ -165,7 +166,6 @@ export class Replica {
 }
 
 /** The storage layer reports the disk failure itself. */
-const failed: ReplicaReply = { outcome: 'unknown', reason: 'failed' };
 
 function isTooOld(result: RouteResult): boolean {
   if (result === undefined || result instanceof Promise || result.outcome !== 'refused')

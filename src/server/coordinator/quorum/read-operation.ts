@@ -5,6 +5,7 @@ import { formatVersion, type Version } from '../../../model/version.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import type { Deadline } from '../../../runtime/deadlines.ts';
 import {
+  failedReply,
   isOverdue,
   isStale,
   type ReplicaReply,
@@ -225,8 +226,7 @@ export class ReadOperation implements Operation {
     const core = this.#core;
     core.markFetching(node);
     const unwatch = this.#context.failures.watch(node, () => {
-      if (core === this.#core && core.hasQuorumWithout(node))
-        this.#onReply(node, { outcome: 'unknown', reason: 'failed' });
+      if (core === this.#core && core.hasQuorumWithout(node)) this.#onReply(node, failedReply);
     });
     this.#send(node, this.#requestFor('read-value'), (reply) => {
       unwatch();

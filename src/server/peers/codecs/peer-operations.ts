@@ -11,7 +11,7 @@ import {
 } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
-import type { VersionedValue } from '../../../model/versioned-value.ts';
+import { copyValue, type VersionedValue } from '../../../model/versioned-value.ts';
 import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
 import type { LockRequest } from '../../protocol/lock-messages.ts';
 import type { ComparedVersion } from '../../protocol/repair-messages.ts';
@@ -114,7 +114,7 @@ const advisoryLease: Format<'acquire-advisory-lease' | 'release-advisory-lease'>
   },
   read(operation, { epoch, key, record, sender, vote, decodeAll }) {
     // The table retains the record, which must not keep the whole frame alive.
-    const chosen = vote && record && { ballot: vote.ballot, record: copyOf(record) };
+    const chosen = vote && record && { ballot: vote.ballot, record: copyValue(record) };
     const lease = { operation, epoch, key: validKey(key), round: decodeAll().round };
     return { ...lease, ...(sender && { sender }), ...(chosen && { chosen }) };
   },
@@ -290,9 +290,4 @@ export const peerOperations: { readonly [Name in PeerOperation]: readonly [Wire,
 function validTokens(tokens: Uint8Array): Uint8Array {
   check(tokens.length === tokenSetBytes, 'tokens of invalid length');
   return tokens;
-}
-
-function copyOf(record: VersionedValue): VersionedValue {
-  const { value } = record;
-  return { ...record, value: value && { ...value, bytes: new Uint8Array(value.bytes) } };
 }

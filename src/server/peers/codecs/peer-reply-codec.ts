@@ -9,7 +9,12 @@ import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
 import type { LockReply } from '../../protocol/lock-messages.ts';
 import type { KeyedProposal } from '../../protocol/paxos-messages.ts';
 import type { RangeDigest, VersionDifference } from '../../protocol/repair-messages.ts';
-import { type RefusalReason, type ReplicaReply, refused } from '../../protocol/replica-messages.ts';
+import {
+  failedReply,
+  type RefusalReason,
+  type ReplicaReply,
+  refused,
+} from '../../protocol/replica-messages.ts';
 import type { SliceReply } from '../../protocol/slice-messages.ts';
 import type { RingVote } from '../../protocol/topology-messages.ts';
 import { replyTags } from './field-tags.ts';
@@ -138,7 +143,7 @@ export function readReply(reader: PeerReader, clockMs: number): LinkReply {
 
 /** The substitute for a reply that cannot be encoded or decoded. */
 export function failed(id: number): LinkReply {
-  return { id, reply: { outcome: 'unknown', reason: 'failed' } };
+  return { id, reply: failedReply };
 }
 
 function readParts(reader: PeerReader, end: number, clockMs: number): LinkReply {
@@ -293,7 +298,7 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
       return { outcome: 'copying', isDone: outcome === PeerReply_Outcome.COPIED };
     default: {
       const reason = refusalsByNumber[outcome];
-      return reason === undefined ? { outcome: 'unknown', reason: 'failed' } : refused(reason);
+      return reason === undefined ? failedReply : refused(reason);
     }
   }
 }

@@ -3,6 +3,7 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import { isWithin, type KeyRange } from '../../../model/key-range.ts';
 import { compareVersions, laterClock, type Version } from '../../../model/version.ts';
 import {
+  copyValue,
   dropped,
   type KeyedRecord,
   madeAt,
@@ -220,11 +221,3 @@ export class DurableStorage implements Storage {
 
 /** Enough for hot keys. A larger cache costs more in garbage collection than it saves in reads. */
 const knownKeysMax = 1_024;
-
-/** Copies the value out of the database's reusable read buffer. */
-function copyValue(record: VersionedValue): VersionedValue {
-  const { value } = record;
-  return value === undefined
-    ? record
-    : { ...record, value: { ...value, bytes: Buffer.from(value.bytes) } };
-}
