@@ -14,6 +14,12 @@ import { blindness, type Edit, type Mutant, mutants } from './mutants.ts';
 /** The simulator must detect each mutant within this many operations. */
 const operationsMax = 100_000;
 
+/** The long suite runs every mutant. Other suites run a sample, to save time. */
+function sampleOf<T>(all: readonly T[]): readonly T[] {
+  const stride = process.env['QUORATE_TEST_LONG'] === undefined ? 8 : 1;
+  return all.filter((_, index) => index % stride === 0);
+}
+
 interface Hunt {
   readonly operations: number;
   /** The first failing seed, or `undefined` if the mutant survived. */
@@ -61,7 +67,7 @@ function shorten(problem: string): string {
 }
 
 describe('the simulator finds a cluster that', { concurrency: 2 }, () => {
-  for (const { name, edits, profile, firstSeed, mode } of simulatorMutants) {
+  for (const { name, edits, profile, firstSeed, mode } of sampleOf(simulatorMutants)) {
     it(name, async (context) => {
       const { operations, seed, problem } = await hunt(name, edits, profile, { firstSeed, mode });
       assert.notEqual(seed, undefined, `not found in ${operations} operations`);
@@ -72,7 +78,7 @@ describe('the simulator finds a cluster that', { concurrency: 2 }, () => {
 });
 
 describe('a scenario finds a cluster that', { concurrency: 2 }, () => {
-  for (const { name, edits, test } of scenarioMutants) {
+  for (const { name, edits, test } of sampleOf(scenarioMutants)) {
     const [file, words] = test;
     it(name, async () => {
       const folder = brokenCopy(name, edits);
