@@ -51,6 +51,24 @@ function repaired(cluster: SimulatedCluster): number {
 }
 
 describe('corrupt records', () => {
+  it('reach a resuming watch as soon as their repair is readable', async () => {
+    const { cluster } = await start();
+    const { time } = cluster;
+    const key = keyOf(1);
+    await time.settle(put(cluster, key, 'value'));
+    await time.advance(checkpointMs);
+    const { changes, storage } = cluster.engine('replica0').parts;
+    const poll = { operation: 'watch', key, end: undefined, isLongPoll: false } as const;
+    const { position } = await changes.handle({ ...poll, since: undefined });
+    cluster.disk('replica0').flipRecord(key, 1);
+    await time.settle(storage.markCorrupt([key]));
+    await time.advance(30_000);
+    cluster.disk('replica0').fileSystem.slownessMs = 100;
+    await time.until(() => storage.corrupt.size === 0, 10_000, 10);
+    const reply = await time.settle(Promise.resolve(changes.handle({ ...poll, since: position })));
+    assert.equal(reply.changes.length, 1);
+  });
+
   it('are never served or treated as absent, and are repaired after a read or scrub', async () => {
     const { cluster, alarms } = await start({ scrubPassMs: 120_000 });
     const keys = Array.from({ length: 400 }, (_, index) => keyOf(index));

@@ -21,7 +21,10 @@ export interface CorruptionRepairContext extends NodeContext {
   readonly backlog: { readonly dirty: DirtyTokenSink };
   readonly leases: Pick<Leases, 'note'>;
   /** Notifies watches of repaired records. */
-  readonly changes: { note(key: Uint8Array, version: Version): void };
+  readonly changes: {
+    note(key: Uint8Array, version: Version): void;
+    expect(batch: Promise<void>): void;
+  };
   /** Whether to treat a peer's corrupt record as absent (`--accept-lost-records`). */
   readonly acceptsLoss: boolean;
 }
@@ -122,7 +125,7 @@ export class CorruptionRepair {
   }
 
   async #repair(key: Uint8Array): Promise<boolean> {
-    const { node: own, acceptsLoss, storage } = this.#context;
+    const { node: own, acceptsLoss, changes, storage } = this.#context;
     const ring = this.#context.ring.current;
     const token = ring.partitioner.tokenOf(key);
     // A bootstrapping replica has acknowledged writes too. The old replicas hold all of them.
@@ -149,8 +152,12 @@ export class CorruptionRepair {
     // Mark first: once the record is gone, nothing is left to show that a key is missing.
     if (newest === undefined) await this.#markOwnTokens();
     else this.#context.leases.note(key, newest);
-    await storage.repair(key, newest, latestOf(accepted));
-    if (newest !== undefined) this.#context.changes.note(key, newest.version);
+    // The record is readable before the repair's last write completes, and even if that write fails.
+    const logged = storage
+      .repair(key, newest, latestOf(accepted))
+      .finally(() => newest && changes.note(key, newest.version));
+    changes.expect(logged.catch(() => undefined));
+    await logged;
     return true;
   }
 
