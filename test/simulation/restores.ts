@@ -1,5 +1,6 @@
 /** Restores a backup into a new simulated cluster, and checks what the documentation promises of it. */
 import { encodeText } from '../../src/base/bytes.ts';
+
 import { tokenCount } from '../../src/model/partitioner.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
 import { entryToWire } from '../../src/wire/entry-proto.ts';
@@ -8,6 +9,7 @@ import { textValue } from '../support/simulated-cluster.ts';
 import { realtimeStartMs } from '../support/simulated-time.ts';
 import { type ExportBackup, rethrowUnlessFailedRequest, type SnapshotBackup } from './backups.ts';
 import type { Acknowledged } from './cold-keys.ts';
+import { keyOnToken } from './key-on-token.ts';
 import type { OperatedCluster } from './operated-cluster.ts';
 
 const retryMs = 50;
@@ -34,7 +36,11 @@ export async function importSlowly(cluster: OperatedCluster, backup: ExportBacku
   const version = { clock: clockAtMs(realtimeStartMs), node: 'replica0' };
   const record = { version, value: { ...textValue('cached'), expireTimeMs: realtimeStartMs + 1 } };
   const expired = Array.from({ length: tokenCount }, (_, token) =>
-    entryToWire({ key: encodeText(`${token}`), record }, cluster.ring, entries[0]?.clusterId),
+    entryToWire(
+      { key: keyOnToken(cluster.ring, token, 'expired'), record },
+      cluster.ring,
+      entries[0]?.clusterId,
+    ),
   );
   const partOf = (part: number) => entries.filter((_, index) => index % 3 === part);
   for (const part of [expired, ...[0, 1, 1, 2].map(partOf)]) {
