@@ -24,8 +24,8 @@ export const ringMutants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/coordinator/plan/replica-plan.js',
-        find: 'if (next !== undefined && isLinearizable(level))',
-        replace: 'if (false)',
+        find: 'if (next === undefined)',
+        replace: 'if (true)',
       },
     ],
     test: [

@@ -34,6 +34,24 @@ describe('overlapping read and write levels', () => {
   }
 });
 
+describe('a write at ONE during a ring change', () => {
+  for (const text of ['new', undefined]) {
+    it(`is not acknowledged by the leaving replica alone (${text ? 'put' : 'delete'})`, async () => {
+      const cluster = await SimulatedCluster.start({ isDurable: true });
+      const { network, time } = cluster;
+      await cluster.put('replica0', 7, 'old', 'ALL');
+      void cluster.leave('replica1', 'replica0');
+      const { ring } = cluster.engine('replica0').parts;
+      await time.until(() => ring.current.placeOf(7).next !== undefined, 10_000, 1);
+      const { next = [] } = ring.current.placeOf(7);
+      network.delayMs = (from) => (from === 'replica0' ? 200 : 1);
+      await (text ? cluster.put('replica0', 7, text, 'ONE') : cluster.delete('replica0', 7, 'ONE'));
+      const staying = next.filter((node) => node !== 'replica3');
+      assert.ok(staying.some((node) => cluster.held(node, 7) !== 'old'));
+    });
+  }
+});
+
 describe('a get at ONE', () => {
   it('returns absent from a replica that missed the put, without querying the others', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'NONE' });

@@ -40,7 +40,7 @@ import {
   requireTrustedClock,
   requireWritable,
 } from './plan/plan-checks.ts';
-import { askingFirst, planReplicas, type ReplicaPlan } from './plan/replica-plan.ts';
+import { type Access, askingFirst, planReplicas, type ReplicaPlan } from './plan/replica-plan.ts';
 import { ReadOperation } from './quorum/read-operation.ts';
 import { WriteOperation } from './quorum/write-operation.ts';
 
@@ -122,7 +122,7 @@ export class Coordinator {
   get(request: ReadRequest): Promise<ReadResult> {
     const bytes = recordBytes(request.key, undefined);
     return this.#admission.run(bytes, (resolve, reject) => {
-      const plan = askingFirst(this.#plan(request), request.asked);
+      const plan = askingFirst(this.#plan(request, 'read'), request.asked);
       requireReplicas(plan, plan.readable);
       requireCapacity(this.#context, plan, plan.readable, bytes);
       const operation = new ReadOperation(this.#context, request, plan, resolve, reject);
@@ -205,7 +205,7 @@ export class Coordinator {
   write(request: WriteRequest): Promise<WriteResult> {
     const bytes = recordBytes(request.key, undefined) + (request.value?.bytes.length ?? 0);
     return this.#admission.run(bytes, (resolve, reject) => {
-      const plan = this.#plan(request, request.value === undefined);
+      const plan = this.#plan(request, request.value === undefined ? 'delete' : 'put');
       const queriesVersions = plan.isLinearizable && request.version === undefined;
       if (queriesVersions) requireReplicas(plan, plan.readable);
       requireWritable(this.#context, plan);
@@ -269,7 +269,8 @@ export class Coordinator {
 
   #planConditional(request: ConditionalRequest): ReplicaPlan {
     const { change } = request;
-    const plan = this.#plan(request, change.kind === 'write' && change.value === undefined);
+    const isDelete = change.kind === 'write' && change.value === undefined;
+    const plan = this.#plan(request, isDelete ? 'delete' : 'put');
     const acceptors = acceptorsOf(plan);
     requireWritable(this.#context, plan);
     requireReplicas(plan, acceptors);
@@ -283,9 +284,14 @@ export class Coordinator {
     return this.#admission.isIdle;
   }
 
-  #plan(request: Pick<ReadRequest, 'key' | 'level'>, isDelete = false): ReplicaPlan {
+  /** Whether the coordinator is idle and closed, so that it creates no further hints. */
+  get isDrained(): boolean {
+    return !this.#admission.isAccepting && this.isIdle;
+  }
+
+  #plan(request: Pick<ReadRequest, 'key' | 'level'>, access: Access): ReplicaPlan {
     const { ring, replicas } = this.#context;
-    const plan = planReplicas(ring.current, replicas, request.key, request.level, isDelete);
+    const plan = planReplicas(ring.current, replicas, request.key, request.level, access);
     this.calls[plan.token] = (this.calls[plan.token] ?? 0) + 1;
     for (const { nodes, required } of plan.quorums) {
       if (required <= nodes.length) continue;

@@ -11,7 +11,7 @@ import {
 import type { Ring } from '../../model/ring.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
 import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
-import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
+import { type Access, quorumsOf } from '../coordinator/plan/replica-plan.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { DiskStats } from '../protocol/disk-stats.ts';
@@ -50,7 +50,7 @@ export class HealthMonitor implements StorageHealth {
   readonly #startedAtMs: number;
   readonly #failures = new RecentFailures();
   readonly #lastLiveMs = new Map<string, number>();
-  readonly #quorums = new WeakMap<Ring, Map<ConsistencyLevel, readonly Quorum[]>>();
+  readonly #quorums = new WeakMap<Ring, Map<ConsistencyLevel, RingQuorums>>();
   #conditions = '';
   #diskStats: DiskStats | undefined;
   readonly #warnings: RepeatedWarnings;
@@ -193,9 +193,9 @@ export class HealthMonitor implements StorageHealth {
 
   #predictor(level: ConsistencyLevel): (kind: RequestKind) => QuorateErrorCode | undefined {
     const { clock, clocks, links } = this.#context;
-    const quorums = this.#quorumsAt(level);
+    const { reads, writes: quorums } = this.#quorumsAt(level);
     if (!isMet(quorums, () => true)) return () => 'LEVEL_UNREACHABLE';
-    if (!isMet(quorums, (node) => links.replicaStatusOf(node).servesReads)) {
+    if (!isMet(reads, (node) => links.replicaStatusOf(node).servesReads)) {
       return () => 'NOT_ENOUGH_REPLICAS';
     }
     const hasSpace = isMet(quorums, (node) => links.replicaStatusOf(node).takesWrites);
@@ -242,11 +242,12 @@ export class HealthMonitor implements StorageHealth {
   }
 
   /** The quorums of all token ranges, cached because every heartbeat needs them. */
-  #quorumsAt(level: ConsistencyLevel): readonly Quorum[] {
+  #quorumsAt(level: ConsistencyLevel): RingQuorums {
     const ring = this.#context.ring.current;
-    const byLevel = this.#quorums.get(ring) ?? new Map<ConsistencyLevel, readonly Quorum[]>();
-    const quorums =
-      byLevel.get(level) ?? ring.heldRanges().flatMap(({ first }) => quorumsOf(ring, first, level));
+    const byLevel = this.#quorums.get(ring) ?? new Map<ConsistencyLevel, RingQuorums>();
+    const collect = (access: Access) =>
+      ring.heldRanges().flatMap(({ first }) => quorumsOf(ring, first, level, access));
+    const quorums = byLevel.get(level) ?? { reads: collect('read'), writes: collect('put') };
     this.#quorums.set(ring, byLevel.set(level, quorums));
     return quorums;
   }
@@ -265,6 +266,8 @@ export class HealthMonitor implements StorageHealth {
     this.#measureAtMs = this.#context.clock.monotonicMs() + measureEveryMs;
   }
 }
+
+type RingQuorums = Readonly<Record<'reads' | 'writes', readonly Quorum[]>>;
 
 const freeShareMin = 0.15;
 /** A large volume can be below the share and still be far from full. */

@@ -9,6 +9,9 @@ import type { FailureDetector } from '../../protocol/failure-detector.ts';
 import type { ReplicaDirectory } from '../../protocol/ports.ts';
 import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
 
+/** What a request does to its key. A replica with a full disk still accepts deletes. */
+export type Access = 'read' | 'put' | 'delete';
+
 /**
  * An immutable snapshot of the replicas that a request may use and the responses that it needs,
  * like Cassandra's replica plan. A token is joint while it moves from its old replicas to its next
@@ -24,8 +27,7 @@ export interface ReplicaPlan {
   readonly required: number;
   /** The quorums to meet: the current replicas first, then the next ones of a joint token. */
   readonly quorums: readonly Quorum[];
-  /** Whether the request stores a tombstone, which a replica with a full disk still accepts. */
-  readonly isDelete?: boolean;
+  readonly access: Access;
   readonly ringEpoch: number;
   /** The key's preference list, followed by any bootstrapping replicas. */
   readonly replicas: readonly string[];
@@ -48,11 +50,11 @@ export function planReplicas(
   liveness: LivenessView,
   key: Uint8Array,
   level: ConsistencyLevel,
-  isDelete = false,
+  access: Access = 'read',
 ): ReplicaPlan {
   const token = ring.partitioner.tokenOf(key);
   const { replicas: nodes, next } = ring.placeOf(token);
-  const quorums = quorumsOf(ring, token, level);
+  const quorums = quorumsOf(ring, token, level, access);
   const replicas = next === undefined ? nodes : ring.holdersOf(token);
   const nearest = nearestFirst(replicas, liveness);
   const isAsked = next === undefined || isLinearizable(level);
@@ -64,22 +66,30 @@ export function planReplicas(
     isLinearizable: isLinearizable(level),
     required: requiredAcks(level, nodes.length),
     quorums,
-    isDelete,
+    access,
     ringEpoch: ring.epoch,
     replicas,
     readable: filter(answering, (node) => liveness.servesReads(node)),
-    writable: filter(nearest, (node) => liveness.takesWrites(node, isDelete)),
+    writable: filter(nearest, (node) => liveness.takesWrites(node, access === 'delete')),
   };
 }
 
 /** The quorums that a request for the token must meet. */
-export function quorumsOf(ring: Ring, token: Token, level: ConsistencyLevel): readonly Quorum[] {
+export function quorumsOf(
+  ring: Ring,
+  token: Token,
+  level: ConsistencyLevel,
+  access: Access = 'read',
+): readonly Quorum[] {
   const { replicas: nodes, next } = ring.placeOf(token);
   const required = requiredAcks(level, nodes.length);
   const quorums = [{ nodes, required }];
-  // Weaker levels count only the old replicas, which have all data. Writes still go to both sets.
-  if (next !== undefined && isLinearizable(level)) {
+  if (next === undefined) return quorums;
+  if (isLinearizable(level)) {
     quorums.push({ nodes: next, required: requiredAcks(level, next.length) });
+  } else if (access !== 'read') {
+    // Streaming may have passed the key, and after the move a read at ALL asks only the next replicas.
+    quorums.push({ nodes: next, required: 1 });
   }
   return quorums;
 }
@@ -109,11 +119,11 @@ export function askingFirst(plan: ReplicaPlan, node: string | undefined): Replic
 /** Plans a request again if the ring has changed since; `undefined` if it has not. */
 export function replan(
   { ring, replicas }: { readonly ring: RingView; readonly replicas: LivenessView },
-  { key, level, ringEpoch, isDelete }: ReplicaPlan,
+  { key, level, ringEpoch, access }: ReplicaPlan,
 ): ReplicaPlan | undefined {
   const { current } = ring;
   return current.epoch > ringEpoch
-    ? planReplicas(current, replicas, key, level, isDelete)
+    ? planReplicas(current, replicas, key, level, access)
     : undefined;
 }
 
@@ -121,10 +131,10 @@ export function replan(
  * Whether this node currently reaches too few replicas. The request should then fail early, so that
  * the client can try a node outside the partition.
  */
-export function isCutOff({ quorums, isDelete }: ReplicaPlan, replicas: LivenessView): boolean {
+export function isCutOff({ quorums, access }: ReplicaPlan, replicas: LivenessView): boolean {
   const isReached = (node: string) =>
     replicas.servesReads(node) &&
-    replicas.takesWrites(node, isDelete) &&
+    replicas.takesWrites(node, access === 'delete') &&
     replicas.distanceMs(node) < Number.POSITIVE_INFINITY;
   return !isMet(quorums, isReached);
 }

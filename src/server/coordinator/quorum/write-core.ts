@@ -147,6 +147,8 @@ export class WriteCore {
    * replicas holds it. It gets one resend, once that quorum is reached.
    */
   #deservesResend(node: string, reason: RefusalReason): boolean {
+    // The acknowledgements of a weak write do not prove that a majority holds it.
+    if (!this.plan.isLinearizable) return false;
     const [old, next] = this.plan.quorums;
     const isBootstrapping = next !== undefined && !old?.nodes.includes(node);
     const isTooOld = reason === 'below-gc-threshold' || reason === 'not-now';

@@ -63,7 +63,7 @@ describe('a replica plan', () => {
     assert.deepEqual(firstAsked(planOf('QUORUM')), ['a', 'b']);
   });
 
-  it('counts only old replicas at weaker levels, but also writes to the next ones', () => {
+  it('reads only old replicas at weaker levels, but also repairs the next ones', () => {
     const { quorums, readable, writable } = jointPlanOf('ONE');
     assert.deepEqual(quorums, [{ nodes: ['a', 'b', 'c'], required: 1 }]);
     assert.deepEqual(readable, ['a', 'b', 'c']);
