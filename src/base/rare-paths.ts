@@ -41,6 +41,8 @@ export const rarePaths = [
   'lock: waiter is forwarded',
   'lock: forwarded call falls back',
   'lock: slow peer is avoided',
+  'lock: stalled node returns a waiter',
+  'lock: watch of a busy lock ends',
   'lock: offer is refused',
   'lock: undelivered grant is revoked',
   'lock: ticket of a failed node is skipped',

@@ -14,7 +14,7 @@ export interface RecipeContext {
   readonly openWork: OpenWork;
   /** Identifies this process to operators, for example as `hostname:pid`. */
   readonly process: string;
-  /** Whether a node is responding. Only nodes set it, and their tickets then carry `process` as the node. */
+  /** Whether a node can serve its waiters. Only nodes set it, and their tickets then carry `process` as the node. */
   readonly isResponsive?: (node: string) => boolean;
 }
 
@@ -23,6 +23,8 @@ export interface ConditionalKeys {
   getEntry(key: string): Promise<StoredEntry>;
   /** A possibly stale entry, if one is available without a round trip. */
   guessEntry?(key: string): StoredEntry | undefined;
+  /** Reports the writes that reach the source of {@link guessEntry}. @returns a function that unsubscribes. */
+  onLocalWrite?(key: string, listener: () => void): () => void;
   put(
     key: string,
     value: unknown,

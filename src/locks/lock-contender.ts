@@ -29,6 +29,9 @@ const batchMsPerWaiter = 4;
 const batchMsMin = 50;
 const batchMsMax = 250;
 
+/** With backoff, these attempts last about as long as a stale ticket would reserve the lock. */
+const leaveAttemptsMax = 8;
+
 /** The latest version of a lock. */
 interface SeenVersion {
   readonly version: string;
@@ -127,7 +130,7 @@ export class LockContender {
     // as a failing conditional write would.
     const seemsNext = this.#seemsNext(isFirst);
     const mayBeFree = isFirst || seemsNext || (await this.#readIsFree());
-    if (mayBeFree && !seemsNext) await queue?.read();
+    if (mayBeFree && !seemsNext) await queue?.read(this.#mayReadLocally);
     const { first } = this.#waiters;
     if (first === undefined) {
       if (this.#waiters.size > 0) await this.#release.wait(retryMsMax);
@@ -164,11 +167,21 @@ export class LockContender {
   }
 
   async #readIsFree(): Promise<boolean> {
-    const { value, version } = await this.#context.keys.getEntry(this.#key);
+    const { keys } = this.#context;
+    const guess = this.#mayReadLocally ? keys.guessEntry?.(this.#key) : undefined;
+    const { value, version } = guess ?? (await keys.getEntry(this.#key));
     this.#see(version);
     // Cancelled waiters must not reserve a free lock: a steady supply of them would block it.
     if (value === undefined) this.#waiters.dropSuspended();
     return value === undefined;
+  }
+
+  /**
+   * Whether the local replica of a busy lock is recent enough to read. A caller that may not wait needs a
+   * linearizable read, unless a waiter is queued ahead of it.
+   */
+  get #mayReadLocally(): boolean {
+    return this.#release.isLocal && this.#waiters.first?.ticket !== undefined;
   }
 
   #see(version: string): void {
@@ -184,6 +197,7 @@ export class LockContender {
 
   /** While holds are shorter than the delay of the watch, the first clients in line poll. */
   #busyPollMs(): number {
+    if (this.#release.isLocal) return Infinity;
     const { first } = this.#waiters;
     if (first === undefined || this.#queue === undefined || !this.#seen?.isBusy) return Infinity;
     const clients = new Set(this.#queue.ticketsBefore(first).map(({ client }) => client));
@@ -261,7 +275,7 @@ export class LockContender {
 
   /** A ticket left behind would delay the next waiter by the grace period. */
   async #leaveQueueIfIdle(): Promise<void> {
-    for (let attempt = 0; attempt < 3 && this.#waiters.size === 0; attempt++) {
+    for (let attempt = 0; attempt < leaveAttemptsMax && this.#waiters.size === 0; attempt++) {
       if ((await this.#queue?.publish([])) !== false) return;
       await pause(this.#context, jitteredBackoffMs(this.#context, attempt));
     }

@@ -62,7 +62,8 @@ export class LockQueue {
   }
 
   /** Refreshes the view. After a failure the previous view stays in use. */
-  async read(): Promise<void> {
+  async read(mayBeStale: boolean): Promise<void> {
+    if (mayBeStale && this.readLocally()) return;
     const entry = await this.#context.keys.getEntry(this.#key).catch(() => undefined);
     if (entry !== undefined) this.#adopt(entry);
   }
@@ -191,6 +192,8 @@ export class LockQueue {
 
   async #publishOnce(owners: readonly TicketOwner[]): Promise<boolean> {
     if (this.#isUncertain) this.#adopt(await this.#context.keys.getEntry(this.#key));
+    // A write from an outdated view would fail.
+    else if (this.#version !== undefined || owners.length > 0) this.readLocally();
     this.#isUncertain = false;
     const stored = this.#state.tickets;
     let last = Math.max(
@@ -216,7 +219,10 @@ export class LockQueue {
       this.#adopt(outcome.applied ? { value, version: outcome.version } : outcome.current);
       if (!outcome.applied) return false;
     }
-    for (const [index, owner] of owners.entries()) owner.ticket = own[index];
+    for (const [index, owner] of owners.entries()) {
+      // During the write, a retry may have inherited an earlier ticket.
+      if (owner.proposed === own[index]) owner.ticket = own[index];
+    }
     this.#skipped.clear();
     return true;
   }

@@ -56,18 +56,25 @@ export class LockWaiters {
     this.#all.add(waiter);
     if (waiter.waiterId === undefined) return;
     const earlier = [...this.#suspended].find(({ waiterId }) => waiterId === waiter.waiterId);
-    if (earlier === undefined) return;
-    waiter.proposed = placeOf(earlier);
+    if (earlier !== undefined) this.#replace(earlier, waiter);
+  }
+
+  #replace(earlier: LockWaiter, retry: LockWaiter): void {
+    retry.ticket = undefined;
+    retry.proposed = placeOf(earlier);
     this.delete(earlier);
     this.sort();
   }
 
-  /** @returns false if the waiter has no ticket that a retry could take over. */
+  /** @returns false if the waiter has no ticket to keep for a later retry. */
   suspend(waiter: LockWaiter): boolean {
     const hasPlace = this.#all.has(waiter) && placeOf(waiter) !== undefined;
-    const canResume = hasPlace && waiter.waiterId !== undefined;
-    if (canResume) this.#suspended.add(waiter);
-    return canResume;
+    if (!hasPlace || waiter.waiterId === undefined) return false;
+    // A retry that is forwarded by another node can arrive before the cancellation.
+    const last = [...this.#all].findLast(({ waiterId }) => waiterId === waiter.waiterId) ?? waiter;
+    if (last === waiter) this.#suspended.add(waiter);
+    else this.#replace(waiter, last);
+    return last === waiter;
   }
 
   dropSuspended(): void {

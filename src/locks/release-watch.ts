@@ -1,11 +1,28 @@
+import { reached } from '../base/rare-paths.ts';
+import { waitersSuffix } from '../model/queue-state.ts';
 import { jitteredBackoffMs, pause } from '../runtime/backoff.ts';
+import type { Timer } from '../runtime/clock.ts';
 import type { RecipeContext } from './context.ts';
 
-/** Wakes the local waiters of a lock when its key becomes absent. They all share one watch. */
+/** How long the local replica may show no write before a watch must confirm that there was none. */
+const quietMs = 100;
+/** This many writes without a quiet period end the watch. One handoff takes up to three. */
+const busyWritesMin = 8;
+
+/**
+ * Wakes the local waiters of a lock when its key becomes absent. They all share one watch.
+ *
+ * A replica of the lock also follows its own writes, which needs no messages. It can miss a write, and
+ * an expiry is not a write, so it runs the watch whenever the lock is quiet.
+ */
 export class ReleaseWatch {
   readonly #context: RecipeContext;
   readonly #key: string;
-  readonly #closing = new AbortController();
+  /** Set while the watch runs. */
+  #watching: AbortController | undefined;
+  #subscriptions: readonly ((() => void) | undefined)[] = [];
+  #quietTimer: Timer | undefined;
+  #writesSinceQuiet = 0;
   #wakeUp = new AbortController();
   #isStarted = false;
   /** Waits since the watch reported the key absent; `undefined` unless that is its last report. */
@@ -16,9 +33,14 @@ export class ReleaseWatch {
     this.#key = key;
   }
 
+  /** Whether the local replica receives writes so often that no watch is running. */
+  get isLocal(): boolean {
+    return this.#isStarted && this.#watching === undefined;
+  }
+
   /** Waits for at most `timeoutMs`. Returns at once after a wake-up since the previous wait. */
   async wait(timeoutMs: number): Promise<void> {
-    if (!this.#isStarted) void this.#run();
+    if (!this.#isStarted) this.#start();
     // Nodes judge expiry by their own clocks, so a read may still find a key that the watch has
     // reported as expired, and no further event follows.
     const waitMs =
@@ -30,17 +52,60 @@ export class ReleaseWatch {
   }
 
   wake(): void {
-    this.#wakeUp.abort();
+    // The default reason is an exception, whose stack trace is costly.
+    this.#wakeUp.abort(null);
   }
 
   close(): void {
-    this.#closing.abort();
+    for (const unsubscribe of this.#subscriptions) unsubscribe?.();
+    this.#quietTimer?.cancel();
+    this.#watching?.abort();
+  }
+
+  #start(): void {
+    const { keys } = this.#context;
+    this.#isStarted = true;
+    this.#subscriptions = [
+      keys.onLocalWrite?.(this.#key, () => this.#onLocalWrite()),
+      // A free lock may have been reserved for a ticket that is now removed.
+      keys.onLocalWrite?.(this.#key + waitersSuffix, () => this.#wakeIfFree()),
+    ];
+    if (this.#wakeIfFree()) this.#restartQuietTimer();
+    else this.#onQuiet();
+  }
+
+  #onLocalWrite(): void {
+    if (!this.#wakeIfFree()) return;
+    this.#restartQuietTimer();
+    if (++this.#writesSinceQuiet < busyWritesMin || this.isLocal) return;
+    reached('lock: watch of a busy lock ends');
+    this.#watching?.abort();
+    this.#watching = undefined;
+    this.#waitsSinceRelease = undefined;
+  }
+
+  /** Wakes the waiters if the local replica shows a free lock. @returns false if it is unreadable. */
+  #wakeIfFree(): boolean {
+    const entry = this.#context.keys.guessEntry?.(this.#key);
+    if (entry === undefined) return false;
+    if (entry.value === undefined) this.wake();
+    return true;
+  }
+
+  #restartQuietTimer(): void {
+    this.#quietTimer?.cancel();
+    this.#quietTimer = this.#context.clock.schedule(quietMs, () => this.#onQuiet());
+  }
+
+  #onQuiet(): void {
+    this.#writesSinceQuiet = 0;
+    if (this.#watching !== undefined) return;
+    this.#watching = new AbortController();
+    void this.#run(this.#watching.signal);
   }
 
   /** Degrades to polling while the watch fails. */
-  async #run(): Promise<void> {
-    this.#isStarted = true;
-    const { signal } = this.#closing;
+  async #run(signal: AbortSignal): Promise<void> {
     for (let failures = 0; !signal.aborted; failures++) {
       await this.#follow(signal).catch(() => undefined);
       await pause(this.#context, jitteredBackoffMs(this.#context, failures), signal);
@@ -52,6 +117,7 @@ export class ReleaseWatch {
     const changes = this.#context.keys.watch({ key: this.#key, includeCurrent: true }, { signal });
     let isHeld = false;
     for await (const { type } of changes) {
+      if (signal.aborted) return;
       if (type !== 'current') isHeld = type === 'put';
       this.#waitsSinceRelease = isHeld ? undefined : 0;
       if (!isHeld) this.wake();

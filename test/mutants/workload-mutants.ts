@@ -6,6 +6,7 @@ const incrementBatch = 'src/server/coordinator/cas/increment-batch.js';
 const counting: Partial<Profile> = { counters: 2, conditional: 0.8, olderReleases: [] };
 const sharedCounters = 'test/scenarios/shared-counters.test.js';
 const sharedLocks = 'test/scenarios/shared-locks.test.js';
+const lockPauses = 'test/scenarios/lock-pauses.test.js';
 const leaseTable = 'test/server/replica/advisory-lease-table.test.js';
 const locking: Partial<Profile> = { lockers: 3, clients: 2, durationMs: 6_000 };
 
@@ -210,5 +211,68 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [sharedLocks, 'whose node freezes'],
+  },
+  {
+    name: 'keeps forwarded waiters while its writes hang',
+    edits: [
+      {
+        file: 'src/server/locks/peer-lock-calls.js',
+        find: 'return isStalled;',
+        replace: 'return false;',
+      },
+    ],
+    test: [lockPauses, 'although no release'],
+  },
+  {
+    name: 'keeps forwarded waiters while its requests fail',
+    edits: [{ file: 'src/server/locks/peer-lock-calls.js', find: 'retryForMs: 0,', replace: '' }],
+    test: [lockPauses, 'whose clock is off'],
+  },
+  {
+    name: 'reserves a lock for a peer that has just failed',
+    edits: [
+      {
+        file: 'src/server/locks/locks.js',
+        find: '!this.#router.hasJustFailed(peer)',
+        replace: 'true',
+      },
+    ],
+    test: [lockPauses, 'passes the tickets'],
+  },
+  {
+    name: 'follows a quiet lock on its local replica alone',
+    edits: [
+      { file: 'src/locks/release-watch.js', find: 'this.#watching !== undefined', replace: 'true' },
+    ],
+    test: [lockPauses, 'notices an expiry'],
+  },
+  {
+    name: 'closes its coordinator before its lock waiters have left',
+    edits: [
+      { file: 'src/server/node/engine.js', find: 'await this.parts.locks.stop();', replace: '' },
+    ],
+    test: [lockPauses, 'removes the tickets'],
+  },
+  {
+    name: 'acknowledges a weak write that only a leaving replica holds',
+    edits: [
+      {
+        file: 'src/server/coordinator/plan/replica-plan.js',
+        find: "access !== 'read'",
+        replace: 'false',
+      },
+    ],
+    test: ['test/scenarios/weak-levels.test.js', 'leaving replica alone'],
+  },
+  {
+    name: 'serves a repaired record before a resuming watch can find it',
+    edits: [
+      {
+        file: 'src/server/repair/corruption-repair.js',
+        find: 'changes.expect(',
+        replace: 'void (',
+      },
+    ],
+    test: ['test/scenarios/corruption.test.js', 'reach a resuming watch'],
   },
 ];

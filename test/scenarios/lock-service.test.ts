@@ -7,6 +7,7 @@ import { statusName } from '../../src/wire/error-status.ts';
 import { durationToMs, durationToWire } from '../../src/wire/version-proto.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../support/simulated-cluster.ts';
+import { deleteLock } from '../support/shared-lock.ts';
 import { SimulatedConnection } from '../support/simulated-connection.ts';
 
 const queueKey = 'lock:a#quorate-waiters';
@@ -296,11 +297,12 @@ describe('the waiters of LockService', () => {
 
   it('take priority over a caller with no_wait, unless they have died', async () => {
     const { cluster, time, at, acquire } = await start();
-    const { lease } = await time.settle(acquire(1));
+    await time.settle(acquire(1));
     const slow = acquire(0);
     await time.advance(100);
     cluster.host('replica0').pause();
-    await time.settle(at(1).release(lease));
+    // A release would be forwarded to the paused node, and return only once that node counts as failed.
+    await deleteLock(cluster, 'replica1');
     const refused = acquire(1, { noWait: true });
     await time.advance(150);
     cluster.host('replica0').resume();

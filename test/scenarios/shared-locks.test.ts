@@ -1,79 +1,10 @@
 /** One lock whose callers use every node. Its first replica serves the forwarded calls. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { encodeText } from '../../src/base/bytes.ts';
 import { takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { olderReleases } from '../simulation/releases.ts';
 import { nodeFaults } from '../support/node-faults.ts';
-import { SimulatedCluster, type SimulatedClusterOptions } from '../support/simulated-cluster.ts';
-import { SimulatedConnection } from '../support/simulated-connection.ts';
-
-const key = encodeText('lock:a');
-const forwarded = 'lock: waiter is forwarded';
-
-async function start(options: SimulatedClusterOptions = {}) {
-  const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, ...options });
-  const { time } = cluster;
-  const [first = '', second = '', third = ''] = cluster.replicasOf(key);
-  const at = (node: string) => {
-    const connection = new SimulatedConnection(cluster, node);
-    void connection.connect();
-    return connection;
-  };
-  const acquire = (node: string) => at(node).acquire({ name: 'a' });
-  /** Acquires without a connection, which could lose the grant after the node has sent it. */
-  const waitAt = (node: string, signal = new AbortController().signal) => {
-    const query = { key, isFair: true, mayWait: true, ttlMs: 30_000 };
-    const { locks } = cluster.engine(node).parts;
-    return locks.acquire({ ...query, label: undefined, waiterId: undefined }, signal);
-  };
-  /** Takes the lock, and leaves a waiter in line whose call was forwarded. */
-  const holdWhile = async <Grant>(wait: () => Promise<Grant>) => {
-    const earlier = await time.settle(acquire(third));
-    const holding = acquire(first);
-    await time.advance(100);
-    const waiting = wait().catch(() => undefined);
-    await time.advance(100);
-    assert.equal(takeReachedPaths().get(forwarded), 1);
-    const [{ lease }] = await time.settle(Promise.all([holding, at(first).release(earlier.lease)]));
-    return { lease, waiting };
-  };
-  const holdWithForwardedWaiter = () => holdWhile(() => acquire(second));
-  /** Counts the grants, and checks that they exclude each other. */
-  const rateThrough = async (nodes: readonly string[], callers = 16, durationMs = 1_000) => {
-    const endMs = time.nowMs + durationMs;
-    let [calls, grants, isHeld] = [0, 0, false];
-    const next = () => nodes[calls++ % nodes.length] ?? '';
-    const loop = async () => {
-      while (time.nowMs < endMs) {
-        const { lease, validFor } = await acquire(next());
-        if (validFor === undefined) assert.ok((await at(next()).renew(lease)).held);
-        assert.ok(!isHeld, 'the lock has two holders');
-        isHeld = true;
-        await time.sleep(1);
-        isHeld = false;
-        assert.ok((await at(next()).release(lease)).released);
-        if (time.nowMs < endMs) grants++;
-      }
-    };
-    await time.settle(Promise.all(Array.from({ length: callers }, loop)));
-    return grants;
-  };
-  takeReachedPaths();
-  return {
-    cluster,
-    time,
-    first,
-    second,
-    third,
-    at,
-    acquire,
-    waitAt,
-    holdWhile,
-    holdWithForwardedWaiter,
-    rateThrough,
-  };
-}
+import { forwarded, startSharedLock as start } from '../support/shared-lock.ts';
 
 describe('a contended lock', () => {
   it('keeps 60% of its rate through one node when calls go to every node', async () => {
@@ -104,8 +35,7 @@ describe('a contended lock', () => {
       const { lease, waiting } = await holdWhile(() => waitAt(second));
       void at(first).release(lease);
       await time.advance(delayMs);
-      const { locks } = cluster.engine(second).parts;
-      await time.settle(locks.stop().then(() => cluster.stopNode(second)));
+      await time.settle(cluster.stopNode(second));
       if ((await waiting) === undefined) await time.settle(acquire(third), 500);
     }
   });

@@ -10,15 +10,20 @@ import type {
 } from '../../locks/context.ts';
 import type { Condition } from '../../model/condition.ts';
 import { rangeOfKey } from '../../model/key-range.ts';
+import { waitersSuffix } from '../../model/queue-state.ts';
 import type { ReadResult } from '../../model/request.ts';
 import { formatVersion, parseVersion } from '../../model/version.ts';
 import type { Value } from '../../model/versioned-value.ts';
+import type { Clock } from '../../runtime/clock.ts';
 import { onAbort } from '../../runtime/on-abort.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { RecentChanges } from '../replica/recent-changes.ts';
 import type { Watches } from '../watch/watches.ts';
 
 /** The parts of the engine that the lock protocol uses. */
 export interface KeyComponents {
+  readonly clock: Clock;
+  readonly changes: Pick<RecentChanges, 'subscribe'>;
   readonly coordinator: Pick<Coordinator, 'get' | 'guess' | 'writeIf'>;
   readonly watches: Pick<Watches, 'watch'>;
 }
@@ -28,18 +33,35 @@ const quorum = { level: 'QUORUM', timeoutMs: timeoutMsDefault, isExplained: fals
 /** Gives the lock protocol on a node the same view of keys as it has in a client. */
 export class CoordinatorKeys implements ConditionalKeys {
   readonly #components: KeyComponents;
+  /** The requests in flight, oldest first. */
+  readonly #pending = new Set<{ readonly key: string; readonly startMs: number }>();
 
   constructor(components: KeyComponents) {
     this.#components = components;
   }
 
   async getEntry(key: string): Promise<StoredEntry> {
-    return entryOf(await this.#components.coordinator.get({ key: encodeText(key), ...quorum }));
+    const request = { key: encodeText(key), ...quorum };
+    return entryOf(await this.#track(key, this.#components.coordinator.get(request)));
   }
 
   guessEntry(key: string): StoredEntry | undefined {
     const guess = this.#components.coordinator.guess(encodeText(key));
     return guess && entryOf(guess);
+  }
+
+  onLocalWrite(key: string, listener: () => void): () => void {
+    return this.#components.changes.subscribe(encodeText(key), listener);
+  }
+
+  /** Whether a request for a lock or its queue has been in flight for longer than `limitMs`. */
+  isStalled(lock: string, limitMs: number): boolean {
+    const overdueMs = this.#components.clock.monotonicMs() - limitMs;
+    for (const { key, startMs } of this.#pending) {
+      if (startMs >= overdueMs) return false;
+      if (key === lock || key === lock + waitersSuffix) return true;
+    }
+    return false;
   }
 
   put(
@@ -66,6 +88,8 @@ export class CoordinatorKeys implements ConditionalKeys {
       (cancel) => {
         stopListening = onAbort(signal, cancel);
       },
+      // An unused feed would still read every change of a busy lock.
+      false,
     );
     let wasCurrent = false;
     try {
@@ -80,6 +104,12 @@ export class CoordinatorKeys implements ConditionalKeys {
     }
   }
 
+  #track<T>(key: string, request: Promise<T>): Promise<T> {
+    const entry = { key, startMs: this.#components.clock.monotonicMs() };
+    this.#pending.add(entry);
+    return request.finally(() => this.#pending.delete(entry));
+  }
+
   async #writeIf(
     key: string,
     ifVersion: string | undefined,
@@ -88,7 +118,7 @@ export class CoordinatorKeys implements ConditionalKeys {
   ): Promise<ConditionalOutcome> {
     const change = { kind: 'write', condition: conditionOf(ifVersion), value, ttlMs } as const;
     const request = { key: encodeText(key), change, ...quorum };
-    const result = await this.#components.coordinator.writeIf(request);
+    const result = await this.#track(key, this.#components.coordinator.writeIf(request));
     return result.isApplied
       ? { applied: true, version: formatVersion(result.record.version) }
       : { applied: false, current: entryOf(result.current) };

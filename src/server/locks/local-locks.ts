@@ -22,6 +22,8 @@ export interface Acquired extends Validity {
 
 interface Call extends Pick<WaitOptions, 'onAttempt'> {
   readonly signal: AbortSignal;
+  /** How long to keep the waiter while this node's requests fail. */
+  readonly retryForMs?: number;
   /** When the call reached this node, on the monotonic clock. */
   readonly startMs: number;
   /** Called whenever the caller has to wait for a holder. */
@@ -67,7 +69,7 @@ export class LocalLocks {
    */
   async acquire(
     { key: keyBytes, mayWait, ...options }: AcquireQuery,
-    { signal, startMs, onHeld, onAttempt }: Call,
+    { signal, startMs, onHeld, onAttempt, retryForMs = unavailableMsMax }: Call,
   ): Promise<Acquired> {
     const { clock, openWork, process: node } = this.#context;
     const key = textOf(keyBytes);
@@ -82,7 +84,7 @@ export class LocalLocks {
       const grant = await acquire(this.#context, key, {
         signal,
         onAttempt,
-        retryForMs: unavailableMsMax,
+        retryForMs,
         onHeld: mayWait ? wait : () => busy,
         firstTermMs: () => (isPrompt() ? options.ttlMs : Math.min(options.ttlMs, firstTermMsMax)),
         ...options,

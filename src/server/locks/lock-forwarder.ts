@@ -13,6 +13,7 @@ import {
   type HolderRequest,
   type LockReply,
   type LockRequest,
+  lockOperationMsMax,
 } from '../protocol/lock-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
@@ -32,16 +33,13 @@ export interface ForwarderComponents extends NodeContext {
 const revokeDelaysMs = [0, 250, 750, 1_500];
 /** Time for the reply that ends the longest wait. */
 const replyMsMax = 2_000;
-/** A renewal or a release continues locally after this time, plus that of its round trips. */
-const holderCallMsMax = 300;
-const holderCallRoundTrips = 4;
 
 /**
  * Sends lock calls to a peer's PeerLockCalls, and gives up as soon as the peer stops responding or
  * proves slow.
  *
  * The peer may fail after it has written a lease and before it replies. It therefore offers each
- * holder ID while it writes it. If no reply follows, this node revokes the offered leases, which is
+ * holder ID while it writes it. If no grant follows, this node revokes the offered leases, which is
  * safe because no caller has received them.
  */
 export class LockForwarder {
@@ -101,6 +99,8 @@ export class LockForwarder {
         if (reply.outcome === 'lock') return resolve(reply);
         if (clock.monotonicMs() - sentMs < forwardedWaitMsMax) this.#router.avoid(node);
         resolve(undefined);
+        // A peer with a stalled disk cannot release a lease that the other replicas have accepted.
+        return this.#revoke(key, offered);
       };
       // A stopping node waits only for the work that is open now, so this includes the revocation.
       void openWork.add(replied.then(settle));
@@ -109,8 +109,7 @@ export class LockForwarder {
 
   /** Forwards a renewal or a release. @returns `undefined` if it must also run on this node. */
   async ask(node: string, request: HolderRequest): Promise<LockReply | undefined> {
-    const roundTripsMs = holderCallRoundTrips * this.#components.replicas.distanceMs(node);
-    const timeoutMs = Math.min(holderCallMsMax + roundTripsMs, replyMsMax);
+    const timeoutMs = lockOperationMsMax(this.#components.replicas.distanceMs(node));
     const reply = await this.#send(node, request, timeoutMs);
     if (reply.outcome === 'lock') return reply;
     this.#router.avoid(node);

@@ -21,6 +21,8 @@ const contendedMs = 1_000;
 /** How long a peer gets no calls after it was slow to serve one. This doubles while it stays slow. */
 const avoidedMsMin = 10_000;
 const avoidedMsMax = 160_000;
+/** How long the tickets of an avoided peer are skipped. The whole period would starve its own callers. */
+const skippedMs = 1_000;
 
 /**
  * Selects the node that serves a lock call. A lock is contended if callers wait for it at another
@@ -61,6 +63,12 @@ export class LockRouter {
     this.#avoided.set(node, { untilMs: nowMs + forMs, forMs });
   }
 
+  /** Whether a peer was slow so recently that its tickets should not reserve a free lock. */
+  hasJustFailed(node: string): boolean {
+    const { untilMs = -Infinity, forMs = 0 } = this.#avoided.get(node) ?? {};
+    return this.#components.clock.monotonicMs() < untilMs - forMs + skippedMs;
+  }
+
   nodeForWaiter(key: Uint8Array): string | undefined {
     const first = this.#peer(firstLiveReplica(this.#components, key));
     const name = textOf(key);
@@ -70,12 +78,12 @@ export class LockRouter {
     return first;
   }
 
-  /** A release goes to the node of the next waiter, which then needs no notification. */
+  /** A renewal or a release goes to the node of the next waiter, which can hand the lock over in one write. */
   nodeForHolder(key: Uint8Array): string | undefined {
-    const first = this.#peer(firstLiveReplica(this.#components, key));
     const name = textOf(key);
-    if (first === undefined || this.#isContended(name)) return first;
-    return this.#peer(this.#waitingNodes(name)[0]);
+    const [next] = this.#waitingNodes(name);
+    if (next !== undefined || !this.#isContended(name)) return this.#peer(next);
+    return this.#peer(firstLiveReplica(this.#components, key));
   }
 
   /** Records that a local waiter found the lock held. A node without the queue has no other signal. */

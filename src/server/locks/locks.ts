@@ -30,12 +30,13 @@ export class Locks {
   constructor(components: KeyComponents & RouterComponents & ForwarderComponents) {
     const { clock, failures, memoryBytes, node, random } = components;
     const keys = new CoordinatorKeys(components);
-    const { isResponsive } = failures;
+    const isResponsive = (peer: string) =>
+      failures.isResponsive(peer) && !this.#router.hasJustFailed(peer);
     this.#context = { clock, random, keys, openWork: new OpenWork(), process: node, isResponsive };
     this.#local = new LocalLocks(this.#context, memoryBytes);
     this.#router = new LockRouter(components, keys);
     this.#forwarder = new LockForwarder(components, this.#context, this.#local.quota, this.#router);
-    this.#peerCalls = new PeerLockCalls(components, this.#context, this.#local);
+    this.#peerCalls = new PeerLockCalls(components, this.#context, this.#local, keys);
   }
 
   /**

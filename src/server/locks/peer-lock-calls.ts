@@ -1,14 +1,30 @@
 import { reached } from '../../base/rare-paths.ts';
 import { cleanUp } from '../../locks/clean-up.ts';
 import type { RecipeContext } from '../../locks/context.ts';
+import type { Timer } from '../../runtime/clock.ts';
 import { onAbort } from '../../runtime/on-abort.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
-import { forwardedWaitMsMax, type LockRequest } from '../protocol/lock-messages.ts';
+import {
+  forwardedWaitMsMax,
+  type LockRequest,
+  lockOperationMsMax,
+} from '../protocol/lock-messages.ts';
 import { type ReplicaReply, refused } from '../protocol/replica-messages.ts';
+import { type CoordinatorKeys, textOf } from './coordinator-keys.ts';
 import type { LocalLocks } from './local-locks.ts';
 import type { ForwarderComponents } from './lock-forwarder.ts';
 
 type AcquireRequest = Extract<LockRequest, { readonly operation: 'acquire-lock' }>;
+
+/** A forwarded waiter. */
+interface Wait {
+  readonly sender: string;
+  readonly lock: string;
+  readonly startMs: number;
+  readonly ending: AbortController;
+}
+
+const checkEveryMs = 50;
 
 /** Any failure makes the sender run the call itself, so the cause need not travel. */
 const declined = refused('not-now');
@@ -19,17 +35,27 @@ const declined = refused('not-now');
  * A lease that is sent to a failed peer blocks the lock for its TTL, because the peer may have
  * delivered it. A lease is therefore sent only after the peer has accepted an offer of it. The offer
  * travels while the lease is being written, so it adds no latency.
+ *
+ * A waiter returns to its sender as soon as a request of this node for the lock fails or stalls.
  */
 export class PeerLockCalls {
   readonly #components: ForwarderComponents;
   readonly #context: RecipeContext;
   readonly #local: LocalLocks;
-  readonly #waits = new Map<bigint, AbortController>();
+  readonly #keys: Pick<CoordinatorKeys, 'isStalled'>;
+  readonly #waits = new Map<bigint, Wait>();
+  #checkTimer: Timer | undefined;
 
-  constructor(components: ForwarderComponents, context: RecipeContext, local: LocalLocks) {
+  constructor(
+    components: ForwarderComponents,
+    context: RecipeContext,
+    local: LocalLocks,
+    keys: Pick<CoordinatorKeys, 'isStalled'>,
+  ) {
     this.#components = components;
     this.#context = context;
     this.#local = local;
+    this.#keys = keys;
   }
 
   handle(
@@ -37,7 +63,7 @@ export class PeerLockCalls {
   ): ReplicaReply | Promise<ReplicaReply> {
     const { openWork } = this.#context;
     if (request.operation === 'cancel-acquire') {
-      this.#waits.get(request.round)?.abort();
+      this.#waits.get(request.round)?.ending.abort();
       return { outcome: 'lock', isHeld: false };
     }
     if (openWork.signal.aborted) return declined;
@@ -50,19 +76,33 @@ export class PeerLockCalls {
 
   async #acquire(request: AcquireRequest): Promise<ReplicaReply> {
     if (!this.#local.quota.allowsForwarding) return declined;
-    const { clock, failures } = this.#components;
-    const wait = new AbortController();
-    const end = () => wait.abort();
-    this.#waits.set(request.round, wait);
-    const unwatch = failures.watch(request.sender, end);
-    const timer = clock.schedule(forwardedWaitMsMax, end);
+    const { key, round, sender } = request;
+    const startMs = this.#components.clock.monotonicMs();
+    const ending = new AbortController();
+    this.#waits.set(round, { sender, lock: textOf(key), startMs, ending });
+    this.#scheduleCheck();
     try {
-      return await this.#grant(request, wait);
+      return await this.#grant(request, ending);
     } finally {
-      timer.cancel();
-      unwatch();
-      this.#waits.delete(request.round);
+      this.#waits.delete(round);
     }
+  }
+
+  #scheduleCheck(): void {
+    this.#checkTimer ??= this.#components.clock.schedule(checkEveryMs, () => {
+      this.#checkTimer = undefined;
+      for (const wait of this.#waits.values()) if (this.#mustEnd(wait)) wait.ending.abort();
+      if (this.#waits.size > 0) this.#scheduleCheck();
+    });
+  }
+
+  #mustEnd({ sender, lock, startMs }: Wait): boolean {
+    const { clock, failures, replicas } = this.#components;
+    const isOverdue = clock.monotonicMs() - startMs >= forwardedWaitMsMax;
+    if (isOverdue || !failures.isResponsive(sender)) return true;
+    const isStalled = this.#keys.isStalled(lock, lockOperationMsMax(replicas.distanceMs(sender)));
+    if (isStalled) reached('lock: stalled node returns a waiter');
+    return isStalled;
   }
 
   async #grant(request: AcquireRequest, wait: AbortController): Promise<ReplicaReply> {
@@ -73,6 +113,7 @@ export class PeerLockCalls {
       { key, ttlMs, label, waiterId, isFair: true, mayWait: true },
       {
         signal,
+        retryForMs: 0,
         startMs: this.#context.clock.monotonicMs(),
         onAttempt: (holder) => offers.set(holder, this.#offer(request, holder, wait)),
       },

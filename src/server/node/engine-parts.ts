@@ -371,7 +371,15 @@ function createRequestParts(
     onDeparting,
   );
   const watches = new Watches({ ...context, ring, clockMonitor, replicas, coordinator, storage });
-  const locks = new Locks({ ...context, coordinator, watches, replicas, failures, capabilities });
+  const locks = new Locks({
+    ...context,
+    coordinator,
+    watches,
+    changes,
+    replicas,
+    failures,
+    capabilities,
+  });
   const loadMeter = new LoadMeter({ ...context, storage, coordinator });
   const finish = (key: Uint8Array) => coordinator.completePaxosRound(key);
   const paxosRepair = new PaxosRepair({

@@ -134,13 +134,21 @@ export class Engine {
     });
   }
 
-  /** Rejects new requests and waits for those in flight. */
+  /** Ends lock waits, then rejects new requests and waits for those in flight. */
   async drain(): Promise<void> {
+    this.#isStopped = true;
+    // Lock waiters need the coordinator to remove their tickets and undelivered leases.
+    await this.parts.locks.stop();
+    this.rejectRequests();
+    await this.parts.coordinator.idle();
+  }
+
+  /** Rejects new requests at once, and ends lock waits and watches. */
+  rejectRequests(): void {
     this.#isStopped = true;
     void this.parts.locks.stop();
     this.parts.watches.stop();
     this.parts.coordinator.accept(false);
-    await this.parts.coordinator.idle();
   }
 
   /**
@@ -150,11 +158,8 @@ export class Engine {
    */
   async stop(isKilled = false): Promise<void> {
     const { parts } = this;
-    this.#isStopped = true;
-    void parts.locks.stop();
-    parts.watches.stop();
+    this.rejectRequests();
     parts.changes.answerAll();
-    parts.coordinator.accept(false);
     parts.clocks.stop();
     this.#markTimer?.cancel();
     const stopped = [...this.#services, ...this.#repairSchedulers.values()].map((service) =>

@@ -206,21 +206,17 @@ export class QuorateNode {
     if (this.#status !== 'ready') return;
     this.#status = 'draining';
     this.#reportHealth();
-    void this.#engine.drain();
+    this.#engine.rejectRequests();
     onOutdated(message);
   }
 
   #drain(): Promise<void> {
     return new Promise((resolve) => {
       const limit = this.#context.clock.schedule(drainMsMax, resolve);
-      // Lock waiters need the coordinator to leave their queues.
-      void this.#engine.parts.locks
-        .stop()
-        .then(() => this.#engine.drain())
-        .then(() => {
-          limit.cancel();
-          resolve();
-        });
+      void this.#engine.drain().then(() => {
+        limit.cancel();
+        resolve();
+      });
     });
   }
 

@@ -6,6 +6,11 @@ import type { AcquireQuery, LeaseHandle } from '../../model/lock-request.ts';
  */
 export const forwardedWaitMsMax = 10_000;
 
+/** How long a node may take for one lock operation before the other nodes stop forwarding to it. */
+export function lockOperationMsMax(roundTripMs: number): number {
+  return Math.min(300 + 4 * roundTripMs, 2_000);
+}
+
 /** A renewal or a release. The node that received the call has checked the lease's cluster ID. */
 export interface HolderRequest extends Omit<LeaseHandle, 'clusterId'> {
   readonly operation: 'renew-lock' | 'release-lock';

@@ -76,6 +76,7 @@ export class RecentChanges {
   /** The number of range starts of each length. */
   readonly #startLengths = new Map<number, number>();
   #due: PendingPoll[] = [];
+  readonly #listeners = new Map<string, Set<() => void>>();
   readonly #batches = new ChurnMap<Promise<void>, Promise<void>>();
 
   constructor(context: RecentChangesContext) {
@@ -100,6 +101,18 @@ export class RecentChanges {
     const mapKey = bytesToMapKey(key);
     this.#log.append(mapKey, version);
     for (const length of this.#startLengths.keys()) this.#wake(mapKey, mapKey.slice(0, length));
+    if (this.#listeners.size === 0) return;
+    for (const listener of this.#listeners.get(mapKey) ?? []) listener();
+  }
+
+  /** Calls `listener` whenever a record of the key is logged. @returns a function that unsubscribes. */
+  subscribe(key: Uint8Array, listener: () => void): () => void {
+    const mapKey = bytesToMapKey(key);
+    const listeners = this.#listeners.get(mapKey) ?? new Set();
+    this.#listeners.set(mapKey, listeners.add(listener));
+    return () => {
+      if (listeners.delete(listener) && listeners.size === 0) this.#listeners.delete(mapKey);
+    };
   }
 
   /** Invalidates all positions, which forces watches to compare their ranges again. */

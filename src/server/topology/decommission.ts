@@ -7,7 +7,7 @@ import type { Bootstrap } from './bootstrap.ts';
 /** Dependencies of {@link Decommission}. */
 export interface DecommissionContext extends NodeContext {
   readonly bootstrap: Pick<Bootstrap, 'isEmpty'>;
-  readonly coordinator: { readonly isIdle: boolean };
+  readonly coordinator: { readonly isDrained: boolean };
   readonly backlog: RepairBacklog;
   readonly ring: RingKeeper;
 }
@@ -40,7 +40,7 @@ export class Decommission {
   get isOver(): boolean {
     const { bootstrap, coordinator, logger, node } = this.#context;
     const isOver =
-      this.#hasBegun && coordinator.isIdle && bootstrap.isEmpty && !this.#hasRepairBacklog();
+      this.#hasBegun && coordinator.isDrained && bootstrap.isEmpty && !this.#hasRepairBacklog();
     if (isOver && !this.#isLogged) {
       this.#isLogged = true;
       logger.info(`${node} has handed off all data and can be stopped`);

@@ -68,12 +68,14 @@ export class Watches {
    * Streams changes until the client disconnects or the node stops.
    *
    * @param onCancel receives a callback that ends the watch.
+   * @param mayResume whether to keep the feed for a while after its last watcher has left.
    * @throws QuorateError INVALID_ARGUMENT, OVERLOADED; NODE_NOT_READY or NOT_ENOUGH_REPLICAS if the
    * client should resume at another node.
    */
   async *watch(
     query: WatchQuery,
     onCancel?: (cancel: () => void) => void,
+    mayResume = true,
   ): AsyncIterable<WatchEvents> {
     const range = this.#rangeOf(query.range);
     const watcher = new Watcher(this.#quota, this.#context.pacer);
@@ -92,7 +94,7 @@ export class Watches {
       this.#state.release(watcherBytes);
       watcher.close();
       range.remove(watcher);
-      if (range.isIdle) this.#endLater(range);
+      if (range.isIdle) this.#endLater(range, mayResume ? lingerMs : 0);
     }
   }
 
@@ -162,9 +164,9 @@ export class Watches {
     else range.fail(error);
   }
 
-  #endLater(range: WatchedRange): void {
+  #endLater(range: WatchedRange, delayMs: number): void {
     if (this.#isStopped) return;
-    const timer = this.#context.clock.schedule(lingerMs, () => {
+    const timer = this.#context.clock.schedule(delayMs, () => {
       this.#lingerTimers.delete(timer);
       if (range.isIdle && this.#ranges.get(range.name) === range) this.#end(range);
     });
