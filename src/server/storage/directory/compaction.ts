@@ -76,7 +76,7 @@ export async function compactDirectory(
         `it has data format ${identity.format}, and this version compacts format ${dataFormat}`,
       );
     const bytesBefore = statSync(path).size;
-    await rewrite(components, path, `${identity.dataId}.compacted`, options);
+    await rewrite({ ...components, lock }, path, `${identity.dataId}.compacted`, options);
     return { bytesBefore, bytesAfter: statSync(path).size };
   } catch (error: unknown) {
     if (error instanceof QuorateError || !(error instanceof Error)) throw error;
@@ -90,25 +90,34 @@ export async function compactDirectory(
 }
 
 async function rewrite(
-  components: Components,
+  components: Components & { readonly lock: DirectoryLock },
   path: string,
   copyName: string,
   { tempDirectory, onProgress }: CompactionOptions,
 ): Promise<void> {
   const target = realpathSync(path);
+  const requireExclusive = (draft: string): void => {
+    if (components.lock.isExclusive()) return;
+    rmSync(draft);
+    throw cannotCompact(
+      dirname(path),
+      'another process started to use it. Stop the node and run the command again',
+    );
+  };
   // A link to the copy is left by an interrupted run. Any other link is the operator's, and is kept.
   if (lstatSync(path).isSymbolicLink() && target.endsWith(copyName))
-    return copyBack(target, lastLink(path));
+    return copyBack(target, lastLink(path), requireExclusive);
   const copy = join(tempDirectory ?? dirname(target), copyName);
   await writeCopy(components, path, copy, onProgress);
   setOwner(copy, statSync(target));
+  requireExclusive(copy);
   if (tempDirectory === undefined) return replace(copy, target);
   fsyncPath(tempDirectory);
   const link = `${target}.new`;
   rmSync(link, { force: true });
   symlinkSync(copy, link);
   replace(link, target);
-  copyBack(copy, target);
+  copyBack(copy, target, requireExclusive);
 }
 
 async function writeCopy(
@@ -160,7 +169,7 @@ function lastLink(link: string): string {
   return lstatSync(next).isSymbolicLink() ? lastLink(next) : link;
 }
 
-function copyBack(copy: string, path: string): void {
+function copyBack(copy: string, path: string, requireExclusive: (draft: string) => void): void {
   const draft = `${path}.new`;
   rmSync(draft, { force: true });
   try {
@@ -173,6 +182,7 @@ function copyBack(copy: string, path: string): void {
   }
   setOwner(draft, statSync(copy));
   fsyncPath(draft);
+  requireExclusive(draft);
   replace(draft, path);
   rmSync(copy);
 }

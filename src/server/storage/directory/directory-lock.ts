@@ -1,5 +1,6 @@
 import {
   closeSync,
+  fdatasyncSync,
   ftruncateSync,
   readdirSync,
   readFileSync,
@@ -11,12 +12,13 @@ import {
 } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type Clock, sleep } from '../../../runtime/clock.ts';
 import { makeFolder } from '../tables/system-file-access.ts';
+import { isDatabaseOpen } from './database-lock.ts';
 import { dataFileName } from './files.ts';
-import { isFileLocked, lockFile } from './kernel-lock.ts';
-import { currentProcess, isAlive, type ProcessIdentity } from './process-identity.ts';
+import { lockFile } from './kernel-lock.ts';
+import { currentProcess, livenessOf, type ProcessIdentity } from './process-identity.ts';
 
 /** Distinguishes this process's locks from those of an earlier process with the same pid. */
 const heldHere = new Set<string>();
@@ -28,13 +30,15 @@ const holderFileName = 'holder';
 const retainedGenerations = 8;
 /** The link target of a released lock. */
 const noHolder = 'nobody';
+/** Ends the description of a holder on a platform without kernel locks. */
+const unenforcedSuffix = ' without a kernel lock';
 
 /**
  * An exclusive lock on a data directory, in two parts.
  *
  * The kernel's lock on `lock/holder` excludes processes in other containers too. That file describes
- * its holder for error messages. Releases up to 0.2.0 do not take this lock, but LMDB locks a file
- * for as long as they have the database open.
+ * its holder. Releases up to 0.2.0 do not take this lock, and some platforms lack it, but LMDB locks
+ * a file for as long as any process has the database open.
  *
  * Those releases record their process identity instead, and so must this one to exclude them. The
  * `lock` folder holds numbered generations, and the highest names the holder. If that process is dead,
@@ -44,6 +48,9 @@ const noHolder = 'nobody';
  *
  * Each generation is a dangling symbolic link whose target names the holder. Creating it is atomic
  * and needs no data block, so a node can restart on a full disk.
+ *
+ * Without /proc, a reused pid looks like a live holder. If `lock/holder` shows that this holder had
+ * the kernel lock, then acquiring that lock proves that the holder is gone.
  */
 export class DirectoryLock {
   readonly #folder: string;
@@ -80,23 +87,35 @@ export class DirectoryLock {
 
   static #tryToTake(folder: string, owner: string): DirectoryLock | string {
     const path = join(folder, holderFileName);
-    const descriptor = lockFile(path);
-    if (descriptor === undefined) return readFileSync(path, 'utf8') || 'another process';
+    const file = lockFile(path);
+    if (file === undefined) return readFileSync(path, 'utf8') || 'another process';
+    const { descriptor, isEnforced } = file;
     let outcome: number | string | undefined;
     try {
-      while (outcome === undefined) outcome = takeGeneration(folder);
+      const formerPid = isEnforced ? lastKernelLockPid(path) : undefined;
+      while (outcome === undefined) outcome = takeGeneration(folder, formerPid);
     } finally {
       if (typeof outcome !== 'number') closeSync(descriptor);
     }
     if (typeof outcome === 'string') return outcome;
-    const description = `process ${process.pid} (${owner} on ${hostname()})`;
+    const suffix = isEnforced ? '' : unenforcedSuffix;
+    const description = `process ${process.pid} (${owner} on ${hostname()})${suffix}`;
     try {
-      ftruncateSync(descriptor);
-      writeSync(descriptor, description);
+      // Overwriting before truncating reuses the file's block on a full disk.
+      ftruncateSync(descriptor, writeSync(descriptor, description));
+      fdatasyncSync(descriptor);
     } catch {
-      // The disk is full, and the description is only for messages.
+      // The disk is full. Without the description, contenders rely on the generation.
     }
     return new DirectoryLock(folder, outcome, descriptor, description);
+  }
+
+  /**
+   * Whether no other process has started to use the directory. Without a kernel lock, one in another
+   * container can do so while the database is closed. The caller must have closed the database.
+   */
+  isExclusive(): boolean {
+    return !hasOpenDatabase(this.#folder) && highestIn(this.#folder) === this.#generation;
   }
 
   /** Writes the holder's description again and fsyncs it. */
@@ -126,14 +145,25 @@ export class DirectoryLock {
   }
 }
 
-/** @returns the acquired generation, the live holder, or `undefined` after losing a race. */
-function takeGeneration(folder: string): number | string | undefined {
+/** The pid in the holder file, if that process had the kernel lock. */
+function lastKernelLockPid(path: string): number | undefined {
+  const description = readFileSync(path, 'utf8');
+  const [, pid] = /^process (\d+) /.exec(description) ?? [];
+  return pid === undefined || description.endsWith(unenforcedSuffix) ? undefined : Number(pid);
+}
+
+/**
+ * @param formerPid a process that is known to have lost the kernel lock.
+ * @returns the acquired generation, the live holder, or `undefined` after losing a race.
+ */
+function takeGeneration(
+  folder: string,
+  formerPid: number | undefined,
+): number | string | undefined {
   const highest = highestIn(folder);
-  const holder = highest === 0 ? undefined : readHolder(join(folder, String(highest)));
-  if (holder !== undefined && isHeld(holder, join(folder, String(highest))))
-    return `process ${holder.pid}`;
-  if (isFileLocked(join(folder, '..', `${dataFileName}-lock`)))
-    return 'a process in another container';
+  const holder = describeLiveHolder(join(folder, String(highest)), formerPid);
+  if (holder !== undefined) return holder;
+  if (hasOpenDatabase(folder)) return 'a process in another container';
   const own = join(folder, String(highest + 1));
   const { pid, start } = currentProcess();
   try {
@@ -150,8 +180,19 @@ function takeGeneration(folder: string): number | string | undefined {
   return highest + 1;
 }
 
-function isHeld(holder: ProcessIdentity, path: string): boolean {
-  return holder.pid === process.pid ? heldHere.has(path) : isAlive(holder);
+function describeLiveHolder(path: string, formerPid: number | undefined): string | undefined {
+  const holder = readHolder(path);
+  if (holder === undefined) return undefined;
+  const name = `process ${holder.pid}`;
+  if (holder.pid === process.pid) return heldHere.has(path) ? name : undefined;
+  const liveness = livenessOf(holder);
+  if (liveness === 'alive') return name;
+  if (liveness === 'dead' || holder.pid === formerPid) return undefined;
+  return `${name} (if that is not a Quorate process, delete ${dirname(path)})`;
+}
+
+function hasOpenDatabase(folder: string): boolean {
+  return isDatabaseOpen(join(folder, '..', dataFileName));
 }
 
 function highestIn(folder: string): number {

@@ -2,43 +2,27 @@
  * Exclusive file locks that the kernel holds, and therefore enforces across containers. A lock ends
  * when its descriptor is closed or its process exits.
  *
- * The native module has no build for some platforms, such as musl. There every lock is granted, and
- * only the process check of DirectoryLock remains.
+ * The native module has no build for some platforms, such as musl.
  */
-import {
-  closeSync,
-  constants,
-  existsSync,
-  fchmodSync,
-  fchownSync,
-  openSync,
-  statSync,
-} from 'node:fs';
+import { closeSync, constants, fchmodSync, fchownSync, openSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 
-/** Locks a file, creating it if necessary. @returns its descriptor, or `undefined` if it is locked. */
-export function lockFile(path: string): number | undefined {
+export interface LockedFile {
+  readonly descriptor: number;
+  /** False on a platform without kernel locks, where the file is merely open. */
+  readonly isEnforced: boolean;
+}
+
+/** Locks a file, creating it if necessary. @returns `undefined` if it is already locked. */
+export function lockFile(path: string): LockedFile | undefined {
   const descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW);
   // An operator may create the file as root, while the node runs as a service user.
   if (process.getuid?.() === 0) inheritOwner(descriptor, dirname(path));
-  if (tryLock(descriptor)) return descriptor;
+  const outcome = tryLock(descriptor);
+  if (outcome !== 'held') return { descriptor, isEnforced: outcome === 'acquired' };
   closeSync(descriptor);
   return undefined;
-}
-
-/** Whether another process has locked any part of a file. Drops this process's POSIX locks on it. */
-export function isFileLocked(path: string): boolean {
-  if (!existsSync(path)) return false;
-  try {
-    const descriptor = openSync(path, 'r+');
-    const isFree = tryLock(descriptor);
-    closeSync(descriptor);
-    return !isFree;
-  } catch {
-    // Opening the database reports a file that this user cannot write.
-    return false;
-  }
 }
 
 function inheritOwner(descriptor: number, folder: string): void {
@@ -51,15 +35,16 @@ function inheritOwner(descriptor: number, folder: string): void {
   }
 }
 
-function tryLock(descriptor: number): boolean {
+/** Locks an open file, unless another descriptor holds a lock on any part of it. */
+export function tryLock(descriptor: number): 'acquired' | 'held' | 'unsupported' {
   try {
     const locks: { tryLock(descriptor: number): boolean } = createRequire(import.meta.url)(
       'fs-native-extensions',
     );
-    return locks.tryLock(descriptor);
+    return locks.tryLock(descriptor) ? 'acquired' : 'held';
   } catch (error: unknown) {
     const { code = '' } = error as NodeJS.ErrnoException;
-    if (unsupported.includes(code)) return true;
+    if (unsupported.includes(code)) return 'unsupported';
     throw error;
   }
 }

@@ -1,9 +1,10 @@
-import { type Database, open, type RootDatabase } from 'lmdb';
+import type { Database, RootDatabase } from 'lmdb';
 import { asBuffer, decodeText, encodeText } from '../../../base/bytes.ts';
 import type { Ring } from '../../../model/ring.ts';
 import { ringOfOrigin } from '../../../model/ring-origin.ts';
 import { GcThresholds, noThresholds, thresholdsBytes } from '../../protocol/gc-thresholds.ts';
 import { checksum } from '../tables/checksum.ts';
+import { lmdb } from '../tables/lmdb-library.ts';
 
 type LegacyTable = 'data' | 'damaged' | 'hints' | 'meta';
 
@@ -18,7 +19,7 @@ export class LegacyDatabase {
   readonly #tables: Readonly<Record<LegacyTable, Database<Buffer, Uint8Array>>>;
 
   constructor(path: string) {
-    this.#root = open({ path, ...encodings, noSubdir: true, readOnly: true });
+    this.#root = lmdb.open({ path, ...encodings, noSubdir: true, readOnly: true });
     const table = (name: LegacyTable) => this.#root.openDB({ name, ...encodings });
     this.#tables = {
       data: table('data'),

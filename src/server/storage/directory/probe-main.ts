@@ -7,8 +7,9 @@
  *     node probe-main.js <database file>
  */
 
-import { type Database, open } from 'lmdb';
+import type { Database } from 'lmdb';
 import { SystemClock } from '../../../runtime/system-clock.ts';
+import { lmdb } from '../tables/lmdb-library.ts';
 import { findCorruptRow } from '../tables/meta-rows.ts';
 import { tableNames } from '../tables/tables.ts';
 import { decodeIdentity, metaKeys } from './directory-identity.ts';
@@ -30,7 +31,7 @@ process.stdout.write(`${JSON.stringify(finding)}\n`);
 
 async function readWithLmdb(): Promise<ProbeResult> {
   const encodings = { keyEncoding: 'binary', encoding: 'binary' } as const;
-  const environment = open<Buffer, Uint8Array>({ path, ...encodings, readOnly: true });
+  const environment = lmdb.open<Buffer, Uint8Array>({ path, ...encodings, readOnly: true });
   const tables = tableNames.flatMap((name) => {
     // A foreign database may not have this table.
     const table: Database<Buffer, Uint8Array> | undefined = environment.openDB({

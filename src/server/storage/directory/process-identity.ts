@@ -17,11 +17,26 @@ export function currentProcess(): ProcessIdentity {
 }
 
 /** Whether the process, or any of its threads, may still write. */
-export function isAlive({ pid, start }: ProcessIdentity): boolean {
-  if (!isPresent(pid)) return false;
+export function isAlive(identity: ProcessIdentity): boolean {
+  return livenessOf(identity) !== 'dead';
+}
+
+/** `unknown` means that the pid is in use, possibly by an unrelated process. */
+export function livenessOf({ pid, start }: ProcessIdentity): 'alive' | 'dead' | 'unknown' {
+  if (!isPresent(pid)) return 'dead';
+  if (start === '') return 'unknown';
   const found = readStart(pid);
-  if (found === undefined || start === '') return true;
-  return found.start === start && !found.isGone;
+  if (found === undefined) return isFromEarlierBoot(start) ? 'dead' : 'unknown';
+  return found.start === start && !found.isGone ? 'alive' : 'dead';
+}
+
+/** The boot id stays readable when `hidepid` hides the processes of other users. */
+function isFromEarlierBoot(start: string): boolean {
+  try {
+    return !start.startsWith(`${readBootId()}/`);
+  } catch {
+    return false;
+  }
 }
 
 function isPresent(pid: number): boolean {

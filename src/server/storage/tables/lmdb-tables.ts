@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import { dirname } from 'node:path';
-import { type Database, open, type RootDatabase } from 'lmdb';
+import type { Database, RootDatabase } from 'lmdb';
 import { assert } from '../../../base/assert.ts';
 import { asBuffer, compareBytes, encodeText } from '../../../base/bytes.ts';
 import type { Latencies } from '../../../base/latencies.ts';
@@ -9,6 +9,7 @@ import type { KeyRange } from '../../../model/key-range.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { DiskReserve, type PageUsage } from './disk-reserve.ts';
 import { GroupCommit } from './group-commit.ts';
+import { lmdb } from './lmdb-library.ts';
 import { StorageError } from './storage-error.ts';
 import { systemFileAccess as files } from './system-file-access.ts';
 import {
@@ -54,7 +55,7 @@ export class LmdbTables implements Tables {
     this.#directory = dirname(path);
     this.#newReserve = () =>
       new DiskReserve({ clock: components.clock, files }, path, () => this.#usage());
-    this.#root = open({ path, ...options, maxDbs: tableNames.length });
+    this.#root = lmdb.open({ path, ...options, maxDbs: tableNames.length });
     const opened = (encoders: object) =>
       new Map(tableNames.map((name) => [name, this.#root.openDB({ name, ...encoders })] as const));
     this.#tables = opened(encodings);

@@ -1,5 +1,12 @@
 import assert from 'node:assert/strict';
-import { closeSync, mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs';
+import {
+  closeSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -58,16 +65,31 @@ describe('DirectoryLock', () => {
     next.release();
   });
 
-  it('is refused while its holder is alive', async () => {
-    const { take, numbers } = setUp({ 1: `${process.ppid}/` });
-    assert.equal(await take(), `process ${process.ppid}`);
-    assert.deepEqual(numbers(), ['1']);
+  const parent = `process ${process.ppid} (node a on host)`;
+
+  for (const [what, description] of Object.entries({
+    'a release without kernel locks': '',
+    'such a release after a rollback': `process ${nobody} (node a on host)`,
+    'a platform without kernel locks': `${parent} without a kernel lock`,
+  })) {
+    it(`is refused while a holder from ${what} may be alive`, async () => {
+      const { directory, take, numbers } = setUp({ 1: `${process.ppid}/` });
+      writeFileSync(join(directory, 'lock/holder'), description);
+      assert.match(String(await take()), new RegExp(`^process ${process.ppid} .*delete .*lock`));
+      assert.deepEqual(numbers(), ['1']);
+    });
+  }
+
+  it('ignores a reused pid without /proc if the holder had the kernel lock', async () => {
+    const { directory, take } = setUp({ 1: `${process.ppid}/` });
+    writeFileSync(join(directory, 'lock/holder'), parent);
+    (await taken(take())).release();
   });
 
   for (const file of ['lock/holder', 'data.mdb-lock']) {
     it(`is refused while ${file} is locked by a process that looks dead`, async () => {
       const { directory, take, numbers } = setUp({ 1: `${nobody}/` });
-      const descriptor = lockFile(join(directory, file)) ?? assert.fail();
+      const { descriptor } = lockFile(join(directory, file)) ?? assert.fail();
       assert.match(String(await take()), /another (process|container)$/);
       assert.deepEqual(numbers(), ['1']);
       closeSync(descriptor);
