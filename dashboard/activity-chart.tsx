@@ -7,6 +7,7 @@ interface ChartProps {
   readonly title: string;
   readonly unit?: string;
   readonly points: readonly ActivityPoint[];
+  /** `pick` returns `undefined` for an unknown value, and `null` for a zero that is not drawn. */
   readonly series: readonly (readonly [
     name: string,
     pick: (point: ActivityPoint) => number | null | undefined,
@@ -15,6 +16,9 @@ interface ChartProps {
 }
 
 const height = 148;
+const font = '11px Inter, system-ui, sans-serif';
+const labelGap = 8;
+const axisWidthMin = 46;
 const secondsMin = 60;
 const clock = new Intl.DateTimeFormat(undefined, {
   hour: '2-digit',
@@ -69,12 +73,12 @@ export function ActivityChart({ title, unit = '', points: seconds, series, forma
       <dl>
         {series.map(([name, pick]) => {
           const value = shown && pick(shown);
-          if (value === null) return null;
+          if (value === null && points.every((point) => pick(point) === null)) return null;
           return (
             <div key={name} class={name}>
               <dt>{name}</dt>
               <dd>
-                {value === undefined ? '–' : format(value)}
+                {value === undefined ? '–' : format(value ?? 0)}
                 <small>{unit}</small>
               </dd>
             </div>
@@ -99,13 +103,21 @@ function columnsOf(
   ] as uPlot.AlignedData;
 }
 
+/** Fits the value axis to its widest label, which depends on the installed fonts. */
+function axisWidth(labels: readonly string[]): number {
+  const context = document.createElement('canvas').getContext('2d');
+  if (context === null) return axisWidthMin;
+  context.font = font;
+  const widths = labels.map((label) => Math.ceil(context.measureText(label).width) + labelGap + 1);
+  return Math.max(axisWidthMin, ...widths);
+}
+
 function optionsOf(
   container: Element,
   { series, format }: Pick<ChartProps, 'series' | 'format'>,
   onCursor: (chart: uPlot) => void,
 ): uPlot.Options {
   const colour = (name: string) => () => getComputedStyle(container).getPropertyValue(`--${name}`);
-  const font = '11px Inter, system-ui, sans-serif';
   const dots = {
     show: false,
     size: 5,
@@ -137,8 +149,8 @@ function optionsOf(
       {
         stroke: colour('faint'),
         font,
-        size: 46,
-        gap: 8,
+        size: (_, labels) => axisWidth(labels ?? []),
+        gap: labelGap,
         space: 36,
         grid: { stroke: colour('line'), width: 1 },
         ticks: { show: false },

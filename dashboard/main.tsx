@@ -2,4 +2,5 @@
 import { render } from 'preact';
 import { Page } from './page.tsx';
 
+document.querySelector('.waiting')?.remove();
 render(<Page />, document.body);

@@ -15,11 +15,7 @@ export function Page() {
   const cluster = useCluster();
   const [found, setFound] = useState<FoundKey>();
   const { state, activity, silentSinceMs } = cluster;
-  if (state === undefined) {
-    return (
-      <p class="waiting">{silentSinceMs === undefined ? '' : 'Waiting for the node to respond.'}</p>
-    );
-  }
+  if (state === undefined) return <Connecting hasFailed={silentSinceMs !== undefined} />;
   return (
     <div class={silentSinceMs === undefined ? 'page' : 'page is-silent'}>
       <header>
@@ -75,6 +71,25 @@ export function Page() {
         <NodeTable state={state} />
         <LockPanel />
       </main>
+    </div>
+  );
+}
+
+/** The page before the node's first response. */
+function Connecting({ hasFailed }: { readonly hasFailed: boolean }) {
+  return (
+    <div class="page">
+      <header>
+        <Logo />
+        <strong>Quorate</strong>
+      </header>
+      <div class={hasFailed ? 'status bad' : 'status healing'}>
+        <i class="lamp" />
+        <h1 aria-live="polite">
+          <span>{hasFailed ? 'The node is not responding' : 'Connecting to the node…'}</span>{' '}
+          {hasFailed && <span class="effect">· retrying</span>}
+        </h1>
+      </div>
     </div>
   );
 }

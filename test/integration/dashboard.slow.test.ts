@@ -1,7 +1,7 @@
 /** The dashboard in a real browser, with synthetic states and with a real cluster. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import type { Browser, Page } from 'playwright-core';
+import type { Browser, Page, Route } from 'playwright-core';
 import { faultsOf, launchBrowser, skipWithoutBrowser } from '../support/browser.ts';
 import { invent, situations } from '../support/dashboard-states.ts';
 import { HttpTestServer } from '../support/http-test-server.ts';
@@ -24,6 +24,48 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     const server = new HttpTestServer();
     before(() => server.start());
     after(() => server.stop());
+
+    it('is not blank while its script or first response is pending', async () => {
+      const page = await browser.newPage();
+      const hold = (url: string) => new Promise<Route>((resolve) => void page.route(url, resolve));
+      const [script, response] = [hold('**/page-*.js'), hold('**/dashboard/state?*')];
+      await page.addInitScript('AbortSignal.timeout = () => undefined');
+      await page.goto(server.address, { waitUntil: 'commit' });
+      await page.getByText('Loading').waitFor();
+      await (await script).continue();
+      await page.getByRole('heading', { name: 'Connecting' }).waitFor();
+      assert.equal(await page.getByText('Loading').count(), 0);
+      await (await response).abort();
+      await page.getByRole('heading', { name: 'The node is not responding' }).waitFor();
+      await page.close();
+    });
+
+    it('draws long axis labels in full, and keeps past failures in the legend', async () => {
+      const page = await browser.newPage();
+      const state = invent({}, Date.now());
+      const activity = state.activity.map((point, index) =>
+        index < 60 ? { ...point, reads: 250_000, failed: 9_000, writeMsP99: 700 } : point,
+      );
+      await page.route('**/dashboard/state?*', (route) =>
+        route.fulfill({ json: { ...state, activity } }),
+      );
+      await page.addInitScript(`
+        window.leftEdges = {};
+        CanvasRenderingContext2D.prototype.fillText = function (text, x) {
+          leftEdges[text] = x - this.measureText(text).actualBoundingBoxLeft;
+        };`);
+      await page.goto(server.address);
+      await until('both axes are drawn', () =>
+        page.evaluate<boolean>(`'500 ms' in leftEdges && '200,000' in leftEdges`),
+      );
+      const clipped = await page.evaluate('Object.entries(leftEdges).filter(([, x]) => x < 0)');
+      assert.deepEqual(clipped, []);
+      assert.deepEqual(await page.locator('.chart .failed > *').allTextContents(), [
+        'failed',
+        '0/s',
+      ]);
+      await page.close();
+    });
 
     for (const [name, situation] of Object.entries(situations)) {
       it(`${name}: leads with the health summary and fits on a phone`, async () => {
