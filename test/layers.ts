@@ -59,6 +59,7 @@ export const layerOrder: readonly string[] = [
   'cli/backup',
   'cli/bench',
   'cli/cluster',
+  'cli/usage',
   'cli/commands',
   'cli/console',
   'cli',

@@ -18,6 +18,7 @@ import { rpcCommand } from './rpc-command.ts';
 import { snapshotCommand } from './snapshot-command.ts';
 import { statusCommand } from './status-command.ts';
 import { ttlCommand } from './ttl-command.ts';
+import { usageCommand } from './usage-command.ts';
 import { watchCommand } from './watch-command.ts';
 
 /** The client commands that the CLI and the console share, in help order. */
@@ -34,6 +35,7 @@ export const clientCommands: readonly Command[] = [
   locksCommand,
   locateCommand,
   statusCommand,
+  usageCommand,
   ringCommand,
   hintsCommand,
   entriesCommand,

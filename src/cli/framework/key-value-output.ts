@@ -156,7 +156,8 @@ export function textOf(value: PlainValue): string {
   }
 }
 
-function rawOf(value: PlainValue): Uint8Array {
+/** The bytes of a value. */
+export function rawOf(value: PlainValue): Uint8Array {
   return value.kind === 'bytes' ? value.bytes : Buffer.from(textOf(value));
 }
 
