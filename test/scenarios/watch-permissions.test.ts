@@ -34,7 +34,8 @@ async function start() {
     const guard = new Authorizer({
       users: grant ? users : undefined,
       audit,
-      proofOf: () => undefined,
+      clock: cluster.host(node),
+      connections: { proofOf: () => undefined, drain: assert.fail, cutOff: assert.fail },
     });
     const cancels: (() => void)[] = [];
     const responses = guard.guarded(rangeHandlers(cluster.engine(node).parts) as Handlers).watch(

@@ -139,7 +139,7 @@ export class HttpTestServer {
       requestQuota,
       responseQuota: this.responseQuota,
       pacer: new ClientPacer(new SystemClock()),
-      guard: { requireUser: () => undefined },
+      guard: { requireUser: () => undefined, isDraining: () => false },
       hosts: new KnownHosts(['node0.example', 'shop.example']),
       routes: [...more, ...httpRoutes(components)],
     });

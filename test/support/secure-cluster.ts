@@ -10,7 +10,7 @@ import { readTextFile } from '../../src/runtime/text-file.ts';
 import type { QuorateNodeOptions } from '../../src/server/node/node-options.ts';
 import { QuorateNode } from '../../src/server/node/quorate-node.ts';
 import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
-import { issueCertificate } from '../../src/tls/issue.ts';
+import { issueCertificate, type Validity } from '../../src/tls/issue.ts';
 import { freePorts, temporaryFolder, until } from './processes.ts';
 
 export const clusterName = 'shop';
@@ -65,14 +65,19 @@ export class SecureCluster {
 
   /** Issues a user certificate backdated by `ageMs`. */
   makeOldCertificate(name: string, ageMs: number): void {
-    const path = this.certificate(`users/${name}`);
+    const untilMs = new SystemClock().realtimeMs() - ageMs;
+    this.issue('user', name, { fromMs: untilMs - 1_000, untilMs });
+  }
+
+  /** Issues or replaces a certificate. @returns its file. */
+  issue(kind: 'user' | 'node', name: string, validity: Validity): string {
+    const path = this.certificate(`${kind}s/${name}`);
     const at = (file: string) => readTextFile(join(this.folder.path, 'certificates', file));
     const authority = { certificate: at('authority.crt'), key: at('authority.key') };
-    const untilMs = new SystemClock().realtimeMs() - ageMs;
-    const fullName = { cluster: clusterName, kind: 'user', name } as const;
-    const validity = { fromMs: untilMs - 1_000, untilMs };
+    const fullName = { cluster: clusterName, kind, name };
     const issued = issueCertificate(new SystemRandom(), authority, fullName, [], validity);
     writeFileSync(path, issued.key + issued.certificate + authority.certificate);
+    return path;
   }
 
   /** The file of a node or a user, such as `users/ada`. */

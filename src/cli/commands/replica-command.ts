@@ -108,6 +108,7 @@ async function serve(
         restore: args.restore,
       }),
       ...securityOptions(args),
+      auditedPrefixes: args.auditWrites,
       workers: args.workers ?? 0,
       ...(args.tombstoneAge !== undefined && { tombstoneAgeMs: args.tombstoneAge }),
       ...(hintLimit !== undefined && { hintLimits: { hintsPerTargetMax: hintLimit } }),

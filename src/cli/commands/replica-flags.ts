@@ -5,8 +5,10 @@ import { parseHostPort } from '../../model/node-address.ts';
 import { parseZoneName } from '../../model/zones.ts';
 import { parseZookeeper, parseZookeeperAuth } from '../../model/zookeeper-address.ts';
 import { resourceLimits, workersThatFit } from '../../runtime/resource-limits.ts';
+import { type KeySpelling, parseKey } from '../../server/config/key-spelling.ts';
 import type { ValuesOf } from '../framework/command.ts';
 import { dataFlags } from '../framework/data-flags.ts';
+import { usageError } from '../framework/exit-code.ts';
 import { optional, optionalList, required, tlsFileFlags, toggle } from '../framework/flags.ts';
 import { modeHelp, nodeFlags, zookeeperHelp } from '../framework/node-flags.ts';
 import { readPort, readReplicas, readWholeNumber } from '../framework/readers.ts';
@@ -43,6 +45,10 @@ export const replicaFlags = {
     ...optional('file with users and their permissions, managed by quorate user', String),
     canBeOff: true,
   },
+  auditWrites: optionalList(
+    'log who writes or deletes keys under these prefixes, as prefix[,prefix], or * for all keys',
+    (text) => text.split(',').map(readAuditedPrefix),
+  ),
   workers: {
     ...optional(
       'number of worker processes that handle client connections; auto for one per core, at most 4 [default: 0]',
@@ -67,6 +73,14 @@ export const replicaFlags = {
     parseZookeeperAuth,
   ),
 } as const;
+
+function readAuditedPrefix(text: string): KeySpelling {
+  if (text === '*') return '';
+  if (text !== '' && !text.includes('*')) return parseKey(text);
+  throw usageError(
+    '--audit-writes takes literal prefixes, such as config:, or a single * for all keys',
+  );
+}
 
 const workersMax = 64;
 

@@ -1,13 +1,17 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { parseCertificateName } from '../../model/certificate-name.ts';
 import { parseChoice } from '../../model/choices.ts';
+import { parseCertificateTime } from '../../runtime/format-time.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
+import { type Revocable, Revocations, withRevocation } from '../../server/config/revocations.ts';
 import { formatPrefix, type KeyVerb } from '../../server/config/role-line.ts';
 import type { Warn } from '../../server/config/source-line.ts';
 import { parseUsers, type User, withoutUser, withUser } from '../../server/config/users-file.ts';
+import { parsePem, unusableFile } from '../../tls/pem.ts';
 import { hashOf, makeSecret } from '../../tls/secret.ts';
 import { securityPaths } from '../cluster/local-security.ts';
 import { defineCommand } from '../framework/command.ts';
@@ -16,15 +20,18 @@ import { optional, outputFlag, preset, required, toggle } from '../framework/fla
 import { warnTo } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
 
-const actions = ['add', 'remove', 'list'] as const;
+const actions = ['add', 'remove', 'list', 'revoke'] as const;
 
 /** `quorate user`: changes a users file. `list -o json`: `[{name, roles, hasSecret, read, write}]`. */
 export const userCommand = defineCommand({
   names: ['user'],
-  describe: 'Add, remove or list users',
+  describe: 'Add, remove or list users, or revoke a certificate',
   positionals: {
-    action: required('add, remove or list', (text) => parseChoice(text, actions, 'action')),
-    name: optional('the name of the user', String),
+    action: required('add, remove, list or revoke', (text) => parseChoice(text, actions, 'action')),
+    name: optional(
+      'the name of the user; for revoke, the certificate file of a user or node',
+      String,
+    ),
     roles: optional(
       'status, admin or roles defined in the users file, as role[,role] [default: status]',
       String,
@@ -40,6 +47,7 @@ export const userCommand = defineCommand({
   examples: [
     ['$0 user add ops admin', 'prints the API token once'],
     ['$0 user add ada status --certificate-only', 'without an API token'],
+    ['$0 user revoke certificates/nodes/db4.pem', 'also revokes earlier certificates of db4'],
   ],
   notes:
     'Nodes started with --users reload the file within a second; deploy the same file to all of them. The status role can view cluster state, and admin has full access. Define other roles in the file, with lines such as "role shop read,write cart:". Put a prefix in double quotes if it contains spaces or starts with #.',
@@ -48,8 +56,18 @@ export const userCommand = defineCommand({
     warnIfUnread(path, isNew, warnTo(session));
     const text = isNew ? '' : readTextFile(path);
     const users = parseUsers(text, path, warnTo(session));
+    const revocations = new Revocations(text, path);
     if (action === 'list') {
       printRows(session, output, rowsOf(users));
+      return exitCodes.ok;
+    }
+    if (action === 'revoke') {
+      const revoked = readRevocable(name);
+      if (!revocations.includes(revoked))
+        replaceFile(path, withRevocation(text, revoked), fileMode);
+      session.say(
+        `quorate: revoked this and all earlier certificates of ${revoked.name.kind} ${revoked.name.name}; copy ${path} to every node. For a replacement, delete ${name} and run quorate certificates`,
+      );
       return exitCodes.ok;
     }
     if (name === undefined)
@@ -69,6 +87,22 @@ export const userCommand = defineCommand({
     return exitCodes.ok;
   },
 });
+
+/** Reads the user or node certificate in a PEM file. @throws QuorateError CONFIGURATION */
+function readRevocable(path: string | undefined): Revocable {
+  if (path === undefined || !existsSync(path)) {
+    throw usageError(
+      'name an existing certificate file, as in: quorate user revoke certificates/users/ada.pem',
+    );
+  }
+  const { certificates } = parsePem(readTextFile(path), path);
+  const [only, another] = certificates.flatMap(({ subjectAltName, validFrom }) => {
+    const name = parseCertificateName(subjectAltName);
+    return name === undefined ? [] : { name, validFromMs: parseCertificateTime(validFrom) };
+  });
+  if (only !== undefined && another === undefined) return only;
+  throw unusableFile(path, 'expected exactly one certificate of a user or node');
+}
 
 /** Warns if running nodes probably read another file, so that a change would have no effect. */
 function warnIfUnread(path: string, isNew: boolean, warn: Warn): void {

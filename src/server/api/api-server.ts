@@ -1,18 +1,14 @@
 import { responseQuotaBytesMax } from '../../base/limits.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { FollowedFile } from '../../runtime/followed-file.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import type { Random } from '../../runtime/random.ts';
 import { memoryBudget } from '../../runtime/resource-limits.ts';
-import { readTextFile } from '../../runtime/text-file.ts';
 import { renewalDueOf } from '../../tls/expiry.ts';
 import type { Proof } from '../../tls/proof.ts';
 import { chainExpiryMs } from '../../tls/tls-identity.ts';
-import { parseUsers } from '../config/users-file.ts';
+import type { KeySpelling } from '../config/key-spelling.ts';
 import { openFilesMax } from '../process/open-files.ts';
 import { Audit } from './auth/audit.ts';
 import { Authorizer } from './auth/authorizer.ts';
-import { Users } from './auth/users.ts';
+import type { UsersView } from './auth/users.ts';
 import { ClientListener } from './client-listener.ts';
 import { GrpcServer, type GrpcServerComponents } from './grpc/grpc-server.ts';
 import { httpHandler } from './http/core/http-handler.ts';
@@ -41,27 +37,22 @@ interface ApiServerComponents extends Omit<GrpcServerComponents, 'responseQuota'
  */
 export class ApiServer {
   readonly #metrics: Metrics;
+  readonly #guard: Authorizer;
   readonly #grpc: GrpcServer;
   readonly #listener: ClientListener;
   readonly #workers: WorkerPool | undefined;
 
-  constructor(given: ApiServerComponents, { hosts, tls, users, processes = 0 }: ApiServerOptions) {
+  constructor(given: ApiServerComponents, options: ApiServerOptions) {
+    const { hosts, tls, processes = 0 } = options;
     const { transportClock: clock, logger, random } = given;
-    const disconnect = (peers: ReadonlySet<string>) => {
-      this.#listener.cutOff(peers);
-      this.#workers?.cutOff(peers);
-    };
+    const disconnect = (peers: ReadonlySet<string>) => this.#cutOff(peers);
     const responseBytesMax = memoryBudget(responseQuotaBytesMax, given.memoryBytes);
     const responseQuota = new ResponseQuota(clock, {
       bytesMax: responseBytesMax,
       cutOff: (clients) => cutOff({ clock, logger, disconnect }, clients),
     });
-    const audit = new Audit({ clock, logger });
-    const guard = new Authorizer({
-      users: users && followUsers({ clock, logger }, users, audit),
-      audit,
-      proofOf: (peer) => this.proofOf(peer),
-    });
+    const guard = this.#createAuthorizer(given, options);
+    this.#guard = guard;
     const pacer = new ClientPacer(clock);
     const paced = preemptStalled(clock, pacer.paceResults(given.engine.handlers));
     const waiterStreams = new WaiterStreams();
@@ -116,6 +107,32 @@ export class ApiServer {
     });
   }
 
+  #createAuthorizer(
+    { transportClock: clock, logger }: ApiServerComponents,
+    { users, auditedPrefixes }: ApiServerOptions,
+  ): Authorizer {
+    return new Authorizer({
+      clock,
+      users,
+      auditedPrefixes,
+      audit: new Audit({ clock, logger }),
+      connections: {
+        proofOf: (peer) => this.proofOf(peer),
+        drain: (peer) => {
+          this.#grpc.drainPipelines(peer);
+          this.#listener.drain(peer);
+          this.#workers?.drain(peer);
+        },
+        cutOff: (peer) => this.#cutOff(new Set([peer])),
+      },
+    });
+  }
+
+  #cutOff(peers: ReadonlySet<string>): void {
+    this.#listener.cutOff(peers);
+    this.#workers?.cutOff(peers);
+  }
+
   /**
    * Returns the bound port, which the system chooses if `port` is 0.
    *
@@ -123,6 +140,7 @@ export class ApiServer {
    */
   async listen(host: string, port: number): Promise<number> {
     this.#metrics.start();
+    this.#guard.start();
     await this.#workers?.start();
     const bound = await this.#listener.listen(host, port, 'choose another port');
     await this.#workers?.begun();
@@ -142,6 +160,7 @@ export class ApiServer {
   /** Closes the port and all connections immediately, as a crash would. */
   kill(): void {
     this.#metrics.stop();
+    this.#guard.stop();
     this.#workers?.kill();
     this.#listener.kill();
   }
@@ -149,6 +168,7 @@ export class ApiServer {
   /** Stops listening and gives open calls a grace period to finish. */
   async stop(): Promise<void> {
     this.#metrics.stop();
+    this.#guard.stop();
     this.#grpc.stopPipelines();
     await Promise.all([this.#listener.stop(graceMs), this.#workers?.stop(graceMs)]);
   }
@@ -165,29 +185,9 @@ export interface ApiServerOptions {
   /** `undefined` disables TLS. */
   readonly tls: PortTls | undefined;
   /** `undefined` disables authentication and authorization. */
-  readonly users: UsersOptions | undefined;
+  readonly users: UsersView | undefined;
+  /** Writes of keys under these prefixes are audited. */
+  readonly auditedPrefixes?: readonly KeySpelling[] | undefined;
   /** Number of worker processes. With 0, the default, the main process serves clients. */
   readonly processes?: number | undefined;
-}
-
-interface UsersOptions {
-  /** The users file. */
-  readonly path: string;
-  /** The cluster name that user certificates must contain. */
-  readonly clusterName: string;
-}
-
-/** Loads the users file and reloads it on change. @throws QuorateError CONFIGURATION */
-function followUsers(
-  components: { readonly clock: Clock; readonly logger: Logger },
-  { path, clusterName }: UsersOptions,
-  audit: Audit,
-): FollowedFile<Users> {
-  const warn = (reason: string) =>
-    components.logger.warn('suspicious line in the users file', { reason });
-  return new FollowedFile<Users>(components, [path], (previous) => {
-    const users = new Users(parseUsers(readTextFile(path), path, warn), clusterName);
-    if (previous !== undefined) audit.usersChanged(users.changesSince(previous));
-    return users;
-  });
 }

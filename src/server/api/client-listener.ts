@@ -1,4 +1,5 @@
 import type { RequestListener } from 'node:http';
+import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
@@ -53,6 +54,8 @@ export class ClientListener {
   readonly #sockets = new Set<Socket>();
   /** The sockets that are tunnels from worker processes. */
   readonly #tunneled = new Set<Socket>();
+  /** The HTTP/2 session of each TLS connection that has not been drained. Tunnels have no entry. */
+  readonly #sessions = new WeakMap<Proof, Http2Session>();
   #isFull = false;
   /** The sockets whose protocol is not yet known. */
   readonly #detecting = new Set<Socket>();
@@ -78,7 +81,10 @@ export class ClientListener {
       },
     });
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
-    routeHttp2Streams(components);
+    routeHttp2Streams(components, (session) => {
+      const proof = this.proofOf(peerOf(session.socket));
+      if (proof !== undefined) this.#sessions.set(proof, session);
+    });
     const onSecure = (socket: TLSSocket, proof: Proof): void => {
       if (!admits(proof, peerOf(socket))) socket.destroy();
       else if (socket.alpnProtocol === peerAlpn) this.#takeSecurePeer(socket, proof);
@@ -155,6 +161,15 @@ export class ClientListener {
     this.#listening.close();
     this.#destroyAll();
     this.#grpc.forceShutdown();
+  }
+
+  /** Sends GOAWAY to a TLS client, so that it makes further calls on a new connection. */
+  drain(peer: string): void {
+    const proof = this.proofOf(peer);
+    if (proof === undefined) return;
+    const session = this.#sessions.get(proof);
+    this.#sessions.delete(proof);
+    if (session?.destroyed === false) session.goaway();
   }
 
   /** Disconnects the clients with the given `address:port`. */

@@ -59,7 +59,10 @@ const openingWork = { direct: 0.25, other: 2 };
  * Takes over the streams of the gRPC library's newest HTTP/2 server, which would reject plain HTTP with
  * 415. That server is private to the library; a test fails if an update moves it.
  */
-export function routeHttp2Streams(components: Http2RouterComponents): void {
+export function routeHttp2Streams(
+  components: Http2RouterComponents,
+  onSession: (session: Http2Session) => void,
+): void {
   const { clock, direct, onRequest, requestQuota, tls, tunnels } = components;
   const { http2Servers } = components.server as unknown as {
     http2Servers: Map<Http2Server, unknown>;
@@ -69,7 +72,7 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
   server?.updateSettings({ maxHeaderListSize: headerBytesMax });
   const keepalives = new WeakMap<Http2Session, Http2Keepalive>();
   server?.on('session', (session) => keepalives.set(session, new Http2Keepalive(clock, session)));
-  server?.on('session', renewStreamTable);
+  server?.on('session', renewStreamTable).on('session', onSession);
   server?.on('session', (session) => components.waiterStreams?.add(session));
   // Listening for requests makes Node add its own stream listener.
   server?.on('request', onRequest as never).on('checkContinue', onRequest as never);

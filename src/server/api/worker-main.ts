@@ -39,6 +39,7 @@ const engine = new Socket({ fd: frameDescriptor });
 const frames = new FrameSocket(engine, clock, (kind, number, body) => {
   if (kind === frameKinds.response) calls.succeed(number, body);
   else if (kind === frameKinds.failure) calls.fail(number, body);
+  else if (kind === frameKinds.drain) listener?.drain(peerOf(sockets.get(number)));
   else sockets.get(number)?.destroy();
 });
 const calls = new EngineCalls({

@@ -4,6 +4,7 @@ import type { GcTiming } from '../gc/gc-timing.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { FrameDialer } from '../peers/codecs/frames.ts';
 import type { ClockVerdict } from '../protocol/clock-monitor.ts';
+import type { OperatorReport } from '../protocol/heartbeat-stats.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ClusterRegister } from '../protocol/ports.ts';
 import type { Disk } from './disk.ts';
@@ -23,6 +24,8 @@ export interface EngineOptions {
   readonly mode: RepairMode;
   /** Called when the clock starts or stops blocking writes. */
   readonly onClockVerdict?: (verdict: ClockVerdict) => void;
+  /** Sent to the peers with every heartbeat. */
+  readonly operatorReport?: () => OperatorReport;
   /** A random 64-bit ID of this run of the process. */
   readonly incarnation: bigint;
   /** Duration of one full scrub pass; 24 h by default. */

@@ -187,6 +187,7 @@ export class Engine {
       loads: this.parts.loadMeter.packed,
       versionTimeMsMin: this.parts.clocks.versionTimeMsMin,
       health: this.parts.healthMonitor.report(),
+      ...(this.#options.operatorReport && { operatorReport: this.#options.operatorReport() }),
     };
   }
 

@@ -41,17 +41,23 @@ export function deliverFrame(
   }
 }
 
-/** Serves a socket on which the peer preface has arrived. */
+/**
+ * Serves a socket on which the peer preface has arrived.
+ *
+ * @param isAdmitted checked for every frame, because the caller's certificate may be revoked.
+ */
 export function serveSocketLink(
   { links, logger, transportClock }: InboundComponents,
   socket: Socket,
   proven: string | undefined,
+  isAdmitted: () => boolean,
 ): void {
   socket.write(peerPreface);
   const channel = new SocketChannel(socket, encodeResponseFrame, decodeRequestFrame);
   const session = links.accept(channel);
   channel.start({
-    onFrame: (frame) => deliverFrame(session, frame, proven, logger),
+    onFrame: (frame) =>
+      isAdmitted() ? deliverFrame(session, frame, proven, logger) : session.close(),
     onDrain: () => session.onDrain(),
     onClosed: () => session.onClosed(),
   });

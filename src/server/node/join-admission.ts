@@ -20,6 +20,8 @@ import type { RingChanges } from '../topology/ring-changes.ts';
 export interface AdmissionComponents extends NodeContext {
   readonly addresses: AddressBook;
   readonly clusterName: string;
+  /** Whether this node has a users file. */
+  readonly hasUsers?: boolean;
   readonly isDurable: boolean;
   /** Whether this node is completing a snapshot restore; see ClusterRestore. */
   readonly isRestoring: () => boolean;
@@ -27,6 +29,12 @@ export interface AdmissionComponents extends NodeContext {
   readonly ownData: OwnData;
   readonly probeNonce: (address: NodeAddress, sign: string) => Promise<string | undefined>;
   readonly ringChanges: RingChanges;
+}
+
+/** The certificate that a joining node presented. */
+interface JoinCertificate {
+  readonly node: string;
+  readonly isExpired: boolean;
 }
 
 /**
@@ -42,17 +50,19 @@ export class JoinAdmission {
     this.#components = components;
   }
 
-  /** @param proven the node name in the caller's certificate, if it presented one. */
-  async admit(request: JoinRequest, proven: string | undefined): Promise<JoinResponse> {
+  async admit(
+    request: JoinRequest,
+    certificate: JoinCertificate | undefined,
+  ): Promise<JoinResponse> {
     const { addresses, logger, ownData, ring } = this.#components;
     const { node: name, host, port, zone } = request;
     const address = { name, host, port, zone };
     try {
       if (zone !== undefined) parseZoneName(zone);
       const refusal =
-        this.#checkIdentity(request, proven) ??
+        this.#checkIdentity(request, certificate?.node) ??
         (await this.#checkReachable(address, request.sign)) ??
-        (await this.#addToRing(address, request));
+        (await this.#addToRing(address, request, certificate));
       if (refusal !== undefined) {
         logger.warn('join request refused', { node: name, reason: refusal });
         return { refusal, ring: '', clusterId: '' };
@@ -94,7 +104,11 @@ export class JoinAdmission {
   }
 
   /** Adds the node by consensus. Each attempt rechecks for conflicts and returns any refusal. */
-  async #addToRing(address: NodeAddress, request: JoinRequest): Promise<string | undefined> {
+  async #addToRing(
+    address: NodeAddress,
+    request: JoinRequest,
+    certificate: JoinCertificate | undefined,
+  ): Promise<string | undefined> {
     const { addresses, links, ringChanges } = this.#components;
     if (this.#isRestoredPeer(request)) {
       addresses.relocate(address);
@@ -105,12 +119,34 @@ export class JoinAdmission {
       const next = withNode(now, address, addresses.all);
       requireRingSupport(now, next, links.capabilities);
       refusal =
+        (now.nodes.includes(address.name)
+          ? undefined
+          : this.#checkNewcomer(request, certificate)) ??
         this.#checkNameAndAddress(address, request) ??
         missingRingSupport(now, address.name, request.capabilities);
       const isMember = isSameAddress(addresses.find(address.name), address);
       return refusal !== undefined || isMember ? undefined : next;
     });
     return refusal;
+  }
+
+  /** Members are exempt, so that they can restart after a long shutdown or to turn users off. */
+  #checkNewcomer(
+    request: JoinRequest,
+    certificate: JoinCertificate | undefined,
+  ): string | undefined {
+    const { hasUsers, logger, node } = this.#components;
+    if (certificate?.isExpired) {
+      return `the certificate of ${request.node} has expired: renew it with quorate certificates`;
+    }
+    if (!hasUsers || request.hasUsers) return undefined;
+    if (request.hasUsers === false) {
+      return `${node} requires authentication, but ${request.node} would serve the data to anyone: start it with --users and the cluster's users file`;
+    }
+    logger.warn('a node of an older release is joining: check that it has --users', {
+      node: request.node,
+    });
+    return undefined;
   }
 
   #isRestoredPeer({ node, isRebuilding }: JoinRequest): boolean {

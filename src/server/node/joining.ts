@@ -21,7 +21,7 @@ import { requestJoin } from './peer-stream.ts';
 
 /** Parameters for joining a running cluster through a seed node. */
 export interface JoinParams
-  extends Pick<JoinRequest, 'clusterName' | 'clusterId' | 'isRebuilding' | 'zone'> {
+  extends Pick<JoinRequest, 'clusterName' | 'clusterId' | 'isRebuilding' | 'zone' | 'hasUsers'> {
   readonly node: string;
   /** The seed node's client address, as `host:port`. */
   readonly through: string;
@@ -80,12 +80,12 @@ export async function joinCluster(
 
 /** The request of a node that serves the nonce `sign` at `address`. */
 export function joinRequestOf(
-  { node, clusterName, clusterId, isRebuilding, zone }: JoinParams,
+  { node, clusterName, clusterId, isRebuilding, zone, hasUsers }: JoinParams,
   { host, port }: NodeAddress,
   sign: string,
 ): JoinRequest {
   const identity = { protocolVersion, clusterName, clusterId, node, isRebuilding, zone };
-  return { ...identity, host, port, sign, capabilities: [...capabilities] };
+  return { ...identity, host, port, sign, hasUsers, capabilities: [...capabilities] };
 }
 
 /** @throws QuorateError CONFIGURATION if the seed node refused the request. */

@@ -3,6 +3,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { IdentityFiles } from '../../tls/identity-files.ts';
+import type { KeySpelling } from '../config/key-spelling.ts';
 import type { FileSystem } from '../storage/directory/file-system.ts';
 import type { OpenDirectory } from './disk.ts';
 import type { JoinCluster } from './joining.ts';
@@ -24,6 +25,8 @@ export interface QuorateNodeOptions extends NodeStorageOptions {
   readonly tls?: TlsOptions;
   /** The file of users and permissions. Without it, access is unrestricted. */
   readonly usersFile?: string;
+  /** Writes of keys under these prefixes are audited. */
+  readonly auditedPrefixes?: readonly KeySpelling[] | undefined;
   /**
    * Number of worker processes for client connections. With 0, the default, the node handles them.
    */

@@ -10,6 +10,7 @@ import { StaticMembership } from '../membership/membership.ts';
 import { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import { lineageOf } from '../protocol/cluster-lineage.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { ClusterWarnings } from './cluster-warnings.ts';
 import type { Disk } from './disk.ts';
 import { Engine } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
@@ -49,7 +50,7 @@ export function createNodeParts(
   options: QuorateNodeOptions,
   { status, onOutdated, onDeparting, onClockVerdict }: NodeCallbacks,
 ): NodeParts {
-  const { context, clusterName, addresses, disk, identity } = resources;
+  const { context, clusterName, addresses, disk, identity, users } = resources;
   const { node, random, ring } = context;
   const { mode } = options;
   const own = addresses.of(node);
@@ -60,7 +61,7 @@ export function createNodeParts(
     isOpen: options.usersFile === undefined,
   });
   const zookeeper = createZookeeper(context, disk, options, { ...own, incarnation });
-  const engine = new Engine(
+  const engine: Engine = new Engine(
     {
       ...context,
       membership: zookeeper ?? new StaticMembership(ring),
@@ -76,10 +77,15 @@ export function createNodeParts(
       onOutdated,
       onDeparting,
       onClockVerdict,
+      operatorReport: () => clusterWarnings.report(),
       ...(options.tombstoneAgeMs !== undefined && { tombstoneAgeMs: options.tombstoneAgeMs }),
       acceptsLoss: options.acceptsLoss ?? false,
     },
   );
+  const { links } = engine.parts;
+  const heartbeatOf = (peer: string) =>
+    links.isLive(peer) ? links.linkTo(peer)?.heartbeatStats : undefined;
+  const clusterWarnings = new ClusterWarnings({ node, ring, users, heartbeatOf });
   const service = new NodeEngineService(
     {
       ...context,
@@ -98,7 +104,8 @@ export function createNodeParts(
       status,
       warnings: () => [
         ...warnings.sentences,
-        ...engine.parts.links.warnings(),
+        ...clusterWarnings.all(),
+        ...links.warnings(),
         ...engine.parts.splits.warnings(),
         ...(zookeeper?.problem === undefined ? [] : [zookeeper.problem]),
       ],
@@ -109,26 +116,32 @@ export function createNodeParts(
 }
 
 function createServers(
-  { context, clusterName, addresses, disk, identity }: NodeResources,
+  { context, clusterName, addresses, disk, identity, users }: NodeResources,
   options: QuorateNodeOptions,
   { parts: { links, ringChanges } }: Engine,
   service: NodeEngineService,
 ): NodeServers {
   const own = addresses.of(context.node);
   const transport = { ...context, transportClock: new SystemClock() };
-  const { usersFile: path } = options;
-  const users = path === undefined ? undefined : { path, clusterName };
+  const { auditedPrefixes } = options;
   const hosts = [...addresses.all.map(({ host }) => host), ...(options.allowedHosts ?? [])];
   // Heartbeats must not queue behind client traffic in a worker process.
   const sharesPort = own.port !== 0 && own.port === own.peerPort;
   const apiServer = new ApiServer(
     { ...transport, engine: service, joinError: () => links.joinError() },
-    { hosts, tls: identity?.tls, users, processes: sharesPort ? 0 : options.workers },
+    {
+      hosts,
+      tls: identity?.tls,
+      users,
+      auditedPrefixes,
+      processes: sharesPort ? 0 : options.workers,
+    },
   );
   const admission = new JoinAdmission({
     ...context,
     addresses,
     clusterName,
+    hasUsers: users !== undefined,
     isDurable: disk.kind === 'durable',
     isRestoring: () => disk.restoreMarker.isSet,
     links,

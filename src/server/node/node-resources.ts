@@ -1,6 +1,8 @@
 import { quotaMemoryBytes } from '../../runtime/resource-limits.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
+import { followUsers } from '../api/auth/follow-users.ts';
+import type { UsersView } from '../api/auth/users.ts';
 import { AddressBook } from '../handlers/address-book.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { ClusterRestore } from './cluster-restore.ts';
@@ -24,23 +26,26 @@ export interface NodeResources {
   readonly addresses: AddressBook;
   readonly disk: Disk;
   readonly identity: PeerIdentity | undefined;
+  readonly users: UsersView | undefined;
   readonly restore: ClusterRestore;
 }
 
-/** Loads the TLS identity, opens the storage, and announces a restore if one is pending. */
+/** Loads the users and the TLS identity, opens the storage, and announces a restore if one is pending. */
 export async function openNodeResources(
   components: QuorateNodeComponents,
   options: QuorateNodeOptions,
 ): Promise<NodeResources> {
   const { logger, onDiskFailure: onFailure = () => undefined } = components;
-  const { node, clusterName = clusterNameDefault } = options;
+  const { node, usersFile, clusterName = clusterNameDefault } = options;
   const clock = components.clock ?? new SystemClock();
   const runtime = { node, logger, clock, random: components.random ?? new SystemRandom() };
-  const identity = peerIdentity(runtime, clusterName, options.tls);
+  const hasUsers = usersFile !== undefined;
+  const users = hasUsers ? followUsers(runtime, usersFile, clusterName) : undefined;
+  const identity = peerIdentity(runtime, clusterName, options.tls, users);
   const { directory, files } = components;
   const join: JoinCluster =
     components.joinCluster ??
-    ((params) => joinCluster(runtime, params, identity?.credentialsFor()));
+    ((params) => joinCluster(runtime, { ...params, hasUsers }, identity?.credentialsFor()));
   const disk = await openNodeStorage(
     { ...runtime, directory, files, joinCluster: join, onFailure },
     { ...options, clusterName },
@@ -54,7 +59,7 @@ export async function openNodeResources(
     await disk.close(false);
     throw error;
   });
-  return { context, clusterName, addresses, disk, identity, restore };
+  return { context, clusterName, addresses, disk, identity, users, restore };
 }
 
 /** @throws QuorateError CONFIGURATION if the certificate is not this node's. */
@@ -62,6 +67,7 @@ function peerIdentity(
   { node, clock, logger }: Omit<NodeContext, 'ring'>,
   cluster: string,
   tls: TlsOptions | undefined,
+  users: UsersView | undefined,
 ): PeerIdentity | undefined {
   if (tls === undefined) return undefined;
   const identity = followNodeIdentity(
@@ -69,5 +75,9 @@ function peerIdentity(
     { cluster, kind: 'node', name: node },
     tls,
   );
-  return new PeerIdentity({ identity, isRequired: tls.isRequired }, cluster);
+  return new PeerIdentity(
+    { identity, isRequired: tls.isRequired },
+    cluster,
+    users && { clock, users },
+  );
 }

@@ -2,8 +2,10 @@ import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { formatCertificateName } from '../../model/certificate-name.ts';
+import type { Clock } from '../../runtime/clock.ts';
 import { connectWithTls, NoTls, type Proof } from '../../tls/proof.ts';
 import { SecureCredentials } from '../../tls/secure-credentials.ts';
+import type { UsersView } from '../api/auth/users.ts';
 import type { PortTls } from '../api/request/tls-sockets.ts';
 
 interface TlsTarget {
@@ -14,18 +16,27 @@ interface TlsTarget {
   readonly protocols?: readonly string[];
 }
 
+interface RevocationSource {
+  readonly clock: Clock;
+  readonly users: UsersView;
+}
+
+const revocationCheckMs = 500;
+
 /**
  * Mutual TLS between nodes. Certificates identify a node by name rather than by address, so nodes
  * can move.
  *
- * Expired certificates are accepted between peers. Nodes cannot renew their own certificates, so a
+ * Expired certificates are accepted between members. Nodes cannot renew their own certificates, so a
  * cluster would otherwise be unable to restart after a long shutdown.
  */
 export class PeerIdentity {
   readonly tls: PortTls;
   readonly #cluster: string;
+  readonly #revocation: RevocationSource | undefined;
 
-  constructor(tls: PortTls, cluster: string) {
+  constructor(tls: PortTls, cluster: string, revocation?: RevocationSource) {
+    this.#revocation = revocation;
     this.tls = tls;
     this.#cluster = cluster;
   }
@@ -36,6 +47,12 @@ export class PeerIdentity {
   nodeIn(proof: Proof | undefined): string | undefined {
     const name = proof?.name;
     return name?.kind === 'node' && name.cluster === this.#cluster ? name.name : undefined;
+  }
+
+  /** Whether the users file currently revokes the certificate. */
+  isRevoked(proof: Proof | undefined): boolean {
+    if (proof?.name === undefined) return false;
+    return this.#revocation?.users.current.revocations.includes(proof) === true;
   }
 
   /** Credentials that accept only `node` as the server, or any node of the cluster if omitted. */
@@ -56,8 +73,15 @@ export class PeerIdentity {
     // Read the address now, because a closed socket no longer reports it.
     const { remoteAddress: host = '', remotePort: port = 0 } = socket;
     try {
-      const verify = (proof: Proof) => this.#verifyPeer(proof, node);
-      return await connectWithTls(socket, this.tls.identity.current, verify, serverName, protocols);
+      let presented: Proof | undefined;
+      const verify = (proof: Proof) => {
+        presented = proof;
+        return this.#verifyPeer(proof, node);
+      };
+      const { current } = this.tls.identity;
+      const secure = await connectWithTls(socket, current, verify, serverName, protocols);
+      this.#closeWhenRevoked(secure, presented);
+      return secure;
     } catch (error: unknown) {
       // During a rolling migration to TLS, some peers still use plaintext.
       if (this.tls.isRequired || !(error instanceof NoTls)) throw error;
@@ -65,7 +89,17 @@ export class PeerIdentity {
     }
   }
 
+  #closeWhenRevoked(socket: Socket, proof: Proof | undefined): void {
+    const check = (): void => {
+      if (this.isRevoked(proof)) socket.destroy();
+      else timer = this.#revocation?.clock.schedule(revocationCheckMs, check);
+    };
+    let timer = this.#revocation?.clock.schedule(revocationCheckMs, check);
+    socket.once('close', () => timer?.cancel());
+  }
+
   #verifyPeer(proof: Proof, node: string | undefined): string | undefined {
+    if (this.isRevoked(proof)) return `the certificate of ${proof.name?.name} has been revoked`;
     const proven = this.nodeIn(proof);
     if (proven !== undefined && proven === (node ?? proven)) return undefined;
     const found = proof.name === undefined ? proof.problem : formatCertificateName(proof.name);

@@ -2,11 +2,12 @@ import type { RequestListener } from 'node:http';
 import { formatCertificateName } from '../../model/certificate-name.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import type { Proof } from '../../tls/proof.ts';
+import { hasExpired, type Proof } from '../../tls/proof.ts';
 import type { ApiServer } from '../api/api-server.ts';
 import { Audit } from '../api/auth/audit.ts';
 import { ClientListener } from '../api/client-listener.ts';
 import { createServer } from '../api/grpc/create-server.ts';
+import { peerOf } from '../api/request/peer-of.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import { serveSocketLink } from './inbound-link.ts';
 import type { JoinAdmission } from './join-admission.ts';
@@ -27,14 +28,38 @@ export function servePeersOnClientPort(
   components: PeerComponents,
   api: Pick<ApiServer, 'addService' | 'proofOf'>,
 ): void {
-  const { identity } = components;
+  api.addService(
+    peerService,
+    guardedHandlers(components, (peer) => api.proofOf(peer)),
+  );
+}
+
+/** The handlers of PeerService, which require a node certificate and audit joins. */
+function guardedHandlers(components: PeerComponents, proofOf: (peer: string) => Proof | undefined) {
+  const { admission, identity, logger, transportClock: clock } = components;
+  const audit = new Audit({ clock, logger });
   const isNode = nodeCheck(components);
-  const admits = (peer: string): boolean => {
-    const proof = api.proofOf(peer);
-    return proof === undefined ? identity?.tls.isRequired !== true : isNode(proof, peer);
-  };
-  const provenNode = (peer: string) => identity?.nodeIn(api.proofOf(peer));
-  api.addService(peerService, peerHandlers({ ...components, provenNode, admits }));
+  return peerHandlers({
+    ...components,
+    provenNode: (peer) => identity?.nodeIn(proofOf(peer)),
+    admits: (peer) => {
+      const proof = proofOf(peer);
+      return proof === undefined ? identity?.tls.isRequired !== true : isNode(proof, peer);
+    },
+    join: async (request, peer) => {
+      const proof = proofOf(peer);
+      const certificate = proof?.name && {
+        node: proof.name.name,
+        isExpired: hasExpired(proof, clock.realtimeMs()),
+      };
+      const response = await admission.admit(request, certificate);
+      const user = proof?.name && formatCertificateName(proof.name);
+      const call = { user, peer, method: 'Join', member: request.node };
+      if (response.refusal === '') audit.done(call);
+      else audit.refused(call, response.refusal);
+      return response;
+    },
+  });
 }
 
 /** Returns a check for node certificates that records rejections in the audit log. */
@@ -45,13 +70,17 @@ function nodeCheck({
 }: PeerComponents): (proof: Proof, peer: string) => boolean {
   const audit = new Audit({ clock, logger });
   return (proof, peer) => {
-    if (identity?.nodeIn(proof) !== undefined) return true;
+    const isRevoked = identity?.isRevoked(proof) === true;
+    if (!isRevoked && identity?.nodeIn(proof) !== undefined) return true;
     const user = proof.name && formatCertificateName(proof.name);
     const reason =
       proof.name === undefined
         ? proof.problem
         : 'this is the peer port; connect to the client port';
-    audit.refused({ user, peer, method: 'Connect' }, reason);
+    audit.refused(
+      { user, peer, method: 'Connect' },
+      isRevoked ? 'the certificate has been revoked' : reason,
+    );
     return false;
   };
 }
@@ -63,16 +92,23 @@ export class PeerServer {
   constructor(components: PeerComponents) {
     const server = createServer({});
     const { logger, transportClock: clock, identity } = components;
-    const provenNode = (peer: string) => identity?.nodeIn(this.#listener.proofOf(peer));
-    server.addService(peerService, peerHandlers({ ...components, provenNode }));
+    const isNode = nodeCheck(components);
+    server.addService(
+      peerService,
+      guardedHandlers(components, (peer) => this.#listener.proofOf(peer)),
+    );
     this.#listener = new ClientListener({
       clock,
       logger,
       server,
       onRequest: rejectHttpRequest,
       tls: identity?.tls,
-      admits: nodeCheck(components),
-      servePeer: (socket, proof) => serveSocketLink(components, socket, identity?.nodeIn(proof)),
+      admits: isNode,
+      servePeer: (socket, proof) => {
+        const peer = peerOf(socket);
+        const isAdmitted = () => proof === undefined || isNode(proof, peer);
+        serveSocketLink(components, socket, identity?.nodeIn(proof), isAdmitted);
+      },
     });
   }
 

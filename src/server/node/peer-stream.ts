@@ -55,21 +55,19 @@ export const peerService = {
 
 /** Passes incoming streams to the link set, and join requests to admission. */
 export function peerHandlers(components: {
-  readonly admission: {
-    /** @param proven the result of `provenNode` for the caller. */
-    admit(request: JoinRequest, proven: string | undefined): Promise<JoinResponse>;
-  };
+  /** Handles the join request from `address:port`. */
+  readonly join: (request: JoinRequest, peer: string) => Promise<JoinResponse>;
   readonly links: Pick<LinkSet, 'accept'>;
   readonly logger: Logger;
   /** The node that TLS authenticated at `address:port`, if any. */
   readonly provenNode: (peer: string) => string | undefined;
-  /** Whether `address:port` may call the service; by default the listener has already decided. */
-  readonly admits?: (peer: string) => boolean;
+  /** Whether `address:port` may use the service. Checked for every call and frame. */
+  readonly admits: (peer: string) => boolean;
 }): UntypedServiceImplementation {
-  const { admits = () => true } = components;
+  const { admits } = components;
   const denied = {
     code: status.PERMISSION_DENIED,
-    details: 'this service requires a node certificate',
+    details: 'this service requires a node certificate that is not revoked',
   };
   return {
     join: (
@@ -77,20 +75,20 @@ export function peerHandlers(components: {
       respond: sendUnaryData<JoinResponse>,
     ) => {
       if (!admits(call.getPeer())) return respond(denied);
-      const proven = components.provenNode(call.getPeer());
-      void components.admission
-        .admit(call.request, proven)
+      void components
+        .join(call.request, call.getPeer())
         .then((response) => respond(null, response));
     },
     connect: (call: ServerDuplexStream<RequestFrame, ResponseFrame>) => {
-      if (!admits(call.getPeer())) return void call.emit('error', denied);
-      const proven = components.provenNode(call.getPeer());
+      const peer = call.getPeer();
+      if (!admits(peer)) return void call.emit('error', denied);
+      const proven = components.provenNode(peer);
       const session = components.links.accept({
         send: (frame) => !call.writable || call.write(frame),
         close: () => call.end(),
       });
       call.on('data', (frame: RequestFrame) =>
-        deliverFrame(session, frame, proven, components.logger),
+        admits(peer) ? deliverFrame(session, frame, proven, components.logger) : session.close(),
       );
       call.on('drain', () => session.onDrain());
       call.on('end', () => session.close());
@@ -112,7 +110,7 @@ export function requestJoin(
       client.close();
       if (response !== undefined) return resolve(response);
       const reason = connectionProblem(error?.details ?? '');
-      const message = `no response from the peer port at ${address} (${reason}): allow traffic to it between the nodes`;
+      const message = `no response from the peer port at ${address} (${reason}): allow traffic to it between the nodes, and check that node's audit log for a rejected certificate`;
       reject(new QuorateError('CONNECTION_FAILED', { reason }, message));
     };
     const { path, requestSerialize, responseDeserialize } = join;

@@ -15,6 +15,15 @@ export interface HeartbeatStats {
   readonly versionTimeMsMin?: number;
   /** Older releases omit it. */
   readonly health?: NodeHealth;
+  /** Releases up to 0.3.0 omit it. */
+  readonly operatorReport?: OperatorReport;
+}
+
+/** A node's warnings, and the settings that its peers compare with their own. */
+export interface OperatorReport {
+  /** Shown by the status of every node. Each one names the node that it is about. */
+  readonly warnings: string[];
+  readonly hasUsers: boolean;
 }
 
 /** The writes that one replica may be missing. */

@@ -109,7 +109,8 @@ export class LinkFixture {
     }
     const server = createServer({});
     const provenNode = (peer: string) => identity?.nodeIn(listener.proofOf(peer));
-    server.addService(peerService, peerHandlers({ ...components, provenNode }));
+    const access = { provenNode, admits: () => true, join: () => assert.fail() };
+    server.addService(peerService, peerHandlers({ ...components, ...access }));
     const listener: ClientListener = new ClientListener({
       clock: this.#clock,
       logger: this.#logger,

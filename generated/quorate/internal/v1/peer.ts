@@ -66,6 +66,8 @@ export interface JoinRequest {
     | undefined;
   /** The capabilities of its release. */
   capabilities: string[];
+  /** Whether the node has a users file. Version 0.3.0 and earlier omit it. */
+  hasUsers?: boolean | undefined;
 }
 
 /** The cluster state that a joining node needs. */
@@ -313,7 +315,19 @@ export interface NodeNews {
     | bigint
     | undefined;
   /** The node's report on itself. Older releases omit it. */
-  health: NodeHealth | undefined;
+  health:
+    | NodeHealth
+    | undefined;
+  /** Version 0.3.0 and earlier omit it. */
+  operatorReport: OperatorReport | undefined;
+}
+
+/** A node's warnings, and the settings that its peers compare with their own. */
+export interface OperatorReport {
+  /** Shown by the status of every node. Each one names the node that it is about. */
+  warnings: string[];
+  /** Whether the node has a users file. */
+  hasUsers: boolean;
 }
 
 /** The client requests that a node handled in one second. */
@@ -1099,6 +1113,7 @@ function createBaseJoinRequest(): JoinRequest {
     isRebuilding: false,
     zone: undefined,
     capabilities: [],
+    hasUsers: undefined,
   };
 }
 
@@ -1133,6 +1148,9 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     }
     for (const v of message.capabilities) {
       writer.uint32(82).string(v!);
+    }
+    if (message.hasUsers !== undefined) {
+      writer.uint32(88).bool(message.hasUsers);
     }
     return writer;
   },
@@ -1230,6 +1248,14 @@ export const JoinRequest: MessageFns<JoinRequest> = {
             message.capabilities.push(reader.string());
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.hasUsers = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1257,6 +1283,7 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     message.isRebuilding = object.isRebuilding ?? false;
     message.zone = object.zone ?? undefined;
     message.capabilities = object.capabilities?.map((e) => e) || [];
+    message.hasUsers = object.hasUsers ?? undefined;
     return message;
   },
 };
@@ -2519,6 +2546,7 @@ function createBaseNodeNews(): NodeNews {
     loads: Buffer.alloc(0),
     versionTimeMsMin: undefined,
     health: undefined,
+    operatorReport: undefined,
   };
 }
 
@@ -2547,6 +2575,9 @@ export const NodeNews: MessageFns<NodeNews> = {
     }
     if (message.health !== undefined) {
       NodeHealth.encode(message.health, writer.uint32(90).fork()).join();
+    }
+    if (message.operatorReport !== undefined) {
+      OperatorReport.encode(message.operatorReport, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -2612,6 +2643,14 @@ export const NodeNews: MessageFns<NodeNews> = {
             message.health = NodeHealth.decode(reader, reader.uint32());
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.operatorReport = OperatorReport.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2639,6 +2678,76 @@ export const NodeNews: MessageFns<NodeNews> = {
     message.health = (object.health !== undefined && object.health !== null)
       ? NodeHealth.fromPartial(object.health)
       : undefined;
+    message.operatorReport = (object.operatorReport !== undefined && object.operatorReport !== null)
+      ? OperatorReport.fromPartial(object.operatorReport)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseOperatorReport(): OperatorReport {
+  return { warnings: [], hasUsers: false };
+}
+
+export const OperatorReport: MessageFns<OperatorReport> = {
+  encode(message: OperatorReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.warnings) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.hasUsers !== false) {
+      writer.uint32(16).bool(message.hasUsers);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OperatorReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOperatorReport();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.hasUsers = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<OperatorReport>): OperatorReport {
+    return OperatorReport.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OperatorReport>): OperatorReport {
+    const message = createBaseOperatorReport();
+    message.warnings = object.warnings?.map((e) => e) || [];
+    message.hasUsers = object.hasUsers ?? false;
     return message;
   },
 };

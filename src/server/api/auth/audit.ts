@@ -1,6 +1,6 @@
 import { RecentMap } from '../../../base/recent-map.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import type { Logger } from '../../../runtime/logger.ts';
+import type { LogData, Logger } from '../../../runtime/logger.ts';
 
 /** The subject of an audit entry. */
 export interface AuditedCall {
@@ -17,8 +17,8 @@ const repeatMs = 60_000;
 const refusalsMax = 1_000;
 
 /**
- * Logs administrative calls and denied requests under the event `audit`. Entries contain users,
- * addresses and methods, never keys, values or API tokens.
+ * Logs administrative calls, joins, selected writes and denied requests under the event `audit`.
+ * Entries never contain values or API tokens, and only those of selected writes contain keys.
  */
 export class Audit {
   readonly #clock: Clock;
@@ -30,9 +30,9 @@ export class Audit {
     this.#logger = logger;
   }
 
-  /** Records an authorized administrative call. */
-  done(call: AuditedCall): void {
-    this.#logger.info('audit', { outcome: 'allowed', ...call });
+  /** Records an authorized call. */
+  done(call: AuditedCall, details: LogData = {}): void {
+    this.#logger.info('audit', { outcome: 'allowed', ...call, ...details });
   }
 
   /** Records a denied call. */
@@ -47,11 +47,7 @@ export class Audit {
   }
 
   /** Records a reload of the users file. */
-  usersChanged(change: {
-    readonly added: string;
-    readonly removed: string;
-    readonly changed: string;
-  }) {
+  usersChanged(change: LogData): void {
     this.#logger.info('audit', { outcome: 'users changed', ...change });
   }
 }

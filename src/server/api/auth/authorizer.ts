@@ -2,203 +2,157 @@ import { timeoutMsDefault } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { AcquireResult } from '../../../model/lock-request.ts';
-import type { ListPart, ListQuery, WatchEvents, WatchQuery } from '../../../model/range-request.ts';
-import type { CallContext, Caller } from '../../../model/request.ts';
-import type { Proof } from '../../../tls/proof.ts';
+import type { CallContext } from '../../../model/request.ts';
+import type { Clock, Timer } from '../../../runtime/clock.ts';
 import { methods } from '../../../wire/methods.ts';
+import type { KeySpelling } from '../../config/key-spelling.ts';
 import type { User } from '../../config/users-file.ts';
-import type { Handlers, StreamContext, StreamHandler } from '../request/engine.ts';
+import type { Handlers, StreamContext } from '../request/engine.ts';
 import type { Audit } from './audit.ts';
-import { mayUse, permissionDenied, readableParts, requireKey } from './permissions.ts';
+import { auditPolicy } from './audit-policy.ts';
+import { CertificateConnections, type ClientConnections } from './certificate-connections.ts';
+import { GuardedStreams } from './guarded-streams.ts';
+import { readableParts, requirePermission } from './permissions.ts';
+import { restrictList } from './restrict-list.ts';
 import { restrictWatch } from './restrict-watch.ts';
-import type { Users } from './users.ts';
+import type { CallerCredentials, Users, UsersView } from './users.ts';
 
 /** The authorizer's sources of identity, and its audit log. */
 export interface AuthorizerComponents {
-  /** The current users file. If `undefined`, every call is allowed. */
-  readonly users: { readonly current: Users } | undefined;
+  readonly clock: Clock;
+  /** If `undefined`, every call is allowed. */
+  readonly users: UsersView | undefined;
+  readonly connections: ClientConnections;
   readonly audit: Audit;
-  /** The certificate verification result of the connection from `address:port`. */
-  readonly proofOf: (peer: string) => Proof | undefined;
+  /** Writes of keys under these prefixes are audited. */
+  readonly auditedPrefixes?: readonly KeySpelling[] | undefined;
 }
 
 type Name = keyof Handlers;
 type AnyHandler = (request: never, context: StreamContext) => unknown;
 
+const sweepEveryMs = 500;
+
 /**
  * Authenticates and authorizes calls. It wraps the handlers that all protocols share, so a new
- * protocol cannot bypass the check. A call without caller information is denied.
- *
- * The user is looked up for every call, and again for each list page, watch event and lock grant,
- * so removing a user from the file also terminates those streams.
+ * protocol cannot bypass the check. A call without caller information is denied. Every server stream
+ * repeats the check that opened it; see {@link GuardedStreams}.
  */
 export class Authorizer {
   readonly #components: AuthorizerComponents;
+  readonly #certificates: CertificateConnections;
+  readonly #streams = new GuardedStreams();
+  #timer: Timer | undefined;
 
   constructor(components: AuthorizerComponents) {
     this.#components = components;
+    this.#certificates = new CertificateConnections(components);
   }
 
-  /** Returns `undefined` if authentication is disabled. @throws QuorateError UNAUTHENTICATED */
-  #authenticate(caller: (() => Caller) | undefined): User | undefined {
-    const { users, proofOf } = this.#components;
-    if (users === undefined) return undefined;
-    const credentials = caller?.();
-    if (credentials === undefined)
-      throw new QuorateError('UNAUTHENTICATED', { mayHaveApplied: false });
-    return users.current.find(credentials, proofOf);
+  /** Starts applying expiries and changes of the users file to idle streams and connections. */
+  start(): void {
+    this.#sweep(undefined);
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
   }
 
   /** Authenticates the caller; `method` is for the audit log. @throws QuorateError */
   requireUser(method: string, context: Pick<CallContext, 'caller'>): User | undefined {
-    return this.#authorize(method, context, () => undefined);
+    if (this.#components.users === undefined) return undefined;
+    return this.#authorize(method, this.#credentialsOf(context), () => undefined);
   }
 
-  /** Wraps each handler in its permission check. */
+  /** Whether the client at `address:port` should reconnect with another certificate. */
+  isDraining(peer: string): boolean {
+    return this.#certificates.isDraining(this.#components.connections.proofOf(peer));
+  }
+
+  /** Wraps each handler in its permission check and auditing. */
   guarded(handlers: Handlers): Handlers {
-    const isOpen = this.#components.users === undefined;
-    const guarded = Object.entries(handlers).map(([name, handler]) => {
-      // Admin calls are audited even when authentication is disabled.
-      const isUnchecked = isOpen && methods[name as Name].verb !== 'admin';
-      return [name, isUnchecked ? handler : this.#wrap(name as Name, handler as AnyHandler)];
-    });
-    const all = Object.fromEntries(guarded) as Handlers;
-    if (isOpen) return all;
-    return {
-      ...all,
-      list: this.#list(handlers.list),
-      watch: this.#watch(handlers.watch),
-      acquire: (query, context) =>
-        this.#checkGrants(all.acquire(query, context), handlers.release, context),
-    };
+    const names = Object.keys(handlers) as Name[];
+    const guarded = names.map((name) => [name, this.#wrap(name, handlers)]);
+    return Object.fromEntries(guarded) as Handlers;
   }
 
-  #wrap(name: Name, handle: AnyHandler): AnyHandler {
-    const { verb } = methods[name];
+  #wrap(name: Name, handlers: Handlers): AnyHandler {
+    const { audit, auditedPrefixes = [], users } = this.#components;
+    const { path, verb, responseStream } = methods[name];
+    const method = path.replace(/.*\//, '');
+    const handle = handlers[name] as AnyHandler;
+    const eventsOf = auditPolicy(name, auditedPrefixes);
+    if (users === undefined && eventsOf === undefined) return handle;
+    // A lock can be granted just after its waiter has lost access.
+    const discard = (response: unknown) => {
+      const lease = name === 'acquire' ? (response as AcquireResult).lease : undefined;
+      return lease && Promise.resolve(handlers.release(lease, { timeoutMs: timeoutMsDefault }));
+    };
     return (request, context) => {
-      const user = this.#authorize(nameOf(name), context, (known) => {
-        if (verb === 'read' || verb === 'write') requireRequest(known, request);
-        else if (verb === 'admin' && !known.isAdmin) throw permissionDenied(known, verb);
-      });
-      if (verb === 'admin') this.#components.audit.done(auditedCall(nameOf(name), context, user));
-      return handle(request, context);
+      const credentials = this.#credentialsOf(context);
+      const { peer, proof } = credentials;
+      const authorize = () =>
+        this.#authorize(method, credentials, (user) => requirePermission(user, verb, request));
+      const user = authorize()?.name;
+      for (const event of eventsOf?.(request) ?? []) audit.done({ user, peer, method }, event);
+      if (user === undefined || !responseStream) return handle(request, context);
+      const readable = (): readonly KeyRange[] => {
+        const current = authorize();
+        const { range }: { readonly range: KeyRange } = request;
+        return current === undefined ? [] : readableParts(current, range);
+      };
+      const start = (guarded: StreamContext): AsyncIterable<unknown> => {
+        if (name === 'list') return restrictList(handlers.list, request, guarded, readable);
+        if (name === 'watch') return restrictWatch(handlers.watch, request, guarded, readable);
+        return handle(request, guarded) as AsyncIterable<unknown>;
+      };
+      return this.#streams.run({ proof, authorize, start, discard }, context);
     };
   }
 
-  /** Authenticates the caller and runs `check`, auditing any denial. @throws QuorateError */
+  #credentialsOf(context: Pick<CallContext, 'caller'>): CallerCredentials {
+    const { connections, users } = this.#components;
+    const caller = context.caller?.();
+    if (caller === undefined) return {};
+    if (users === undefined || caller.authorization !== undefined) return caller;
+    const proof = connections.proofOf(caller.peer);
+    if (proof?.name !== undefined) this.#certificates.track(caller.peer, proof);
+    return { peer: caller.peer, proof };
+  }
+
+  /**
+   * Authenticates the caller and runs `check`, auditing any denial.
+   *
+   * @returns `undefined` if authentication is disabled.
+   * @throws QuorateError
+   */
   #authorize(
     method: string,
-    context: Pick<CallContext, 'caller'>,
+    credentials: CallerCredentials,
     check: (user: User) => void,
   ): User | undefined {
+    const { audit, clock, users } = this.#components;
     let user: User | undefined;
     try {
-      user = this.#authenticate(context.caller);
+      user = users?.current.find(credentials, clock.realtimeMs());
       if (user !== undefined) check(user);
       return user;
     } catch (thrown: unknown) {
       const error = QuorateError.from(thrown);
-      this.#components.audit.refused(auditedCall(method, context, user), error.code);
-      throw error;
+      const { peer, proof } = credentials;
+      audit.refused({ user: user?.name, peer, method }, error.code);
+      if (proof?.name === undefined || !this.#certificates.drainIfLapsed(proof)) throw error;
+      // Clients treat UNAUTHENTICATED as final, but retry this error on a new connection.
+      const details = { mayHaveApplied: false, reason: error.message };
+      throw new QuorateError('CONNECTION_FAILED', details, error.message);
     }
   }
 
-  /** Restricts a list to readable ranges, so that other keys do not count toward its limit. */
-  #list(handle: StreamHandler<ListQuery, ListPart>): StreamHandler<ListQuery, ListPart> {
-    return (query, context) => {
-      const parts = this.#readableRanges('list', query.range, context);
-      return this.#listRanges(
-        handle,
-        query,
-        query.isReverse ? [...parts].reverse() : parts,
-        context,
-      );
-    };
+  #sweep(previous: Users | undefined): void {
+    const users = this.#components.users?.current;
+    if (users === undefined) return;
+    this.#certificates.sweep();
+    this.#streams.recheck((proof) => users !== previous || this.#certificates.isDraining(proof));
+    this.#timer = this.#components.clock.schedule(sweepEveryMs, () => this.#sweep(users));
   }
-
-  async *#listRanges(
-    handle: StreamHandler<ListQuery, ListPart>,
-    query: ListQuery,
-    parts: readonly KeyRange[],
-    context: StreamContext,
-  ): AsyncIterable<ListPart> {
-    let { limit } = query;
-    for (const range of parts) {
-      for await (const part of handle({ ...query, range, limit }, context)) {
-        if (limit !== undefined) limit -= part.entries.length;
-        const entries = part.entries.filter(this.#readableBy(context));
-        // Coalesced lists share the encoding of an unchanged part.
-        yield entries.length === part.entries.length ? part : { ...part, entries };
-      }
-      if (limit === 0) return;
-    }
-  }
-
-  /** Restricts a watch to readable keys. */
-  #watch(handle: StreamHandler<WatchQuery, WatchEvents>): StreamHandler<WatchQuery, WatchEvents> {
-    return (query, context) =>
-      restrictWatch(handle, query, context, () =>
-        this.#readableRanges('watch', query.range, context),
-      );
-  }
-
-  /** Releases a lease whose caller has lost its permission while waiting. */
-  async *#checkGrants(
-    results: Iterable<AcquireResult> | AsyncIterable<AcquireResult>,
-    release: Handlers['release'],
-    context: StreamContext,
-  ): AsyncIterable<AcquireResult> {
-    for await (const result of results) {
-      const { lease } = result;
-      try {
-        if (lease !== undefined)
-          this.#authorize('Acquire', context, (user) => requireRequest(user, lease));
-      } catch (error: unknown) {
-        await Promise.allSettled([lease && release(lease, { timeoutMs: timeoutMsDefault })]);
-        throw error;
-      }
-      yield result;
-    }
-  }
-
-  /** Returns a filter for the keys that the caller may currently read. @throws QuorateError */
-  readonly #readableBy = ({ caller }: StreamContext) => {
-    const user = this.#authenticate(caller);
-    return ({ key }: { readonly key: Uint8Array }) =>
-      user === undefined || mayUse(user, 'read', key);
-  };
-
-  #readableRanges(name: Name, range: KeyRange, context: StreamContext): readonly KeyRange[] {
-    let parts: readonly KeyRange[] = [range];
-    this.#authorize(nameOf(name), context, (user) => {
-      parts = readableParts(user, range);
-      if (parts.length === 0) throw permissionDenied(user, 'read', range.start);
-    });
-    return parts;
-  }
-}
-
-/** @throws QuorateError PERMISSION_DENIED */
-function requireRequest(
-  user: User,
-  request: { readonly kind?: string; readonly key: Uint8Array },
-): void {
-  const { kind, key } = request;
-  if (kind !== 'get') requireKey(user, 'write', key);
-  // Every write but a plain put or delete reveals something about the current value. `change`
-  // marks a conditional write.
-  const isBlindWrite = (kind === 'put' || kind === 'delete') && !('change' in request);
-  if (!isBlindWrite) requireKey(user, 'read', key);
-}
-
-function nameOf(name: Name): string {
-  return methods[name].path.replace(/.*\//, '');
-}
-
-function auditedCall(
-  method: string,
-  { caller }: Pick<CallContext, 'caller'>,
-  user: User | undefined,
-) {
-  return { user: user?.name, peer: caller?.().peer, method };
 }

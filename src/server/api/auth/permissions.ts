@@ -1,18 +1,41 @@
 import { compareBytes, startsWith } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { commonRange, type KeyRange, rangeOfPrefix } from '../../../model/key-range.ts';
+import type { Verb } from '../../../wire/methods.ts';
 import { formatKey } from '../../config/key-spelling.ts';
 import type { KeyVerb } from '../../config/role-line.ts';
 import type { User } from '../../config/users-file.ts';
 
 /** Whether a user's prefix permissions allow `verb` on a key. */
-export function mayUse({ isAdmin, prefixes }: User, verb: KeyVerb, key: Uint8Array): boolean {
+function mayUse({ isAdmin, prefixes }: User, verb: KeyVerb, key: Uint8Array): boolean {
   return isAdmin || prefixes[verb].some((prefix) => startsWith(key, prefix));
 }
 
 /** @throws QuorateError PERMISSION_DENIED naming the missing permission. */
-export function requireKey(user: User, verb: KeyVerb, key: Uint8Array): void {
+function requireKey(user: User, verb: KeyVerb, key: Uint8Array): void {
   if (!mayUse(user, verb, key)) throw permissionDenied(user, verb, key);
+}
+
+/** The fields of a read or write request that decide which permissions it needs. */
+type KeyAccess =
+  | { readonly range: KeyRange }
+  | { readonly kind?: string; readonly key: Uint8Array };
+
+/** @throws QuorateError PERMISSION_DENIED unless the user may make the request. */
+export function requirePermission(user: User, verb: Verb, request: KeyAccess): void {
+  if (verb === 'status' || user.isAdmin) return;
+  if (verb !== 'read' && verb !== 'write') throw permissionDenied(user, 'admin');
+  if ('range' in request) {
+    const isReadable = (prefix: Uint8Array) => commonRange(request.range, rangeOfPrefix(prefix));
+    if (user.prefixes.read.some(isReadable)) return;
+    throw permissionDenied(user, 'read', request.range.start);
+  }
+  const { kind, key } = request;
+  if (verb === 'write') requireKey(user, 'write', key);
+  // Every write but a plain put or delete reveals something about the current value. `change`
+  // marks a conditional write.
+  const isBlindWrite = (kind === 'put' || kind === 'delete') && !('change' in request);
+  if (!isBlindWrite) requireKey(user, 'read', key);
 }
 
 /** The readable subranges of `range`, sorted and disjoint. */
@@ -31,7 +54,7 @@ export function readableParts({ isAdmin, prefixes }: User, range: KeyRange): rea
 }
 
 /** The PERMISSION_DENIED error for a missing role, or a missing permission on `prefix`. */
-export function permissionDenied({ name }: User, verb: string, prefix?: Uint8Array): QuorateError {
+function permissionDenied({ name }: User, verb: string, prefix?: Uint8Array): QuorateError {
   const details = { mayHaveApplied: false, user: name, verb };
   if (prefix === undefined) {
     return new QuorateError(

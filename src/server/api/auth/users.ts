@@ -1,20 +1,36 @@
 import { isDeepStrictEqual } from 'node:util';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
-import type { Caller } from '../../../model/request.ts';
-import type { Proof } from '../../../tls/proof.ts';
+import { hasExpired, type Proof } from '../../../tls/proof.ts';
 import { hashOf } from '../../../tls/secret.ts';
+import { Revocations } from '../../config/revocations.ts';
 import type { User } from '../../config/users-file.ts';
+
+/** The credentials of a call. */
+export interface CallerCredentials {
+  /** The caller's `address:port`. */
+  readonly peer?: string;
+  readonly authorization?: string | undefined;
+  /** The connection's certificate; omitted if the call has an API token. */
+  readonly proof?: Proof | undefined;
+}
+
+/** The users file as it is now. */
+export interface UsersView {
+  readonly current: Users;
+}
 
 /** One version of the users file, indexed by credentials. */
 export class Users {
+  readonly revocations: Revocations;
   readonly #cluster: string;
   readonly #byName: ReadonlyMap<string, User>;
   readonly #byHash: ReadonlyMap<string, User>;
   /** Caches valid `Authorization` headers only, so that guesses cannot fill the cache. */
   readonly #byHeader = new RecentMap<User>(1_000);
 
-  constructor(users: readonly User[], cluster: string) {
+  constructor(users: readonly User[], cluster: string, revocations = new Revocations()) {
+    this.revocations = revocations;
     this.#cluster = cluster;
     this.#byName = new Map(users.map((user) => [user.name, user]));
     this.#byHash = new Map(
@@ -22,8 +38,8 @@ export class Users {
     );
   }
 
-  /** Comma-separated names of the users that differ from an earlier version of the file. */
-  changesSince(before: Users): Record<'added' | 'removed' | 'changed', string> {
+  /** Comma-separated names of the users and revocations that differ from an earlier version of the file. */
+  changesSince(before: Users): Record<string, string> {
     const differs = (user: User) => !isDeepStrictEqual(user, before.#byName.get(user.name));
     const isKnown = ({ name }: User) => before.#byName.has(name);
     const all = [...this.#byName.values()];
@@ -32,17 +48,18 @@ export class Users {
       added: names(all.filter((user) => !isKnown(user))),
       removed: names([...before.#byName.values()].filter(({ name }) => !this.#byName.has(name))),
       changed: names(all.filter((user) => isKnown(user) && differs(user))),
+      revoked: this.revocations.holdersBeyond(before.revocations).join(),
+      reinstated: before.revocations.holdersBeyond(this.revocations).join(),
     };
   }
 
   /**
    * Authenticates a caller. An API token takes precedence over a client certificate.
    *
-   * @param proofOf looks up a connection's certificate verification result by `address:port`.
    * @throws QuorateError UNAUTHENTICATED
    */
-  find({ authorization, peer }: Caller, proofOf: (peer: string) => Proof | undefined): User {
-    if (authorization === undefined) return this.#findByCertificate(proofOf(peer));
+  find({ authorization, proof }: CallerCredentials, nowMs: number): User {
+    if (authorization === undefined) return this.#findByCertificate(proof, nowMs);
     const known = this.#byHeader.get(authorization) ?? this.#findByToken(authorization);
     if (known === undefined) throw unauthenticated('invalid API token (secret)');
     this.#byHeader.set(authorization, known);
@@ -59,7 +76,7 @@ export class Users {
     return scheme.toLowerCase() === 'basic' && user?.name === name ? user : undefined;
   }
 
-  #findByCertificate(proof: Proof | undefined): User {
+  #findByCertificate(proof: Proof | undefined, nowMs: number): User {
     if (proof?.name === undefined) {
       throw unauthenticated(
         'authentication required: provide an API token (secret) or a user certificate',
@@ -73,7 +90,9 @@ export class Users {
         `the certificate is for cluster ${cluster}, and this is ${this.#cluster}`,
       );
     }
-    if (proof.isOld) {
+    if (this.revocations.includes(proof))
+      throw unauthenticated(`the certificate of ${name} has been revoked`);
+    if (hasExpired(proof, nowMs)) {
       throw unauthenticated(
         `the certificate of ${name} has expired: renew it with quorate certificates`,
       );

@@ -17,6 +17,7 @@ import {
 } from '../request/call-context.ts';
 import type { Handlers, StreamContext, StreamHandler, UnaryHandler } from '../request/engine.ts';
 import { Delivery } from '../request/response-quota.ts';
+import { streamRequestError } from '../request/stream-request-limit.ts';
 import type { CallStreams } from './call-streams.ts';
 import type { DirectMethod } from './direct-calls.ts';
 
@@ -52,6 +53,8 @@ export function bindMethods(
     service[name] = { ...method, requestDeserialize: asIs, responseSerialize: asIs };
     const codec = { decode: method.requestDeserialize, encode: method.responseSerialize } as Codec;
     if (method.responseStream) {
+      const requestDeserialize = (bytes: Buffer) => streamRequestError(method.path, bytes) ?? bytes;
+      service[name] = { ...method, requestDeserialize, responseSerialize: asIs };
       const streamed = handler as StreamHandler<unknown, unknown>;
       implementation[name] = serverStream(components, streamed, codec, method.isWrite);
       continue;
@@ -109,13 +112,21 @@ export function unary<Request, Response>(
   };
 }
 
+/** An oversized request is replaced by its error on arrival, so that the call cannot retain it. */
+type StreamCall = ServerWritableStream<Buffer | QuorateError, Buffer>;
+
+function requestOf({ request }: StreamCall): Buffer {
+  if (request instanceof QuorateError) throw request;
+  return request;
+}
+
 /** Adapts a server-streaming handler to grpc-js, buffering at most one message. */
 function serverStream<Request, Response>(
   components: StreamComponents,
   handle: StreamHandler<Request, Response>,
   { decode, encode }: Codec<Request, Response>,
   isWrite: boolean,
-): (call: ServerWritableStream<Buffer, Buffer>) => void {
+): (call: StreamCall) => void {
   const { callStreams, responseQuota } = components;
   return (call) => {
     const delivery = new Delivery(callStreams.clientOf(call));
@@ -143,7 +154,7 @@ function serverStream<Request, Response>(
         caller: callerOf(call),
         retain: (page) => responseQuota.retain(delivery, page),
       };
-      for await (const response of handle(decode(call.request), context)) {
+      for await (const response of handle(decode(requestOf(call)), context)) {
         if (call.cancelled || call.destroyed) return;
         const bytes = encode(response);
         // Later messages reuse the capacity released by the previous one.
@@ -168,11 +179,7 @@ function serverStream<Request, Response>(
 }
 
 /** Calls back shortly before the caller's deadline, unless the call has ended. */
-function beforeDeadline(
-  clock: Clock,
-  call: ServerWritableStream<Buffer, Buffer>,
-  callback: () => void,
-): void {
+function beforeDeadline(clock: Clock, call: StreamCall, callback: () => void): void {
   const leftMs = Number(call.getDeadline()) - clock.realtimeMs();
   if (!Number.isFinite(leftMs)) return;
   const timer = clock.schedule(streamTimeoutMs(leftMs), callback);

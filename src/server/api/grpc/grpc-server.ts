@@ -1,9 +1,10 @@
-import { logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
+import { logVerbosity, type ServiceDefinition, setLogVerbosity } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { requestBytesMax } from '../../../base/limits.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { HandlerComponents } from '../request/call-context.ts';
 import type { EngineHealth, EngineService } from '../request/engine.ts';
+import { streamRequestError } from '../request/stream-request-limit.ts';
 import { bindMethods } from './bind-methods.ts';
 import { CallStreams } from './call-streams.ts';
 import { createServer } from './create-server.ts';
@@ -47,7 +48,9 @@ export class GrpcServer {
       this.#pipelines.accept,
     );
     this.direct = new DirectCalls(components.transportClock, unary);
-    this.#health.addToServer(this.server);
+    this.#health.addToServer({
+      addService: (service, handlers) => server.addService(withRequestLimit(service), handlers),
+    });
     addReflection(this.server);
     this.#publishHealth(engine.health);
     engine.onHealth((health) => this.#publishHealth(health));
@@ -58,10 +61,28 @@ export class GrpcServer {
     this.#pipelines.stop();
   }
 
+  /** Ends the pipelines from `address:port` after their accepted calls complete. */
+  drainPipelines(peer: string): void {
+    this.#pipelines.drain(peer);
+  }
+
   #publishHealth({ isReady, isMembershipCurrent }: EngineHealth): void {
     this.#health.setStatus(readyService, servingIf(isReady));
     this.#health.setStatus(membershipService, servingIf(isMembershipCurrent));
   }
+}
+
+/** Health watches need no credentials, and retain their request like any other stream. */
+function withRequestLimit(service: ServiceDefinition): ServiceDefinition {
+  const limited = Object.entries(service).map(([name, method]) => {
+    const requestDeserialize = (bytes: Buffer): unknown => {
+      const error = streamRequestError(method.path, bytes);
+      if (error !== undefined) throw error;
+      return method.requestDeserialize(bytes);
+    };
+    return [name, method.responseStream ? { ...method, requestDeserialize } : method];
+  });
+  return Object.fromEntries(limited);
 }
 
 function servingIf(isServing: boolean): 'SERVING' | 'NOT_SERVING' {

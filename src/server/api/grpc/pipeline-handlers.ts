@@ -7,7 +7,8 @@ import { type PipelineComponents, PipelineSession } from './pipeline-session.ts'
 export class Pipelines {
   readonly #components: PipelineComponents;
   readonly #callStreams: CallStreams;
-  readonly #sessions = new Set<PipelineSession>();
+  /** Open sessions by the client's `address:port`. */
+  readonly #sessions = new Map<string, Set<PipelineSession>>();
   #isStopped = false;
 
   constructor(components: PipelineComponents, callStreams: CallStreams) {
@@ -25,21 +26,28 @@ export class Pipelines {
       end: () => call.end(),
       fail: (error) => call.emit('error', statusOf(error, this.#components.logger)),
     });
-    this.#sessions.add(session);
+    const peer = call.getPeer();
+    const sessions = this.#sessions.get(peer) ?? new Set();
+    this.#sessions.set(peer, sessions.add(session));
     call.on('data', (message: Buffer) => session.onMessage(message));
     call.on('end', () => session.onHalfClose());
     for (const event of ['error', 'cancelled', 'close']) {
       call.on(event, () => {
-        this.#sessions.delete(session);
+        if (sessions.delete(session) && sessions.size === 0) this.#sessions.delete(peer);
         session.onClosed();
       });
     }
     if (this.#isStopped) session.stop();
   };
 
+  /** Ends the streams from `address:port` after their accepted calls complete. */
+  drain(peer: string): void {
+    for (const session of this.#sessions.get(peer) ?? []) session.stop();
+  }
+
   /** Ends each stream after its accepted calls complete. New streams end immediately. */
   stop(): void {
     this.#isStopped = true;
-    for (const session of this.#sessions) session.stop();
+    for (const peer of this.#sessions.keys()) this.drain(peer);
   }
 }

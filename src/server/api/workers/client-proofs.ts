@@ -13,8 +13,10 @@ export class ClientProofs {
     this.#newest.set(peer, { connection, proof: undefined });
   }
 
+  /** Tunnels repeat the result. The first copy is kept, because its identity stands for the connection. */
   prove(peer: string, connection: number, proof: Proof): void {
-    if (this.#isNewest(peer, connection)) this.#newest.set(peer, { connection, proof });
+    if (this.#isNewest(peer, connection))
+      this.#newest.set(peer, { connection, proof: this.of(peer) ?? proof });
   }
 
   end(peer: string, connection: number): void {
@@ -25,8 +27,12 @@ export class ClientProofs {
     return this.#newest.get(peer)?.proof;
   }
 
+  connectionOf(peer: string): number | undefined {
+    return this.#newest.get(peer)?.connection;
+  }
+
   #isNewest(peer: string, connection: number): boolean {
-    return this.#newest.get(peer)?.connection === connection;
+    return this.connectionOf(peer) === connection;
   }
 }
 

@@ -17,6 +17,8 @@ export const frameKinds = {
   failure: 5,
   /** To the worker: close this connection. */
   cutOff: 6,
+  /** To the worker: ask this connection's client to reconnect. */
+  drain: 7,
 } as const;
 
 export type FrameKind = (typeof frameKinds)[keyof typeof frameKinds];

@@ -91,6 +91,12 @@ export class WorkerPool {
     return this.#proofs.of(peer);
   }
 
+  /** Asks the client at `address:port` to reconnect. */
+  drain(peer: string): void {
+    const connection = this.#proofs.connectionOf(peer);
+    if (connection !== undefined) for (const worker of this.#running) worker.drain(connection);
+  }
+
   cutOff(peers: ReadonlySet<string>): void {
     for (const worker of this.#running) worker.cutOff(peers);
   }

@@ -145,6 +145,11 @@ export class WorkerProcess {
     }
   }
 
+  /** Asks the client of a connection to reconnect, if this worker serves it. */
+  drain(connection: number): void {
+    if (this.#peers.has(connection)) this.#frames.send(frameKinds.drain, connection);
+  }
+
   kill(): void {
     this.#child.kill('SIGKILL');
   }

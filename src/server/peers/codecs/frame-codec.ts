@@ -235,10 +235,12 @@ function statsToWire({
   activity,
   loads,
   health,
+  operatorReport,
   versionTimeMsMin,
 }: HeartbeatStats): WireStats {
   return {
     health,
+    operatorReport,
     versionTimeMsMin: versionTimeMsMin === undefined ? undefined : msToWire(versionTimeMsMin),
     loads: asBuffer(loads),
     activity: activity as WireStats['activity'],
@@ -253,6 +255,7 @@ function statsFromWire(wire: WireStats | undefined): HeartbeatStats {
   const { entries = 0n, hints = [], activity = [], loads = noBytes } = wire ?? {};
   return {
     ...(wire?.health && { health: wire.health }),
+    ...(wire?.operatorReport && { operatorReport: wire.operatorReport }),
     ...(wire?.versionTimeMsMin !== undefined && {
       versionTimeMsMin: Number(wire.versionTimeMsMin),
     }),

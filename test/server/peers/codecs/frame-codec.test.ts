@@ -525,6 +525,7 @@ describe('the frame codec', () => {
             gcProblem: undefined,
           },
           versionTimeMsMin: 8n,
+          operatorReport: undefined,
           hints: [{ ...backlog, count: 2n, sinceMs: 9n }],
           activity: [],
           loads: Buffer.of(7),

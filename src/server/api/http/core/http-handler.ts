@@ -27,7 +27,7 @@ export interface HttpComponents {
   readonly transportClock: Clock;
   readonly logger: Logger;
   readonly hosts: KnownHosts;
-  readonly guard: Pick<Authorizer, 'requireUser'>;
+  readonly guard: Pick<Authorizer, 'requireUser' | 'isDraining'>;
   readonly routes: readonly Route[];
   readonly requestQuota: RequestQuota;
   readonly pacer: Pick<ClientPacer, 'admit'>;
@@ -71,7 +71,12 @@ export function httpHandler(components: HttpComponents): HttpHandler {
         ),
       )
       .catch((thrown: unknown) => errorResponse(toHandlerError(thrown, logger)))
-      .then((result) => result && sendResponse(request, response, result, responseQuota, delivery))
+      .then((result) => {
+        // HTTP/2 clients receive GOAWAY instead.
+        const isHttps1 = request.httpVersionMajor === 1 && 'encrypted' in socket;
+        if (isHttps1 && guard.isDraining(peerOf(socket))) response.setHeader('connection', 'close');
+        return result && sendResponse(request, response, result, responseQuota, delivery);
+      })
       .catch((thrown: unknown) => {
         toHandlerError(thrown, logger);
         response.destroy();

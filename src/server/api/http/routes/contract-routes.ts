@@ -5,6 +5,7 @@ import { serviceNames } from '../../../../wire/methods.ts';
 import { toHandlerError } from '../../request/call-context.ts';
 import type { Handlers } from '../../request/engine.ts';
 import { endOfStream, envelope, messageIn } from '../../request/envelopes.ts';
+import { streamRequestBytesMax } from '../../request/stream-request-limit.ts';
 import { errorToConnect } from '../core/connect-error.ts';
 import { connectErrorResponse, refusal } from '../core/errors.ts';
 import type { HttpRequest, HttpResponse, PostType, Route } from '../core/route.ts';
@@ -67,7 +68,11 @@ async function callMethod(
   const isJson = mediaType.endsWith('json');
   const contentType = { 'content-type': mediaType };
   if (method.isStream) {
-    return { status: 200, headers: contentType, body: envelopes(method, request, isJson, logger) };
+    return {
+      status: 200,
+      headers: contentType,
+      body: envelopes(path, method, request, isJson, logger),
+    };
   }
   try {
     checkVersion(headers['connect-protocol-version']);
@@ -86,6 +91,7 @@ function checkVersion(version: string | string[] | undefined): void {
 
 /** Yields an envelope per response, then the end-of-stream envelope. */
 async function* envelopes(
+  path: string,
   method: Extract<ContractMethod, { isStream: true }>,
   { body, headers, context, onDeadline, retain }: HttpRequest,
   isJson: boolean,
@@ -100,7 +106,8 @@ async function* envelopes(
   );
   const onCancel = (cancel: () => void): void => signal.addEventListener('abort', cancel);
   try {
-    const request = method.decode(await messageIn(body, headers, requestBytesMax), isJson);
+    const message = await messageIn(body, headers, streamRequestBytesMax(path));
+    const request = method.decode(message, isJson);
     signal.throwIfAborted();
     for await (const response of method.handle(request, { ...context, onCancel, retain })) {
       signal.throwIfAborted();
