@@ -28,7 +28,7 @@ const [canary = '', agedCounter = '', ...crashCounters] = Array.from(
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 
-for (const release of isLong ? releases : releases.slice(0, 1)) {
+for (const release of isLong ? releases : releases.slice(-1)) {
   for (const isUpgradeSecure of isLong ? [true, false] : [true])
     describeUpgrade(release, isUpgradeSecure);
 }
