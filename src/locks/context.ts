@@ -23,7 +23,7 @@ export interface ConditionalKeys {
   getEntry(key: string): Promise<StoredEntry>;
   /** A possibly stale entry, if one is available without a round trip. */
   guessEntry?(key: string): StoredEntry | undefined;
-  /** Reports the writes that reach the source of {@link guessEntry}. @returns a function that unsubscribes. */
+  /** Reports the writes that the local replica stores. @returns a function that unsubscribes. */
   onLocalWrite?(key: string, listener: () => void): () => void;
   put(
     key: string,

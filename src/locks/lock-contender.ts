@@ -29,8 +29,9 @@ const batchMsPerWaiter = 4;
 const batchMsMin = 50;
 const batchMsMax = 250;
 
-/** With backoff, these attempts last about as long as a stale ticket would reserve the lock. */
+/** A busy queue rejects many writes. The backoff stays short, because it also delays a new waiter. */
 const leaveAttemptsMax = 8;
+const leaveBackoffMsMax = 50;
 
 /** The latest version of a lock. */
 interface SeenVersion {
@@ -277,7 +278,7 @@ export class LockContender {
   async #leaveQueueIfIdle(): Promise<void> {
     for (let attempt = 0; attempt < leaveAttemptsMax && this.#waiters.size === 0; attempt++) {
       if ((await this.#queue?.publish([])) !== false) return;
-      await pause(this.#context, jitteredBackoffMs(this.#context, attempt));
+      await pause(this.#context, jitteredBackoffMs(this.#context, attempt, leaveBackoffMsMax));
     }
   }
 

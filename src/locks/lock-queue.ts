@@ -192,7 +192,7 @@ export class LockQueue {
 
   async #publishOnce(owners: readonly TicketOwner[]): Promise<boolean> {
     if (this.#isUncertain) this.#adopt(await this.#context.keys.getEntry(this.#key));
-    // A write from an outdated view would fail.
+    // A write from an outdated view would fail. Without a queue or waiters, there is nothing to write.
     else if (this.#version !== undefined || owners.length > 0) this.readLocally();
     this.#isUncertain = false;
     const stored = this.#state.tickets;
@@ -219,10 +219,7 @@ export class LockQueue {
       this.#adopt(outcome.applied ? { value, version: outcome.version } : outcome.current);
       if (!outcome.applied) return false;
     }
-    for (const [index, owner] of owners.entries()) {
-      // During the write, a retry may have inherited an earlier ticket.
-      if (owner.proposed === own[index]) owner.ticket = own[index];
-    }
+    assignTickets(owners, own);
     this.#skipped.clear();
     return true;
   }
@@ -248,6 +245,13 @@ export class LockQueue {
   /** The stall seen so far counts only while the same ticket is first. */
   #stallOf([first]: readonly Ticket[]): number {
     return isSameTicket(first, this.#state.tickets[0]) ? this.#state.stalledMs : 0;
+  }
+}
+
+function assignTickets(owners: readonly TicketOwner[], stored: readonly Ticket[]): void {
+  for (const [index, owner] of owners.entries()) {
+    // During the write, a retry may have inherited an earlier ticket.
+    if (owner.proposed === stored[index]) owner.ticket = stored[index];
   }
 }
 

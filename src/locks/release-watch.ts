@@ -6,13 +6,13 @@ import type { RecipeContext } from './context.ts';
 
 /** How long the local replica may show no write before a watch must confirm that there was none. */
 const quietMs = 100;
-/** This many writes without a quiet period end the watch. One handoff takes up to three. */
+/** This many writes without a quiet period end the watch. A release, a grant and its renewal are three. */
 const busyWritesMin = 8;
 
 /**
  * Wakes the local waiters of a lock when its key becomes absent. They all share one watch.
  *
- * A replica of the lock also follows its own writes, which needs no messages. It can miss a write, and
+ * A replica of the lock also follows the writes that it stores, which needs no messages. It can miss a write, and
  * an expiry is not a write, so it runs the watch whenever the lock is quiet.
  */
 export class ReleaseWatch {
@@ -33,7 +33,7 @@ export class ReleaseWatch {
     this.#key = key;
   }
 
-  /** Whether the local replica receives writes so often that no watch is running. */
+  /** Whether only the local replica is followed: at the start, and while the lock is busy. */
   get isLocal(): boolean {
     return this.#isStarted && this.#watching === undefined;
   }

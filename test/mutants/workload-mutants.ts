@@ -197,7 +197,7 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
   {
     name: 'never revokes an undelivered grant',
     edits: [
-      { file: 'src/server/locks/lock-forwarder.js', find: 'holders.length === 0', replace: 'true' },
+      { file: 'src/server/locks/lock-forwarder.js', find: 'of revokeDelaysMs', replace: 'of []' },
     ],
     test: [sharedLocks, 'its first replica dies'],
   },
@@ -274,5 +274,16 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: ['test/scenarios/corruption.test.js', 'reach a resuming watch'],
+  },
+  {
+    name: 'leaves the lease of a cancelled waiter to a peer that has failed',
+    edits: [
+      {
+        file: 'src/server/locks/lock-forwarder.js',
+        find: 'await this.#revoke(key, holders);',
+        replace: '',
+      },
+    ],
+    test: [lockPauses, 'cancels during its grant'],
   },
 ];

@@ -44,6 +44,23 @@ describe('a forwarded waiter', () => {
     await time.settle(Promise.all([next, at(second).release(lease)]), 1_000);
   });
 
+  it('leaves the lock free if it cancels during its grant and the replica then dies', async () => {
+    for (const delayMs of [5, 10, 15]) {
+      const { cluster, time, first, second, third, acquire, holdWhile, waitAt } = await start();
+      const cancel = new AbortController();
+      const { waiting } = await holdWhile(() => waitAt(second, cancel.signal));
+      await time.advance(60);
+      for (const node of cluster.names) cluster.disk(node).fileSystem.slownessMs = 20;
+      await deleteLock(cluster, first);
+      await time.advance(delayMs);
+      cancel.abort();
+      await time.advance(4);
+      cluster.kill(first);
+      assert.equal(await time.settle(waiting), undefined);
+      await time.settle(acquire(third), 1_000);
+    }
+  });
+
   it('keeps its place if its retry arrives before its cancellation', async () => {
     for (const overlapMs of [0, 3, 50]) {
       const { time, first, second, third, at, acquire, holdWhile } = await start();

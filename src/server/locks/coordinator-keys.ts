@@ -83,13 +83,14 @@ export class CoordinatorKeys implements ConditionalKeys {
   ): AsyncIterable<KeyEvent> {
     const range = rangeOfKey(encodeText(key));
     let stopListening: (() => void) | undefined;
+    // A feed that is kept for a resumption would still read every change of a busy lock.
+    const mayResume = false;
     const batches = this.#components.watches.watch(
       { range, includesCurrent: true, position: undefined },
       (cancel) => {
         stopListening = onAbort(signal, cancel);
       },
-      // An unused feed would still read every change of a busy lock.
-      false,
+      mayResume,
     );
     let wasCurrent = false;
     try {

@@ -31,6 +31,8 @@ export interface ForwarderComponents extends NodeContext {
 
 /** The pauses before each search for an undelivered lease. Together they outlast the peer's write. */
 const revokeDelaysMs = [0, 250, 750, 1_500];
+/** Time for the peer to release the lease of a cancelled waiter. */
+const peerCleanupMs = 250;
 /** Time for the reply that ends the longest wait. */
 const replyMsMax = 2_000;
 
@@ -84,6 +86,8 @@ export class LockForwarder {
       const timeoutMs = forwardedWaitMsMax + replyMsMax;
       const revokeGrant = (reply: ReplicaReply) =>
         this.#revoke(key, reply.outcome === 'lock' && reply.grant ? [reply.grant.holder] : []);
+      const revokeCancelled = (reply: ReplicaReply) =>
+        reply.outcome === 'lock' ? revokeGrant(reply) : this.#revokeIfStuck(key, offered);
       const onLate = (reply: ReplicaReply) => void openWork.add(revokeGrant(reply));
       const sentMs = clock.monotonicMs();
       const replied = this.#send(node, { operation: 'acquire-lock', ...call }, timeoutMs, onLate);
@@ -95,7 +99,7 @@ export class LockForwarder {
           ending.abort();
           return this.#revoke(key, offered);
         }
-        if (ending.signal.aborted) return revokeGrant(reply);
+        if (ending.signal.aborted) return revokeCancelled(reply);
         if (reply.outcome === 'lock') return resolve(reply);
         if (clock.monotonicMs() - sentMs < forwardedWaitMsMax) this.#router.avoid(node);
         resolve(undefined);
@@ -145,6 +149,22 @@ export class LockForwarder {
       const deadlineMs = clock.monotonicMs() + timeoutMs + replyMsMax;
       replicas.clientOf(node).send(request, deadlineMs, (reply) => onReply(reply));
     });
+  }
+
+  /**
+   * The peer releases the lease of a cancelled waiter, unless it fails first. A revocation would preempt
+   * the peer's ballot, so it is skipped if the lock keeps changing hands. Never rejects.
+   */
+  async #revokeIfStuck(key: Uint8Array, holders: readonly string[]): Promise<void> {
+    if (holders.length === 0) return;
+    const { keys, openWork } = this.#context;
+    const read = () => keys.getEntry(textOf(key)).catch(() => undefined);
+    const before = await read();
+    await pause(this.#context, peerCleanupMs, openWork.signal);
+    const after = await read();
+    const hasChanged = before && after && before.version !== after.version;
+    if (hasChanged && !holders.some((holder) => isHeldBy(holder, after))) return;
+    await this.#revoke(key, holders);
   }
 
   /** Releases the lock if one of these holders has it or is about to. Never rejects. */
