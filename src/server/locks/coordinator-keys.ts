@@ -17,13 +17,12 @@ import type { Value } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { onAbort } from '../../runtime/on-abort.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
-import type { RecentChanges } from '../replica/recent-changes.ts';
 import type { Watches } from '../watch/watches.ts';
 
 /** The parts of the engine that the lock protocol uses. */
 export interface KeyComponents {
   readonly clock: Clock;
-  readonly changes: Pick<RecentChanges, 'subscribe'>;
+  readonly changes: { subscribe(key: Uint8Array, listener: () => void): () => void };
   readonly coordinator: Pick<Coordinator, 'get' | 'guess' | 'writeIf'>;
   readonly watches: Pick<Watches, 'watch'>;
 }
