@@ -20,7 +20,7 @@ let usersFile: string;
 before(async () => {
   cluster = await SecureCluster.start(({ folder }) => {
     usersFile = join(folder.path, 'users.txt');
-    const names = ['ada', ...cases.map(({ user }) => user)];
+    const names = ['ada', 'late', ...cases.map(({ user }) => user)];
     writeFileSync(usersFile, names.map((name) => `user ${name} admin`).join('\n'));
     return { usersFile, auditedPrefixes: ['config:'] };
   });
@@ -30,9 +30,24 @@ after(() => cluster.stop());
 const revoke = (file: string) => runLine([userCommand], `user revoke ${file} --users ${usersFile}`);
 const ada = () => ({ certificate: cluster.certificate('users/ada') });
 
-describe('a client whose certificate file was replaced', { concurrency: true }, () => {
+describe('a client whose certificate lapses', { concurrency: true }, () => {
+  it('ends its watches with UNAUTHENTICATED if the file is not replaced', async (context) => {
+    const nowMs = Date.now();
+    const certificate = cluster.issue('user', 'late', {
+      fromMs: nowMs - hourMs,
+      untilMs: nowMs + hourMs,
+    });
+    const target = `quorate://127.0.0.1:${cluster.nodes[0]?.port}`;
+    const client = await QuorateClient.connect(target, { certificate, timeoutMs: 10_000 });
+    context.after(() => client.close());
+    const events = client.watch({ prefix: 'late/' })[Symbol.asyncIterator]();
+    await events.next();
+    await revoke(certificate);
+    await assert.rejects(events.next(), { code: 'UNAUTHENTICATED', message: /revoked/ });
+  });
+
   for (const { cause, pipelining, user } of cases) {
-    it(`fails no call at the ${cause} of the old one, with pipelining ${pipelining}`, async (context) => {
+    it(`fails no call at the ${cause} if the file is replaced, with pipelining ${pipelining}`, async (context) => {
       const nowMs = Date.now();
       const untilMs = nowMs + (cause === 'expiry' ? 6_000 : hourMs);
       const certificate = cluster.issue('user', user, { fromMs: nowMs - hourMs, untilMs });

@@ -27,7 +27,7 @@ export interface StreamingCall<Response, Item> extends TracedCall {
 export interface StreamingCallComponents {
   readonly clock: Clock;
   readonly random: Random;
-  readonly links: Pick<ClusterLinks, 'any' | 'problem' | 'stalled'>;
+  readonly links: Pick<ClusterLinks, 'any' | 'connectError' | 'stalled'>;
 }
 
 /**
@@ -40,6 +40,8 @@ const busyMsMax = 250;
  * longer, because the clients of a failed node all arrive at the others at once.
  */
 const refusedMsMax = { new: 1_000, running: 30_000 };
+/** How long a call waits for a renewed certificate file while the nodes reject new connections. */
+const rejectedMsMax = 5_000;
 
 /**
  * Runs a streaming call, failing over to another node whenever the current one fails.
@@ -154,8 +156,9 @@ class RetryState {
   throwIfFinal(link: NodeLink | undefined, error: QuorateError): void {
     const nowMs = this.#context.clock.monotonicMs();
     this.#sinceMs ??= nowMs;
+    const mayBeRenewed = link === undefined && nowMs - this.#sinceMs < rejectedMsMax;
     // Closing a connection fails its streams with CANCELLED.
-    const isRetryable = error.retryable || error.code === 'CANCELLED';
+    const isRetryable = error.retryable || error.code === 'CANCELLED' || mayBeRenewed;
     if (!isRetryable || nowMs - this.#sinceMs >= this.#retryForMs) throw error;
     const isEndless = this.#retryForMs === Number.POSITIVE_INFINITY;
     if (!isEndless || error.code !== 'OVERLOADED' || link === undefined) return;
@@ -173,7 +176,7 @@ class RetryState {
   }
 }
 
-function streamsOf(link: NodeLink | undefined, { problem }: { readonly problem: string }): Streams {
+function streamsOf(link: NodeLink | undefined, links: Pick<ClusterLinks, 'connectError'>): Streams {
   if (link !== undefined) return link.streams;
-  throw new QuorateError('NO_COORDINATOR', { mayHaveApplied: false, reason: problem });
+  throw links.connectError;
 }
