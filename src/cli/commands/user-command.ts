@@ -66,7 +66,7 @@ export const userCommand = defineCommand({
       if (!revocations.includes(revoked))
         replaceFile(path, withRevocation(text, revoked), fileMode);
       session.say(
-        `quorate: revoked this and all earlier certificates of ${revoked.name.kind} ${revoked.name.name}; copy ${path} to every node. For a replacement, delete ${name} and run quorate certificates`,
+        `quorate: revoked this and all earlier certificates of ${revoked.name.kind} ${revoked.name.name}; copy ${path} to every node, and delete ${name} so that it is not renewed`,
       );
       return exitCodes.ok;
     }
