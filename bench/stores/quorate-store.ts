@@ -11,7 +11,8 @@ import {
 } from '../../generated/quorate/v1/lock.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
-import { drawId, type Random } from '../../src/runtime/random.ts';
+import { drawId } from '../../src/runtime/random.ts';
+import { durationToMs, durationToWire } from '../../src/wire/version-proto.ts';
 import { startCluster } from '../cluster.ts';
 import type { RunScope } from '../run-scope.ts';
 import { value } from '../workloads/workload.ts';
@@ -19,6 +20,8 @@ import { type Call, connectNodes } from './connect-nodes.ts';
 import { type Locker, nodeIndexes, type Store, type StoreOptions, ttlSeconds } from './store.ts';
 
 const keySearchesMax = 1_000;
+/** As in the Go and Python examples. */
+const firstTtl = durationToWire(5_000);
 
 /** Starts three nodes on disk, and calls them at the default consistency level. */
 export async function startQuorateStore(
@@ -62,17 +65,23 @@ export async function startQuorateStore(
     compareAndSet: (node, key, version) =>
       put(node, key, { condition: { $case: 'ifVersion', value: version } }),
     increment: (node, key) => call(node, keyValue.increment, IncrementRequest.create(textKey(key))),
-    locker: async (name) => createLocker(call, scope.random, name),
+    locker: async (name) => createLocker(call, scope, name),
   };
 }
 
-function createLocker(call: Call, random: Random, name: string): Locker {
+function createLocker(call: Call, { clock, random }: RunScope, name: string): Locker {
   let waiterId = drawId(random);
   let grant: AcquireResponse | undefined;
+  let validUntilMs = 0;
   return {
     async acquire(node) {
-      grant ??= await call(node, locks.acquire, AcquireRequest.create({ name, waiterId }));
-      if (grant.validFor !== undefined) return;
+      if (grant === undefined) {
+        const sentMs = clock.monotonicMs();
+        const request = AcquireRequest.create({ name, waiterId, firstTtl });
+        grant = await call(node, locks.acquire, request);
+        validUntilMs = sentMs + (durationToMs(grant.validFor) ?? 0);
+      }
+      if (clock.monotonicMs() < validUntilMs) return;
       if ((await call(node, locks.renew, { lease: grant.lease })).held) return;
       grant = undefined;
       throw new QuorateError('INTERNAL', {}, `the lease on ${name} expired before its renewal`);

@@ -15,6 +15,8 @@ from quorate.v1.lock_pb2_grpc import LockServiceStub
 
 # Short, so that a renewal that reaches a frozen node leaves time to try another.
 CALL_TIMEOUT = 1.0
+# A grant that is lost with its node blocks the lock this long.
+FIRST_TTL = timedelta(seconds=5)
 # A waiter keeps its place in the queue for a second.
 BACKOFF_MAX = 0.8
 RELEASE_TRIES = 5
@@ -85,14 +87,16 @@ def lock(locks: LockServiceStub, name: str, ttl: float = 30) -> Iterator[Lease]:
 
 def _acquire(locks: LockServiceStub, name: str, ttl: float) -> Lease:
     # Retries send the same waiter_id, which keeps their place in the queue.
-    request = pb.AcquireRequest(name=name, ttl=timedelta(seconds=ttl), waiter_id=uuid.uuid4().hex)
+    request = pb.AcquireRequest(
+        name=name, ttl=timedelta(seconds=ttl), first_ttl=FIRST_TTL, waiter_id=uuid.uuid4().hex
+    )
     backoff = 0.1
     while True:
         sent = time.monotonic()
         try:
             lease = Lease(locks, next(locks.Acquire(request)), sent)
-            # After a wait, the grant has no valid_for, and only a renewal shows that it still holds.
-            if lease._remaining() > 0 or lease._renew(time.monotonic() + ttl):
+            # After a long wait, too little of valid_for may be left to retry the first renewal.
+            if lease._remaining() > 2 * CALL_TIMEOUT or lease._renew(time.monotonic() + ttl):
                 return lease
         except grpc.RpcError as error:
             if error.code() not in TRANSIENT:

@@ -38,6 +38,7 @@ export const rarePaths = [
   'lease: peer ends a late timer',
   'lease: timer survives a restart',
   'lock: handed to the next waiter',
+  'lock: grant counts its wait',
   'lock: waiter is forwarded',
   'lock: forwarded call falls back',
   'lock: slow peer is avoided',

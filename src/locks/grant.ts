@@ -28,9 +28,13 @@ export const leaderTtlMsDefault = 10_000;
 /** Maximum skew between the clocks of the nodes that enforce expiry. */
 const clockSkewMsMax = 500;
 
-/** How long a lease is valid after its write is sent, with margins for clock drift and skew. */
-export function validityMsOf(ttlMs: number): number {
-  return ttlMs * 0.9 - clockSkewMsMax;
+/**
+ * How long a lease is valid, with margins for clock drift and skew.
+ *
+ * @param waitedMs how long before the lease's write the count starts.
+ */
+export function validityMsOf(ttlMs: number, waitedMs = 0): number {
+  return (waitedMs + ttlMs) * 0.9 - clockSkewMsMax;
 }
 
 /** Whether a lease that was written at `since` has expired by either clock. */

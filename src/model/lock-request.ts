@@ -7,6 +7,8 @@ export interface AcquireQuery {
   /** Whether waiters queue. */
   readonly isFair: boolean;
   readonly ttlMs: number;
+  /** The TTL until the first renewal, if the caller has chosen one. At most `ttlMs`. */
+  readonly firstTtlMs?: number | undefined;
   readonly label: string | undefined;
   readonly waiterId: string | undefined;
   readonly mayWait: boolean;

@@ -35,13 +35,14 @@ export function decodeAcquire(bytes: Buffer): AcquireQuery {
     throw QuorateError.invalid('name', 'name is empty');
   const key = encodeText(`${isFair ? 'lock' : 'lead'}:${name}`);
   if (!isLeaseKey(key)) throw QuorateError.invalid('name', `name ends with ${waitersSuffix}`);
-  const ttlMs = durationToMs(request.ttl) ?? (isFair ? lockTtlMsDefault : leaderTtlMsDefault);
-  if (!isLeaseTtl(ttlMs))
-    throw QuorateError.invalid('ttl', `ttl is ${ttlMs} ms: expected 2 s to 1 hour`, 'INVALID_TTL');
+  const ttlMs =
+    optionalTtlMs('ttl', request.ttl) ?? (isFair ? lockTtlMsDefault : leaderTtlMsDefault);
+  const firstTtlMs = optionalTtlMs('first_ttl', request.firstTtl);
   return {
     key,
     isFair,
-    ttlMs: Math.ceil(ttlMs),
+    ttlMs,
+    firstTtlMs: firstTtlMs && Math.min(firstTtlMs, ttlMs),
     label: optionalText('label', request.label, labelBytesMax),
     waiterId: optionalText('waiter_id', request.waiterId, waiterIdBytesMax),
     mayWait: !request.noWait,
@@ -70,6 +71,13 @@ export function decodeLeaseRequest(bytes: Buffer): LeaseHandle {
 export function encodeRenewed({ validForMs }: Validity): Buffer {
   const response = { held: validForMs !== undefined, validFor: durationToWire(validForMs) };
   return asBuffer(RenewResponse.encode(response).finish());
+}
+
+function optionalTtlMs(field: string, ttl: AcquireRequest['ttl']): number | undefined {
+  const ms = durationToMs(ttl);
+  if (ms === undefined) return undefined;
+  if (isLeaseTtl(ms)) return Math.ceil(ms);
+  throw QuorateError.invalid(field, `${field} is ${ms} ms: expected 2 s to 1 hour`, 'INVALID_TTL');
 }
 
 function optionalText(field: string, text: string, bytesMax: number): string | undefined {

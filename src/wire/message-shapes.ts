@@ -37,6 +37,6 @@ export const requestShapes = {
   increment: { nested: { 6: flatShape } },
   expire: { nested: { 4: flatShape } },
   list: { nested: { 3: flatShape }, oneof: delimited(1, 2, 3) },
-  acquire: { nested: { 3: flatShape } },
+  acquire: { nested: { 3: flatShape, 7: flatShape } },
   importEntries: { nested: { 1: entry }, repeated: 1 },
 } as const satisfies Record<string, MessageShape>;

@@ -127,6 +127,8 @@ describe('LockService', () => {
       [{ ttl: '1.999s' }, 'ttl'],
       [{ ttl: '3601s' }, 'ttl'],
       [{ ttl: '-5s' }, 'ttl'],
+      [{ firstTtl: '1.999s' }, 'first_ttl'],
+      [{ firstTtl: '0s' }, 'first_ttl'],
       [{ label: 'x'.repeat(257) }, 'label'],
       [{ waiter_id: 'x'.repeat(65) }, 'waiter_id'],
     ] as const) {

@@ -6,6 +6,7 @@ const incrementBatch = 'src/server/coordinator/cas/increment-batch.js';
 const counting: Partial<Profile> = { counters: 2, conditional: 0.8, olderReleases: [] };
 const sharedCounters = 'test/scenarios/shared-counters.test.js';
 const sharedLocks = 'test/scenarios/shared-locks.test.js';
+const firstTtl = 'test/scenarios/lock-first-ttl.test.js';
 const lockPauses = 'test/scenarios/lock-pauses.test.js';
 const leaseTable = 'test/server/replica/advisory-lease-table.test.js';
 const locking: Partial<Profile> = { lockers: 3, clients: 2, durationMs: 6_000 };
@@ -127,6 +128,28 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: ['test/scenarios/lock-service.test.js', 'excludes others for as long as'],
+  },
+  {
+    name: 'states the full validity of a lease that has a first TTL',
+    edits: [
+      {
+        file: 'src/server/locks/local-locks.js',
+        find: 'validityMsOf(firstTtlMs,',
+        replace: 'validityMsOf(options.ttlMs,',
+      },
+    ],
+    test: [firstTtl, 'excludes others'],
+  },
+  {
+    name: 'counts the write of a lease as part of its wait',
+    edits: [
+      {
+        file: 'src/server/locks/local-locks.js',
+        find: 'grant.since.monotonicMs - startMs',
+        replace: 'clock.monotonicMs() - startMs',
+      },
+    ],
+    test: [firstTtl, 'slow write'],
   },
   {
     name: 'keeps a ballot that it passes to the next coordinator',

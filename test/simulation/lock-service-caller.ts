@@ -32,9 +32,12 @@ export class LockServiceCaller {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #moveShare: number;
+  readonly #hasFirstTtl: boolean;
   #node: string;
 
-  constructor(cluster: SimulatedCluster, random: SeededRandom) {
+  /** @param hasFirstTtl whether `ttlMs` is the `first_ttl` of a longer lease. */
+  constructor(cluster: SimulatedCluster, random: SeededRandom, hasFirstTtl = false) {
+    this.#hasFirstTtl = hasFirstTtl;
     this.#cluster = cluster;
     this.#random = random;
     this.#node = random.pick(cluster.names);
@@ -60,7 +63,8 @@ export class LockServiceCaller {
       name,
       kind,
       label: 'caller',
-      ttl: durationToWire(ttlMs),
+      ttl: durationToWire(this.#hasFirstTtl ? 2 * ttlMs : ttlMs),
+      firstTtl: this.#hasFirstTtl ? durationToWire(ttlMs) : undefined,
       waiterId: `${this.#random.uint64()}`,
     };
     while (!signal?.aborted) {

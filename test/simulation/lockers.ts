@@ -45,6 +45,7 @@ export class Lockers {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #ttlMs: number;
+  readonly #hasFirstTtl: boolean;
   readonly #problems: string[] = [];
   readonly #holders: Holders = { current: new Set(), lastToken: '' };
   readonly #leaders: Holders = { current: new Set(), lastToken: '' };
@@ -57,6 +58,7 @@ export class Lockers {
     this.#cluster = cluster;
     this.#random = new SeededRandom(seed * 2 + 12);
     this.#ttlMs = ttlMs;
+    this.#hasFirstTtl = seed % 4 === 3;
     const runs = Array.from({ length: clients }, (_, index) => this.#run(index));
     this.#runs = hasIntruder ? [...runs, this.#intrude()] : runs;
   }
@@ -96,7 +98,9 @@ export class Lockers {
   /** Each locker has several concurrent calls, so that it serves some of them as a batch. */
   async #run(index: number): Promise<Locker> {
     const locker =
-      index % 2 === 0 ? await this.#connect() : new LockServiceCaller(this.#cluster, this.#random);
+      index % 2 === 0
+        ? await this.#connect()
+        : new LockServiceCaller(this.#cluster, this.#random, this.#hasFirstTtl);
     const calls = Array.from({ length: index === 1 ? 3 : 1 + this.#random.below(2) });
     await Promise.all([
       ...calls.map((_, call) => this.#contend(locker, `locker ${index}.${call}`)),

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
+import type { AcquireRequest } from '../../generated/quorate/v1/lock.ts';
 import { encodeText } from '../../src/base/bytes.ts';
 import { takeReachedPaths } from '../../src/base/rare-paths.ts';
+import { durationToMs } from '../../src/wire/version-proto.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from './simulated-cluster.ts';
 import { SimulatedConnection } from './simulated-connection.ts';
 
@@ -17,7 +19,8 @@ export async function startSharedLock(options: SimulatedClusterOptions = {}) {
     void connection.connect();
     return connection;
   };
-  const acquire = (node: string) => at(node).acquire({ name: 'a' });
+  const acquire = (node: string, request: Partial<AcquireRequest> = {}) =>
+    at(node).acquire({ name: 'a', ...request });
   /** Acquires without a connection, which could lose the grant after the node has sent it. */
   const waitAt = (node: string, signal: AbortSignal = new AbortController().signal) => {
     const query = { key, isFair: true, mayWait: true, ttlMs: 30_000 };
@@ -37,14 +40,21 @@ export async function startSharedLock(options: SimulatedClusterOptions = {}) {
   };
   const holdWithForwardedWaiter = () => holdWhile(() => acquire(second));
   /** Counts the grants, and checks that they exclude each other. */
-  const rateThrough = async (nodes: readonly string[], callers = 16, durationMs = 1_000) => {
+  const rateThrough = async (
+    nodes: readonly string[],
+    callers = 16,
+    durationMs = 1_000,
+    request: Partial<AcquireRequest> = {},
+  ) => {
     const endMs = time.nowMs + durationMs;
     let [calls, grants, isHeld] = [0, 0, false];
     const next = () => nodes[calls++ % nodes.length] ?? '';
     const loop = async () => {
       while (time.nowMs < endMs) {
-        const { lease, validFor } = await acquire(next());
-        if (validFor === undefined) assert.ok((await at(next()).renew(lease)).held);
+        const sentMs = time.nowMs;
+        const { lease, validFor } = await acquire(next(), request);
+        if (time.nowMs >= sentMs + (durationToMs(validFor) ?? 0))
+          assert.ok((await at(next()).renew(lease)).held);
         assert.ok(!isHeld, 'the lock has two holders');
         isHeld = true;
         await time.sleep(1);

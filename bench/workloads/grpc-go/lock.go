@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -13,6 +14,7 @@ import (
 
 const (
 	lockName         = "bench"
+	firstTTLSeconds  = 5
 	etcdLeaseSeconds = 600
 )
 
@@ -56,11 +58,13 @@ func (j *job) locker(conns []*grpc.ClientConn, caller int) func(int) error {
 type acquirer func(ctx context.Context, next func() *grpc.ClientConn) (handle []byte, err error)
 
 func acquireQuorate(ctx context.Context, next func() *grpc.ClientConn) ([]byte, error) {
+	sent := time.Now()
 	stream, err := next().NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/quorate.v1.LockService/Acquire")
 	if err != nil {
 		return nil, err
 	}
-	if err := stream.SendMsg(appendField(nil, 1, lockName)); err != nil && !errors.Is(err, io.EOF) {
+	request := appendField(appendField(nil, 1, lockName), 7, string(appendNumber(nil, 1, firstTTLSeconds)))
+	if err := stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
 	var response []byte
@@ -68,7 +72,7 @@ func acquireQuorate(ctx context.Context, next func() *grpc.ClientConn) ([]byte, 
 		return nil, err
 	}
 	lease := field(response, 2)
-	if hasValidity := field(response, 4) != nil; hasValidity {
+	if time.Since(sent) < time.Duration(numberField(field(response, 4), 1))*time.Second {
 		return lease, nil
 	}
 	return lease, next().Invoke(ctx, "/quorate.v1.LockService/Renew", appendField(nil, 1, string(lease)), &response)

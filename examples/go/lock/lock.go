@@ -18,6 +18,8 @@ const (
 	// Short, so that a renewal that reaches a frozen node leaves time to try another.
 	callTimeout = time.Second
 	retryDelay  = 100 * time.Millisecond
+	// A grant that is lost with its node blocks the lock this long.
+	firstTTL = 5 * time.Second
 	// A waiter keeps its place in the queue for a second.
 	backoffMax   = 800 * time.Millisecond
 	releaseTries = 5
@@ -72,7 +74,9 @@ type lease struct {
 
 func acquire(ctx context.Context, locks kv.LockServiceClient, name string, ttl time.Duration) (*lease, error) {
 	// Retries send the same WaiterId, which keeps their place in the queue.
-	request := &kv.AcquireRequest{Name: name, Ttl: durationpb.New(ttl), WaiterId: rand.Text()}
+	request := &kv.AcquireRequest{
+		Name: name, Ttl: durationpb.New(ttl), FirstTtl: durationpb.New(firstTTL), WaiterId: rand.Text(),
+	}
 	// Without backoff, the retries of many refused waiters would delay the holder's calls.
 	for backoff := retryDelay; ; backoff = min(2*backoff, backoffMax) {
 		sent := time.Now()
@@ -80,8 +84,8 @@ func acquire(ctx context.Context, locks kv.LockServiceClient, name string, ttl t
 		if err == nil {
 			held := &lease{locks: locks, id: grant.Lease, token: grant.Token}
 			held.extend(sent, grant.ValidFor)
-			// After a wait, the grant has no ValidFor, and only a renewal shows that it still holds.
-			if held.remaining() > 0 || held.renew(ctx, ttl) {
+			// After a long wait, too little of ValidFor may be left to retry the first renewal.
+			if held.remaining() > 2*callTimeout || held.renew(ctx, ttl) {
 				return held, nil
 			}
 			held.release(ctx)

@@ -78,6 +78,12 @@ export interface AcquireRequest {
    * waiters first, which takes up to 2.5 s if they have died.
    */
   noWait: boolean;
+  /**
+   * The TTL of the lease until its first renewal: at least 2 s, and capped at `ttl`. 5 s suits most
+   * callers that renew while they work. It limits how long a lost grant blocks the lock, and saves the
+   * renewal after a wait, because `valid_for` then includes the wait. 0.3.0 ignores this field.
+   */
+  firstTtl?: Duration | undefined;
 }
 
 /** A granted lease. */
@@ -95,10 +101,9 @@ export interface AcquireResponse {
    */
   token: string;
   /**
-   * How long the caller may work, counted from when it sent this request. Unset if the call
-   * took more than half a second, because the lease may expire before the caller reads this
-   * response: then call Renew at once, and before starting to work. Until that renewal, the lease
-   * may last only 5 s.
+   * How long the caller may work, counted from when it sent this request. If it is unset or has
+   * nearly passed, call Renew at once, before starting to work. Without `first_ttl`, it is unset if the
+   * call took more than half a second, and the lease may then last only 5 s until that renewal.
    */
   validFor: Duration | undefined;
 }
@@ -178,7 +183,7 @@ export const Lease: MessageFns<Lease> = {
 };
 
 function createBaseAcquireRequest(): AcquireRequest {
-  return { name: "", kind: 0, ttl: undefined, label: "", waiterId: "", noWait: false };
+  return { name: "", kind: 0, ttl: undefined, label: "", waiterId: "", noWait: false, firstTtl: undefined };
 }
 
 export const AcquireRequest: MessageFns<AcquireRequest> = {
@@ -200,6 +205,9 @@ export const AcquireRequest: MessageFns<AcquireRequest> = {
     }
     if (message.noWait !== false) {
       writer.uint32(48).bool(message.noWait);
+    }
+    if (message.firstTtl !== undefined) {
+      Duration.encode(message.firstTtl, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -265,6 +273,14 @@ export const AcquireRequest: MessageFns<AcquireRequest> = {
             message.noWait = reader.bool();
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.firstTtl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -288,6 +304,9 @@ export const AcquireRequest: MessageFns<AcquireRequest> = {
     message.label = object.label ?? "";
     message.waiterId = object.waiterId ?? "";
     message.noWait = object.noWait ?? false;
+    message.firstTtl = (object.firstTtl !== undefined && object.firstTtl !== null)
+      ? Duration.fromPartial(object.firstTtl)
+      : undefined;
     return message;
   },
 };
@@ -636,10 +655,10 @@ export const LockServiceService = {
    * arrival order. Retry with backoff after UNAVAILABLE or RESOURCE_EXHAUSTED. Waiters do not
    * count against a node's limit on the streams of a connection.
    *
-   * A lease that is granted but not received blocks the lock: for at most 5 s if the call had waited
-   * for over half a second, otherwise for its TTL. To limit the wait, prefer a deadline to a
-   * cancellation: the node stops waiting up to 100 ms ahead of a deadline, whereas a cancellation
-   * can cross the grant. There is no default deadline.
+   * A lease that is granted but not received blocks the lock for `first_ttl`. Without that field, it
+   * blocks the lock for at most 5 s if the call had waited for over half a second, otherwise for its
+   * TTL. To limit the wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms
+   * ahead of a deadline, whereas a cancellation can cross the grant. There is no default deadline.
    */
   acquire: {
     path: "/quorate.v1.LockService/Acquire" as const,
@@ -678,10 +697,10 @@ export interface LockServiceServer extends UntypedServiceImplementation {
    * arrival order. Retry with backoff after UNAVAILABLE or RESOURCE_EXHAUSTED. Waiters do not
    * count against a node's limit on the streams of a connection.
    *
-   * A lease that is granted but not received blocks the lock: for at most 5 s if the call had waited
-   * for over half a second, otherwise for its TTL. To limit the wait, prefer a deadline to a
-   * cancellation: the node stops waiting up to 100 ms ahead of a deadline, whereas a cancellation
-   * can cross the grant. There is no default deadline.
+   * A lease that is granted but not received blocks the lock for `first_ttl`. Without that field, it
+   * blocks the lock for at most 5 s if the call had waited for over half a second, otherwise for its
+   * TTL. To limit the wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms
+   * ahead of a deadline, whereas a cancellation can cross the grant. There is no default deadline.
    */
   acquire: handleServerStreamingCall<AcquireRequest, AcquireResponse>;
   /** Extends a lease by its TTL. Call it after about a third of `valid_for`. */
@@ -696,10 +715,10 @@ export interface LockServiceClient extends Client {
    * arrival order. Retry with backoff after UNAVAILABLE or RESOURCE_EXHAUSTED. Waiters do not
    * count against a node's limit on the streams of a connection.
    *
-   * A lease that is granted but not received blocks the lock: for at most 5 s if the call had waited
-   * for over half a second, otherwise for its TTL. To limit the wait, prefer a deadline to a
-   * cancellation: the node stops waiting up to 100 ms ahead of a deadline, whereas a cancellation
-   * can cross the grant. There is no default deadline.
+   * A lease that is granted but not received blocks the lock for `first_ttl`. Without that field, it
+   * blocks the lock for at most 5 s if the call had waited for over half a second, otherwise for its
+   * TTL. To limit the wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms
+   * ahead of a deadline, whereas a cancellation can cross the grant. There is no default deadline.
    */
   acquire(request: AcquireRequest, options?: Partial<CallOptions>): ClientReadableStream<AcquireResponse>;
   acquire(

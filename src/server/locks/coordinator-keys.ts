@@ -32,8 +32,8 @@ const quorum = { level: 'QUORUM', timeoutMs: timeoutMsDefault, isExplained: fals
 /** Gives the lock protocol on a node the same view of keys as it has in a client. */
 export class CoordinatorKeys implements ConditionalKeys {
   readonly #components: KeyComponents;
-  /** The requests in flight, oldest first. */
-  readonly #pending = new Set<{ readonly key: string; readonly startMs: number }>();
+  /** The requests in flight for each key, oldest first. */
+  readonly #pending = new Map<string, Set<{ readonly startMs: number }>>();
 
   constructor(components: KeyComponents) {
     this.#components = components;
@@ -56,11 +56,10 @@ export class CoordinatorKeys implements ConditionalKeys {
   /** Whether a request for a lock or its queue has been in flight for longer than `limitMs`. */
   isStalled(lock: string, limitMs: number): boolean {
     const overdueMs = this.#components.clock.monotonicMs() - limitMs;
-    for (const { key, startMs } of this.#pending) {
-      if (startMs >= overdueMs) return false;
-      if (key === lock || key === lock + waitersSuffix) return true;
-    }
-    return false;
+    return [lock, lock + waitersSuffix].some((key) => {
+      const [oldest] = this.#pending.get(key) ?? [];
+      return oldest !== undefined && oldest.startMs < overdueMs;
+    });
   }
 
   put(
@@ -105,9 +104,12 @@ export class CoordinatorKeys implements ConditionalKeys {
   }
 
   #track<T>(key: string, request: Promise<T>): Promise<T> {
-    const entry = { key, startMs: this.#components.clock.monotonicMs() };
-    this.#pending.add(entry);
-    return request.finally(() => this.#pending.delete(entry));
+    const entry = { startMs: this.#components.clock.monotonicMs() };
+    const entries = this.#pending.get(key) ?? new Set();
+    this.#pending.set(key, entries.add(entry));
+    return request.finally(() => {
+      if (entries.delete(entry) && entries.size === 0) this.#pending.delete(key);
+    });
   }
 
   async #writeIf(

@@ -1,4 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import { acquire } from '../../locks/acquire.ts';
 import type { RecipeContext, StoredEntry } from '../../locks/context.ts';
 import {
@@ -33,8 +34,8 @@ interface Call extends Pick<WaitOptions, 'onAttempt'> {
 /** How long a node without a quorum keeps a waiter, which could be served by another node. */
 const unavailableMsMax = 2_000;
 /**
- * The longest wait after which a grant states its validity. A caller can be paused at any time during
- * a wait, so after a longer one it must prove with a renewal that the lease has not expired unread.
+ * The longest wait after which a grant states its validity, unless the caller has chosen a first TTL.
+ * Such a caller may assume that a stated validity covers the full TTL, so later grants need a renewal.
  */
 export const promptMsMax = 500;
 /**
@@ -68,13 +69,15 @@ export class LocalLocks {
    * @throws QuorateError CANCELLED, NODE_NOT_READY, OVERLOADED, or the coordinator's error.
    */
   async acquire(
-    { key: keyBytes, mayWait, ...options }: AcquireQuery,
+    { key: keyBytes, mayWait, firstTtlMs, ...options }: AcquireQuery,
     { signal, startMs, onHeld, onAttempt, retryForMs = unavailableMsMax }: Call,
   ): Promise<Acquired> {
     const { clock, openWork, process: node } = this.#context;
     const key = textOf(keyBytes);
     // Never turns true again, so a lease with a short first term never states a validity.
     const isPrompt = () => clock.monotonicMs() - startMs <= promptMsMax;
+    const firstTermMs = () =>
+      isPrompt() ? options.ttlMs : Math.min(options.ttlMs, firstTermMsMax);
     const slot = this.quota.admit(key);
     const wait = () => {
       onHeld?.();
@@ -86,9 +89,14 @@ export class LocalLocks {
         onAttempt,
         retryForMs,
         onHeld: mayWait ? wait : () => busy,
-        firstTermMs: () => (isPrompt() ? options.ttlMs : Math.min(options.ttlMs, firstTermMsMax)),
         ...options,
+        ...(firstTtlMs === undefined ? { firstTermMs } : { ttlMs: firstTtlMs }),
       });
+      if (firstTtlMs !== undefined) {
+        reached('lock: grant counts its wait');
+        // The caller sent its request before `startMs`, so its count ends even earlier.
+        return { grant, validForMs: validityMsOf(firstTtlMs, grant.since.monotonicMs - startMs) };
+      }
       return { grant, validForMs: isPrompt() ? validityMsOf(options.ttlMs) : undefined };
     } catch (error: unknown) {
       if (error === busy) return { grant: undefined, validForMs: undefined };

@@ -68,7 +68,7 @@ export class LockForwarder {
   acquire(node: string, query: AcquireQuery, signal: AbortSignal): Promise<LockReply | undefined> {
     reached('lock: waiter is forwarded');
     const { clock, openWork, process: sender, random } = this.#context;
-    const { key, ttlMs, label, waiterId } = query;
+    const { key, ttlMs, firstTtlMs, label, waiterId } = query;
     const round = random.uint64();
     const ending = new AbortController();
     if (signal.aborted || openWork.signal.aborted) return Promise.resolve(undefined);
@@ -82,7 +82,7 @@ export class LockForwarder {
         void askReplica(this.#components, node, { operation: 'cancel-acquire', round }, 'urgent');
         resolve(undefined);
       });
-      const call = { sender, round, key, ttlMs, label, waiterId };
+      const call = { sender, round, key, ttlMs, firstTtlMs, label, waiterId };
       const timeoutMs = forwardedWaitMsMax + replyMsMax;
       const revokeGrant = (reply: ReplicaReply) =>
         this.#revoke(key, reply.outcome === 'lock' && reply.grant ? [reply.grant.holder] : []);

@@ -61,10 +61,11 @@ export class Locks {
     onWait?.();
     // The ID lets the waiter keep its place if it returns to this node.
     const named = { ...query, waiterId: query.waiterId ?? random.uint64().toString(36) };
-    const { grant, isHeld } = (await this.#forwarder.acquire(node, named, signal)) ?? {};
+    const { grant } = (await this.#forwarder.acquire(node, named, signal)) ?? {};
     if (grant === undefined) return this.#local.acquire(named, { signal, startMs, onHeld });
-    const isPrompt = isHeld && clock.monotonicMs() - startMs <= promptMsMax;
-    return { grant, validForMs: isPrompt ? validityMsOf(query.ttlMs) : undefined };
+    const { validForMs, ...holding } = grant;
+    const isStated = query.firstTtlMs !== undefined || clock.monotonicMs() - startMs <= promptMsMax;
+    return { grant: holding, validForMs: isStated ? validForMs : undefined };
   }
 
   /** Extends a lease unless it has ended. @throws QuorateError */

@@ -106,11 +106,11 @@ export class PeerLockCalls {
   }
 
   async #grant(request: AcquireRequest, wait: AbortController): Promise<ReplicaReply> {
-    const { key, ttlMs, label, waiterId } = request;
+    const { key, ttlMs, firstTtlMs, label, waiterId } = request;
     const { signal } = wait;
     const offers = new Map<string, Promise<void>>();
     const { grant, validForMs } = await this.#local.acquire(
-      { key, ttlMs, label, waiterId, isFair: true, mayWait: true },
+      { key, ttlMs, firstTtlMs, label, waiterId, isFair: true, mayWait: true },
       {
         signal,
         retryForMs: 0,
@@ -120,7 +120,7 @@ export class PeerLockCalls {
     );
     if (grant === undefined) return declined;
     await offers.get(grant.holder);
-    if (!signal.aborted) return { outcome: 'lock', isHeld: validForMs !== undefined, grant };
+    if (!signal.aborted) return { outcome: 'lock', isHeld: false, grant: { ...grant, validForMs } };
     const release = () => this.#local.asHolder({ operation: 'release-lock', key, ttlMs, ...grant });
     await release().catch(() => cleanUp(this.#context, ttlMs, release));
     return declined;

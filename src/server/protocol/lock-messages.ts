@@ -1,4 +1,4 @@
-import type { AcquireQuery, LeaseHandle } from '../../model/lock-request.ts';
+import type { AcquireQuery, LeaseHandle, Validity } from '../../model/lock-request.ts';
 
 /**
  * After this long, a forwarded waiter returns to its own node. Forwarding gains nothing for so slow a
@@ -24,7 +24,7 @@ export type LockRequest =
       readonly sender: string;
       /** A random ID of this call. */
       readonly round: bigint;
-    } & Pick<AcquireQuery, 'key' | 'ttlMs' | 'label' | 'waiterId'>)
+    } & Pick<AcquireQuery, 'key' | 'ttlMs' | 'firstTtlMs' | 'label' | 'waiterId'>)
   | {
       /** Ends the wait of an `acquire-lock` request. */
       readonly operation: 'cancel-acquire';
@@ -41,9 +41,9 @@ export type LockRequest =
 /** The reply to a {@link LockRequest}, unless it is refused. */
 export interface LockReply {
   readonly outcome: 'lock';
-  /** Whether a renewal or a release found the lease, or whether a grant has the full TTL. */
+  /** Whether a renewal or a release found the lease. */
   readonly isHeld: boolean;
-  readonly grant?: Pick<LeaseHandle, 'holder' | 'version'> | undefined;
+  readonly grant?: (Pick<LeaseHandle, 'holder' | 'version'> & Validity) | undefined;
 }
 
 const operations: ReadonlySet<string> = new Set<LockRequest['operation']>([

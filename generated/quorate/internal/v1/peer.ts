@@ -599,12 +599,14 @@ export namespace PeerRequest_Operation {
 
 /** The result of a LockService call. */
 export interface LockResult {
-  /** Whether a renewal or a release found the lease, or whether a grant has the full TTL. */
+  /** Whether a renewal or a release found the lease. */
   isHeld: boolean;
   /** The holder ID of a granted lease. */
   holder: string;
   /** The version that created it. */
   token: string;
+  /** How long it is valid, from the arrival of the request; unset if it must be renewed first. */
+  validForMs?: number | undefined;
 }
 
 /** The arguments of a LockService call, as in lock.proto. */
@@ -623,6 +625,8 @@ export interface LockCall {
   holder: string;
   /** The version that created the lease. */
   token: string;
+  /** The TTL of a new lease until its first renewal, in milliseconds. */
+  firstTtlMs?: number | undefined;
 }
 
 /** Part of an import. Sent only to nodes with the `import-batches` capability. */
@@ -3381,7 +3385,7 @@ export const PeerRequest: MessageFns<PeerRequest> = {
 };
 
 function createBaseLockResult(): LockResult {
-  return { isHeld: false, holder: "", token: "" };
+  return { isHeld: false, holder: "", token: "", validForMs: undefined };
 }
 
 export const LockResult: MessageFns<LockResult> = {
@@ -3394,6 +3398,9 @@ export const LockResult: MessageFns<LockResult> = {
     }
     if (message.token !== "") {
       writer.uint32(26).string(message.token);
+    }
+    if (message.validForMs !== undefined) {
+      writer.uint32(33).double(message.validForMs);
     }
     return writer;
   },
@@ -3435,6 +3442,14 @@ export const LockResult: MessageFns<LockResult> = {
             message.token = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.validForMs = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3455,12 +3470,13 @@ export const LockResult: MessageFns<LockResult> = {
     message.isHeld = object.isHeld ?? false;
     message.holder = object.holder ?? "";
     message.token = object.token ?? "";
+    message.validForMs = object.validForMs ?? undefined;
     return message;
   },
 };
 
 function createBaseLockCall(): LockCall {
-  return { ttlMs: 0, label: undefined, waiterId: undefined, holder: "", token: "" };
+  return { ttlMs: 0, label: undefined, waiterId: undefined, holder: "", token: "", firstTtlMs: undefined };
 }
 
 export const LockCall: MessageFns<LockCall> = {
@@ -3479,6 +3495,9 @@ export const LockCall: MessageFns<LockCall> = {
     }
     if (message.token !== "") {
       writer.uint32(42).string(message.token);
+    }
+    if (message.firstTtlMs !== undefined) {
+      writer.uint32(48).uint32(message.firstTtlMs);
     }
     return writer;
   },
@@ -3536,6 +3555,14 @@ export const LockCall: MessageFns<LockCall> = {
             message.token = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.firstTtlMs = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3558,6 +3585,7 @@ export const LockCall: MessageFns<LockCall> = {
     message.waiterId = object.waiterId ?? undefined;
     message.holder = object.holder ?? "";
     message.token = object.token ?? "";
+    message.firstTtlMs = object.firstTtlMs ?? undefined;
     return message;
   },
 };

@@ -26,24 +26,24 @@ export function lockRequestOf(
   { key, round, sender = '', lock }: PeerRequest,
 ): LockRequest {
   check(lock !== undefined, 'a lock call without arguments');
-  const { ttlMs, label, waiterId, holder, token: version } = lock;
+  const { ttlMs, firstTtlMs, label, waiterId, holder, token: version } = lock;
   if (operation === 'cancel-acquire') return { operation, round };
   if (operation === 'offer-lock') return { operation, round, holder };
-  check(ttlMs > 0, 'a lock call without a TTL');
+  check(ttlMs > 0 && firstTtlMs !== 0, 'a lock call without a TTL');
   if (operation === 'acquire-lock')
-    return { operation, sender, round, key: validKey(key), ttlMs, label, waiterId };
+    return { operation, sender, round, key: validKey(key), ttlMs, firstTtlMs, label, waiterId };
   check(parseVersion(version) !== undefined, 'a lease with an invalid token');
   return { operation, key: validKey(key), holder, version, ttlMs };
 }
 
 export function writeLockResult(writer: BinaryWriter, { isHeld, grant }: LockReply): void {
-  const { holder = '', version: token = '' } = grant ?? {};
-  LockResult.encode({ isHeld, holder, token }, writer.fork()).join();
+  const { holder = '', version: token = '', validForMs } = grant ?? {};
+  LockResult.encode({ isHeld, holder, token, validForMs }, writer.fork()).join();
 }
 
 export function readLockResult(reader: PeerReader): LockReply {
-  const { isHeld, holder, token: version } = LockResult.decode(reader, reader.uint32());
+  const { isHeld, holder, token: version, validForMs } = LockResult.decode(reader, reader.uint32());
   if (holder === '') return { outcome: 'lock', isHeld };
   check(parseVersion(version) !== undefined, 'a grant with an invalid token');
-  return { outcome: 'lock', isHeld, grant: { holder, version } };
+  return { outcome: 'lock', isHeld, grant: { holder, version, validForMs } };
 }

@@ -236,6 +236,7 @@ function wireLockCall(request: ReplicaRequest) {
   if (!isLockRequest(request)) return undefined;
   return {
     ttlMs: 'ttlMs' in request ? request.ttlMs : 0,
+    firstTtlMs: 'firstTtlMs' in request ? request.firstTtlMs : undefined,
     label: 'label' in request ? request.label : undefined,
     waiterId: 'waiterId' in request ? request.waiterId : undefined,
     holder: 'holder' in request ? request.holder : '',
@@ -249,6 +250,7 @@ function wireLockResult(reply: ReplicaReply) {
     isHeld: reply.isHeld,
     holder: reply.grant?.holder ?? '',
     token: reply.grant?.version ?? '',
+    validForMs: reply.grant?.validForMs,
   };
 }
 
