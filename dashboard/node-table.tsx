@@ -138,9 +138,12 @@ function formatBacklog({ missedWrites, mayLack }: NodeState): string | false {
 function formatDisk({ health }: NodeState): string | false {
   if (health === undefined) return 'unknown';
   const { disk } = health;
-  return (
-    disk !== undefined && `${formatBytes(disk.dataBytes)}, ${formatBytes(disk.freeBytes)} free`
-  );
+  if (disk === undefined) return false;
+  const { dataBytes, freeBytes, reclaimableBytes = 0 } = disk;
+  // Every data file has some free pages.
+  const isNotable = reclaimableBytes >= Math.max(1e6, dataBytes / 10);
+  const reclaimable = isNotable ? ` (${formatBytes(reclaimableBytes)} reclaimable)` : '';
+  return `${formatBytes(dataBytes)}${reclaimable}, ${formatBytes(freeBytes)} free`;
 }
 
 function formatUptime({ health, downForMs }: NodeState): string {

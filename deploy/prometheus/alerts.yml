@@ -91,7 +91,7 @@ groups:
           severity: critical
         annotations:
           summary: "The storage of {{ $labels.instance }} is {{ $labels.problem }}, so the node refuses client requests."
-          action: Check its log and its disk. The node recovers by itself from a stalled or slow disk; if its data directory was replaced, restore the volume and restart it.
+          action: Check its log and its disk. The node recovers by itself from a stalled or slow disk. If its file system is read-only or failing, repair it and restart the node; if its data directory was replaced, restore the volume and restart it.
 
       - alert: QuorateDiskFull
         expr: quorate_disk_full == 1
@@ -99,7 +99,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of {{ $labels.instance }} is full: the node serves reads and deletes but rejects other writes."
-          action: Free disk space or delete keys; writes resume without a restart.
+          action: Free disk space, raise the disk quota or delete keys; writes resume without a restart.
 
       - alert: QuorateTombstoneGcOverdue
         expr: quorate_tombstone_gc_overdue_seconds > 3600
@@ -183,6 +183,25 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | printf \"%.0f\" }} days; clients will then reject the node."
           action: Run `quorate certificates` and install the new file; the node reloads it automatically.
+
+      # Every node reports the warnings of all nodes. The other kinds have alerts of their own.
+      - alert: QuorateStatusWarning
+        expr: max by (job, namespace, kind) (quorate_warning{kind!~"certificate|gc|overload"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster has a warning of kind {{ $labels.kind }}."
+          action: Run `quorate status` against any node, which names the cause and the remedy.
+
+      - alert: QuorateOverloaded
+        expr: rate(quorate_overload_refusals_total{cause!="responses"}[5m]) > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing clients at its limit for {{ $labels.cause }}."
+          action: Run `quorate status` for the remedy. Usually, reduce client concurrency or add nodes.
 
       - alert: QuorateQuorumUnavailable
         expr: |

@@ -13,16 +13,22 @@ export interface NodeHealth {
   readonly gcOverdueMs?: number | undefined;
   /** The cause of overdue GC, and the remedy. */
   readonly gcProblem?: string | undefined;
+  /** The p99 of recent disk commits; `undefined` unless it is high enough to cause timeouts. */
+  readonly slowCommitMs?: number | undefined;
+  /** The longest recent delay of the event loop, under the same condition. */
+  readonly eventLoopDelayMs?: number | undefined;
 }
 
 /**
- * Failures of storage that raise no error.
+ * Failures of storage that the watchdog detects.
  *
  * - `stalled`: a write has not completed for several seconds.
  * - `slow`: writes take over a second each.
  * - `replaced`: the data directory no longer contains the files that the node opened.
+ * - `read-only`: the file system rejects writes, as ext4 does after an I/O error.
+ * - `failing`: test writes end with I/O errors.
  */
-export const storageProblems = ['stalled', 'slow', 'replaced'] as const;
+export const storageProblems = ['stalled', 'slow', 'replaced', 'read-only', 'failing'] as const;
 
 export type StorageProblem = (typeof storageProblems)[number];
 
@@ -34,7 +40,7 @@ export function describeStorageProblem(node: string, problem: string): string {
 }
 
 export interface FailingRequests {
-  /** A {@link RequestKind}; newer releases may add kinds. */
+  /** A {@link RequestKind}, or `admission` if requests are refused unread. Newer releases may add kinds. */
   readonly kind: string;
   /** The error code that clients receive. */
   readonly code: string;
@@ -44,6 +50,9 @@ interface DiskUse {
   readonly dataBytes: number;
   readonly freeBytes: number;
   readonly sizeBytes: number;
+  /** Releases up to 0.3.0 omit this and the next field. */
+  readonly reclaimableBytes?: number | undefined;
+  readonly isNearQuota?: boolean | undefined;
 }
 
 /** `ttl` is any request that sets or evaluates a TTL, which includes sessions and locks. */

@@ -49,6 +49,11 @@ export class FollowedFile<Content> {
     return this.#content;
   }
 
+  /** Whether the last reload failed. */
+  get isStale(): boolean {
+    return this.#failure !== undefined;
+  }
+
   #reloadIfChanged(nowMs: number): void {
     const state = this.#paths.map(stateOf).join();
     const isChanged = state !== this.#state;

@@ -37,8 +37,12 @@ export function expiryWarning(
 }
 
 function dueAtMs({ validFrom, validTo }: X509Certificate): number {
-  const endMs = parseCertificateTime(validTo);
-  return endMs - Math.min(noticeMsMax, (endMs - parseCertificateTime(validFrom)) * noticeShare);
+  return renewalDueMs(parseCertificateTime(validFrom), parseCertificateTime(validTo));
+}
+
+/** When the first warning about a certificate with this period of validity is due. */
+export function renewalDueMs(startMs: number, endMs: number): number {
+  return endMs - Math.min(noticeMsMax, (endMs - startMs) * noticeShare);
 }
 
 function describeExpiry(days: number): string {

@@ -1,15 +1,19 @@
 /** Which nodes may join a cluster that has users. */
 import assert from 'node:assert/strict';
-import { rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { type LogData, silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { probeAuthentication } from '../../src/server/api/probe-authentication.ts';
 import type { QuorateNodeOptions } from '../../src/server/node/node-options.ts';
+import { PeerIdentity } from '../../src/server/node/peer-identity.ts';
 import { QuorateNode } from '../../src/server/node/quorate-node.ts';
+import { summarizeHealth } from '../../src/server/status/health-summary.ts';
 import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
+import { readIdentity } from '../../src/tls/identity-files.ts';
 import { ClusterCertificates } from '../support/cluster-certificates.ts';
 import { freePorts, temporaryFolder, until } from '../support/processes.ts';
 
@@ -34,12 +38,22 @@ async function start(node: string, options: Partial<QuorateNodeOptions>): Promis
   return opened;
 }
 
-function expiredTls(name: string) {
+function pastIssuer(): CertificateFolder {
   const components = {
     clock: new SystemClock(() => -700 * 86_400_000),
     random: new SystemRandom(),
   };
-  const issuer = new CertificateFolder(components, join(folder.path, 'certificates'), 'quorate');
+  return new CertificateFolder(components, join(folder.path, 'certificates'), 'quorate');
+}
+
+function expiredUser(name: string): string {
+  const issuer = pastIssuer();
+  issuer.complete([], [name]);
+  return issuer.pathOf('user', name);
+}
+
+function expiredTls(name: string) {
+  const issuer = pastIssuer();
   const certificate = issuer.pathOf('node', name);
   rmSync(certificate, { force: true });
   issuer.complete([{ name, host, port }], []);
@@ -88,6 +102,32 @@ describe('a cluster with users', () => {
     await member.stop();
     await start('member', { ...joining, tls: expiredTls('member') });
     await until('the seed warns', async () => /member runs without --users/.test(await warnings()));
+    assert.match(await warnings(), /the certificate of member has expired/);
     assert.deepEqual(outcomesOf('member'), ['allowed', 'allowed']);
+  });
+
+  it('tells from outside whether a node requires authentication', async () => {
+    const identity = { current: readIdentity({ certificate: certificates.node('seed') }) };
+    const credentials = new PeerIdentity(
+      { identity, isRequired: true },
+      'quorate',
+    ).credentialsFor();
+    const probe = (at: number) =>
+      probeAuthentication(`${host}:${at}`, credentials, Date.now() + 5_000);
+    assert.deepEqual([await probe(seedPort), await probe(port)], [true, false]);
+  });
+
+  it("warns of a client's expired certificate, and names a revoked member", async (context) => {
+    const client = new NodeClient(joining.join, { certificate: certificates.client() });
+    const late = new NodeClient(joining.join, { certificate: expiredUser('late') });
+    context.after(() => [client, late].map((each) => each.close()));
+    await assert.rejects(late.describeCluster());
+    const { warnings } = await client.describeCluster();
+    assert.match(warnings.join(), /user late has a certificate that expired/);
+    appendFileSync(usersFile, '#!revoke node member 2999-01-01T00:00:00Z\n');
+    await until('status names the revocation', async () => {
+      const { advice = '' } = summarizeHealth(await client.describeCluster());
+      return /^The certificate of member has been revoked/.test(advice) && !/network/.test(advice);
+    });
   });
 });

@@ -233,7 +233,11 @@ describe('a cluster that expiring keys have filled', () => {
 describe('a disk that is filling up', () => {
   it('is named by every node while it still accepts writes', async () => {
     const cluster = await start();
-    const warnings = () => cluster.engine('replica0').parts.healthMonitor.warnings();
+    const warnings = () =>
+      cluster
+        .engine('replica0')
+        .parts.healthMonitor.warnings()
+        .map(({ message }) => message);
     assert.deepEqual(warnings(), []);
     cluster.disk('replica1').fileSystem.spaceLevel = 'nearly-full';
     await cluster.time.advance(7_000);

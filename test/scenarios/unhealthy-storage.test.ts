@@ -23,7 +23,13 @@ const slowBy = (slownessMs: number) => (disk: SimulatedFileSystem) => {
   disk.slownessMs = slownessMs;
 };
 
+const failWith = (code: SimulatedFileSystem['checkError']) => (disk: SimulatedFileSystem) => {
+  disk.checkError = code;
+};
+
 const faults = [
+  ['is read-only', failWith('EROFS'), failWith(undefined)],
+  ['is failing', failWith('EIO'), failWith(undefined)],
   ['is stalled', (disk) => disk.stall(), (disk) => disk.resume()],
   ['is slow', slowBy(1_200), slowBy(0)],
   ['is slow', slowBy(4_000), slowBy(0)],

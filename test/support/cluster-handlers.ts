@@ -1,4 +1,5 @@
 import { clusterHandlers } from '../../src/server/handlers/cluster-handlers.ts';
+import { engineWarnings } from '../../src/server/node/engine-warnings.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 
 /** Creates the ClusterService handlers for a simulated node. */
@@ -13,7 +14,7 @@ export function handlersOf(cluster: SimulatedCluster, node: string) {
       addresses: { all: cluster.names.map((name) => ({ name, host: name, port: 1 })) },
       storageKind: 'durable',
       status: () => 'ready',
-      warnings: () => [],
+      warnings: () => engineWarnings(engine),
     },
   );
 }

@@ -27,6 +27,7 @@ export function describedCluster(
     lastComparisonTimeMs: undefined,
     tokenRanges: [],
     warnings: [],
+    warningKinds: [],
     ringChange: undefined,
     ...known,
   };

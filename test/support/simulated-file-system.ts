@@ -53,6 +53,8 @@ export class SimulatedFileSystem {
   spaceLevel: SpaceLevel = 'ample';
   /** Added to every flush. */
   slownessMs = 0;
+  /** The error of the watchdog's test writes. */
+  checkError: 'EIO' | 'EROFS' | undefined;
   /** Called after each asynchronous database transaction. */
   onCommit: ((changes: readonly TableChange[]) => void) | undefined;
 
@@ -247,7 +249,12 @@ class Mount implements FileSystem, DatabaseDevice {
 
   /** Mounting ends the previous process, so the lock is always free. */
   async lock() {
-    return { release: () => undefined, rewrite: () => this.#system.faultDelay(this.#clock) };
+    const rewrite = (): Promise<void> => {
+      const { checkError } = this.#system;
+      if (checkError !== undefined) return Promise.reject(systemError(checkError, 'lock'));
+      return this.#system.faultDelay(this.#clock);
+    };
+    return { release: () => undefined, rewrite };
   }
 
   async readAhead(): Promise<void> {}

@@ -114,7 +114,10 @@ export class SimulatedVolume {
   }
 }
 
-export function systemError(code: 'EEXIST' | 'EIO' | 'ENOENT' | 'ENOSPC', path: string): Error {
+export function systemError(
+  code: 'EEXIST' | 'EIO' | 'ENOENT' | 'ENOSPC' | 'EROFS',
+  path: string,
+): Error {
   return Object.assign(new Error(`${code}: ${path}`), { code });
 }
 

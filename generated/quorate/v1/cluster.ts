@@ -100,10 +100,15 @@ export interface DescribeClusterResponse {
     | Timestamp
     | undefined;
   /**
-   * Problems that need an operator's attention, one message each. Examples are a certificate that
-   * expires soon and a node that is exposed without authentication.
+   * Problems of all reachable nodes that need an operator's attention, one message each. Examples
+   * are a certificate that expires soon and a node that is exposed without authentication.
    */
   warnings: string[];
+  /**
+   * The distinct kinds of those warnings, such as "access" or "blocked". Empty from version 0.3.0
+   * and earlier.
+   */
+  warningKinds: string[];
   /** The ring change in progress; unset if there is none. */
   ringChange:
     | RingChange
@@ -407,7 +412,14 @@ export interface NodeDescription {
     | string
     | undefined;
   /** Its availability zone, if it has one. During a relabelling this is the new zone. */
-  zone?: string | undefined;
+  zone?:
+    | string
+    | undefined;
+  /**
+   * The cause and the remedy, if the node is not up for another reason than being stopped or
+   * unreachable. An example is a revoked certificate.
+   */
+  remedy?: string | undefined;
 }
 
 /** Whether the node can be reached now. */
@@ -446,7 +458,10 @@ export interface NodeHealth {
   disk:
     | NodeHealth_DiskUse
     | undefined;
-  /** Why the node's storage is unhealthy: "stalled", "slow" or "replaced". Unset if it is healthy. */
+  /**
+   * Why the node's storage is unhealthy: "stalled", "slow", "replaced", "read-only" or "failing".
+   * Unset if it is healthy.
+   */
   storageProblem?:
     | string
     | undefined;
@@ -455,12 +470,23 @@ export interface NodeHealth {
     | number
     | undefined;
   /** The cause of overdue GC, and the remedy. */
-  gcProblem?: string | undefined;
+  gcProblem?:
+    | string
+    | undefined;
+  /** The 99th percentile of recent disk commits, in milliseconds; unset below 250 ms. */
+  slowCommitMs?:
+    | number
+    | undefined;
+  /** The longest recent delay of the node's event loop, in milliseconds; unset below 250 ms. */
+  eventLoopDelayMs?: number | undefined;
 }
 
 /** A kind of request that is failing. */
 export interface NodeHealth_FailingRequests {
-  /** "get", "put", "delete", "cas", "increment", "ttl", "list" or "watch". */
+  /**
+   * "get", "put", "delete", "cas", "increment", "ttl", "list" or "watch"; "admission" if the node
+   * refuses requests of any kind before it has read them.
+   */
   kind: string;
   /** The error code that clients receive, such as CLOCK_SKEW. */
   code: string;
@@ -474,6 +500,15 @@ export interface NodeHealth_DiskUse {
   freeBytes: number;
   /** Size of its file system. */
   sizeBytes: number;
+  /**
+   * Free pages inside the data file, which new data reuses and `quorate compact` removes. Unset
+   * from version 0.3.0 and earlier.
+   */
+  reclaimableBytes?:
+    | number
+    | undefined;
+  /** True if a disk quota is nearly exhausted; `free_bytes` and `size_bytes` then describe the quota. */
+  isNearQuota?: boolean | undefined;
 }
 
 /** Names the key to locate. */
@@ -822,6 +857,7 @@ function createBaseDescribeClusterResponse(): DescribeClusterResponse {
     tokenRanges: [],
     lastComparisonTime: undefined,
     warnings: [],
+    warningKinds: [],
     ringChange: undefined,
     toleratesZoneFailure: undefined,
   };
@@ -906,6 +942,9 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
     }
     for (const v of message.warnings) {
       writer.uint32(242).string(v!);
+    }
+    for (const v of message.warningKinds) {
+      writer.uint32(266).string(v!);
     }
     if (message.ringChange !== undefined) {
       RingChange.encode(message.ringChange, writer.uint32(250).fork()).join();
@@ -1121,6 +1160,14 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
             message.warnings.push(reader.string());
             continue;
           }
+          case 33: {
+            if (tag !== 266) {
+              break;
+            }
+
+            message.warningKinds.push(reader.string());
+            continue;
+          }
           case 31: {
             if (tag !== 250) {
               break;
@@ -1186,6 +1233,7 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
       ? Timestamp.fromPartial(object.lastComparisonTime)
       : undefined;
     message.warnings = object.warnings?.map((e) => e) || [];
+    message.warningKinds = object.warningKinds?.map((e) => e) || [];
     message.ringChange = (object.ringChange !== undefined && object.ringChange !== null)
       ? RingChange.fromPartial(object.ringChange)
       : undefined;
@@ -2039,6 +2087,7 @@ function createBaseNodeDescription(): NodeDescription {
     downForMs: undefined,
     version: undefined,
     zone: undefined,
+    remedy: undefined,
   };
 }
 
@@ -2121,6 +2170,9 @@ export const NodeDescription: MessageFns<NodeDescription> = {
     }
     if (message.zone !== undefined) {
       writer.uint32(250).string(message.zone);
+    }
+    if (message.remedy !== undefined) {
+      writer.uint32(258).string(message.remedy);
     }
     return writer;
   },
@@ -2314,6 +2366,14 @@ export const NodeDescription: MessageFns<NodeDescription> = {
             message.zone = reader.string();
             continue;
           }
+          case 32: {
+            if (tag !== 258) {
+              break;
+            }
+
+            message.remedy = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2361,6 +2421,7 @@ export const NodeDescription: MessageFns<NodeDescription> = {
     message.downForMs = object.downForMs ?? undefined;
     message.version = object.version ?? undefined;
     message.zone = object.zone ?? undefined;
+    message.remedy = object.remedy ?? undefined;
     return message;
   },
 };
@@ -2374,6 +2435,8 @@ function createBaseNodeHealth(): NodeHealth {
     storageProblem: undefined,
     gcOverdueMs: undefined,
     gcProblem: undefined,
+    slowCommitMs: undefined,
+    eventLoopDelayMs: undefined,
   };
 }
 
@@ -2399,6 +2462,12 @@ export const NodeHealth: MessageFns<NodeHealth> = {
     }
     if (message.gcProblem !== undefined) {
       writer.uint32(58).string(message.gcProblem);
+    }
+    if (message.slowCommitMs !== undefined) {
+      writer.uint32(65).double(message.slowCommitMs);
+    }
+    if (message.eventLoopDelayMs !== undefined) {
+      writer.uint32(73).double(message.eventLoopDelayMs);
     }
     return writer;
   },
@@ -2472,6 +2541,22 @@ export const NodeHealth: MessageFns<NodeHealth> = {
             message.gcProblem = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 65) {
+              break;
+            }
+
+            message.slowCommitMs = reader.double();
+            continue;
+          }
+          case 9: {
+            if (tag !== 73) {
+              break;
+            }
+
+            message.eventLoopDelayMs = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2498,6 +2583,8 @@ export const NodeHealth: MessageFns<NodeHealth> = {
     message.storageProblem = object.storageProblem ?? undefined;
     message.gcOverdueMs = object.gcOverdueMs ?? undefined;
     message.gcProblem = object.gcProblem ?? undefined;
+    message.slowCommitMs = object.slowCommitMs ?? undefined;
+    message.eventLoopDelayMs = object.eventLoopDelayMs ?? undefined;
     return message;
   },
 };
@@ -2570,7 +2657,7 @@ export const NodeHealth_FailingRequests: MessageFns<NodeHealth_FailingRequests> 
 };
 
 function createBaseNodeHealth_DiskUse(): NodeHealth_DiskUse {
-  return { dataBytes: 0, freeBytes: 0, sizeBytes: 0 };
+  return { dataBytes: 0, freeBytes: 0, sizeBytes: 0, reclaimableBytes: undefined, isNearQuota: undefined };
 }
 
 export const NodeHealth_DiskUse: MessageFns<NodeHealth_DiskUse> = {
@@ -2583,6 +2670,12 @@ export const NodeHealth_DiskUse: MessageFns<NodeHealth_DiskUse> = {
     }
     if (message.sizeBytes !== 0) {
       writer.uint32(25).double(message.sizeBytes);
+    }
+    if (message.reclaimableBytes !== undefined) {
+      writer.uint32(33).double(message.reclaimableBytes);
+    }
+    if (message.isNearQuota !== undefined) {
+      writer.uint32(40).bool(message.isNearQuota);
     }
     return writer;
   },
@@ -2624,6 +2717,22 @@ export const NodeHealth_DiskUse: MessageFns<NodeHealth_DiskUse> = {
             message.sizeBytes = reader.double();
             continue;
           }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.reclaimableBytes = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.isNearQuota = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2644,6 +2753,8 @@ export const NodeHealth_DiskUse: MessageFns<NodeHealth_DiskUse> = {
     message.dataBytes = object.dataBytes ?? 0;
     message.freeBytes = object.freeBytes ?? 0;
     message.sizeBytes = object.sizeBytes ?? 0;
+    message.reclaimableBytes = object.reclaimableBytes ?? undefined;
+    message.isNearQuota = object.isNearQuota ?? undefined;
     return message;
   },
 };

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { everyHost, formatHostPort, type NodeAddress } from '../../model/node-address.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import { isOutOfSpace } from '../../runtime/out-of-space.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { hasStoredAddress } from '../../server/node/nodes-on-disk.ts';
 import { limitHeapGrowth } from '../../server/process/heap-growth.ts';
@@ -158,7 +159,10 @@ function securityOptions({ certificate, tlsKey, tlsCa, tls, users }: ReplicaArgs
 
 /** Exits immediately: no write may be acknowledged after a disk failure. */
 function exitOnDiskFailure(logger: Logger, reason: unknown): void {
-  logger.error('the disk has failed: check it, then start the node again', {
+  const event = isOutOfSpace(reason)
+    ? 'the disk is full or its quota is exhausted: free space or raise the quota, then start the node again'
+    : 'the disk has failed: check it, then start the node again';
+  logger.error(event, {
     reason: String(reason),
     cause: reason instanceof Error ? String(reason.cause) : undefined,
   });

@@ -7,6 +7,8 @@ import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { changeSummary } from '../../server/status/change-summary.ts';
+import { spaceLines } from '../../server/status/disk-space.ts';
 import { summarizeHealth } from '../../server/status/health-summary.ts';
 import type { ObservedCluster } from '../../server/status/observed-cluster.ts';
 import { failureLines } from '../../server/status/request-failures.ts';
@@ -25,8 +27,9 @@ import { paintFor } from '../framework/terminal.ts';
  * mode, membership, membershipState, leader, standby, storage, clock, entries, rebuild,
  * damagedKeys, lastScrubTimeMs, lastComparisonTimeMs, nodes: [{name, host, port, incarnation,
  * liveness, registered, servesReads, takesWrites, tokensOwned, entries, hintsWaiting, missedWrites,
- * dirtyTokens, mayLack, mayLackSinceMs, roundTripMs, clockAheadMs, problem, health, downForMs, zone}],
- * tokenRanges: [{first, last, preferenceList}], toleratesZoneFailure, warnings}`.
+ * dirtyTokens, mayLack, mayLackSinceMs, roundTripMs, clockAheadMs, problem, health, downForMs, zone,
+ * remedy}],
+ * tokenRanges: [{first, last, preferenceList}], toleratesZoneFailure, warnings, warningKinds}`.
  */
 export const statusCommand = defineCommand({
   names: ['status'],
@@ -124,6 +127,8 @@ function summaryOf(cluster: DescribedCluster): readonly string[] {
     `membership ${membershipOf(cluster)}, storage ${cluster.storage}, ${countOf(cluster.entries, 'entry', 'entries')} on this node`,
     versionsSummary(cluster.nodes),
     backlogSummary(cluster),
+    ...spaceLines(cluster.nodes),
+    ...(cluster.ringChange ? [`ring change: ${changeSummary(cluster.ringChange)}`] : []),
     ...problemLines(cluster),
     ...cluster.warnings.map((message) => `warning: ${message}`),
   ];

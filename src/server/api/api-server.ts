@@ -6,6 +6,7 @@ import type { Proof } from '../../tls/proof.ts';
 import { chainExpiryMs } from '../../tls/tls-identity.ts';
 import type { KeySpelling } from '../config/key-spelling.ts';
 import { openFilesMax } from '../process/open-files.ts';
+import type { OverloadCause, OverloadListener } from '../status/recent-refusals.ts';
 import { Audit } from './auth/audit.ts';
 import { Authorizer } from './auth/authorizer.ts';
 import type { UsersView } from './auth/users.ts';
@@ -41,19 +42,22 @@ export class ApiServer {
   readonly #grpc: GrpcServer;
   readonly #listener: ClientListener;
   readonly #workers: WorkerPool | undefined;
+  readonly #overloads = new Map<OverloadCause, number>();
 
   constructor(given: ApiServerComponents, options: ApiServerOptions) {
     const { hosts, tls, processes = 0 } = options;
     const { transportClock: clock, logger, random } = given;
+    const onOverload = this.#countingOverloads(options);
     const disconnect = (peers: ReadonlySet<string>) => this.#cutOff(peers);
     const responseBytesMax = memoryBudget(responseQuotaBytesMax, given.memoryBytes);
     const responseQuota = new ResponseQuota(clock, {
       bytesMax: responseBytesMax,
+      onOverload,
       cutOff: (clients) => cutOff({ clock, logger, disconnect }, clients),
     });
     const guard = this.#createAuthorizer(given, options);
     this.#guard = guard;
-    const pacer = new ClientPacer(clock);
+    const pacer = new ClientPacer(clock, onOverload);
     const paced = preemptStalled(clock, pacer.paceResults(given.engine.handlers));
     const waiterStreams = new WaiterStreams();
     const handlers = guard.guarded(
@@ -63,6 +67,7 @@ export class ApiServer {
       connections: this.#listener.connections + (this.#workers?.connections ?? 0),
       unreadBytes: responseQuota.bytes,
       refused: responseQuota.refused,
+      overloads: this.#overloads,
       certificateRenewalMs: tls && renewalDueOf(tls.identity.current),
       certificateExpiryMs: tls && chainExpiryMs(tls.identity.current),
     }));
@@ -72,18 +77,11 @@ export class ApiServer {
     const { server, direct, callStreams } = this.#grpc;
     const onTunnel: WorkerPoolComponents['onTunnel'] = (socket, client) =>
       this.#listener.acceptTunnel(socket, client);
-    const parts = {
-      clock,
-      logger,
-      random,
-      tls,
-      methods: direct.methods,
-      onTunnel,
-      responseBytesMax,
-    };
+    const common = { clock, logger, tls, onOverload };
+    const parts = { ...common, random, methods: direct.methods, onTunnel, responseBytesMax };
     const workers = processes === 0 ? undefined : new WorkerPool(parts, processes);
     this.#workers = workers;
-    const requestQuota = new RequestQuota();
+    const requestQuota = new RequestQuota(onOverload);
     const onRequest = httpHandler({
       ...components,
       requestQuota,
@@ -93,8 +91,7 @@ export class ApiServer {
     });
     const connectionsMax = openFilesMax() - reservedFiles;
     this.#listener = new ClientListener({
-      clock,
-      logger,
+      ...common,
       server,
       direct,
       callStreams,
@@ -102,7 +99,6 @@ export class ApiServer {
       onRequest,
       requestQuota,
       connectionsMax,
-      tls,
       ...(workers && { passToWorker: (socket) => workers.take(socket) }),
     });
   }
@@ -126,6 +122,13 @@ export class ApiServer {
         cutOff: (peer) => this.#cutOff(new Set([peer])),
       },
     });
+  }
+
+  #countingOverloads({ onOverload }: ApiServerOptions): OverloadListener {
+    return (cause, count = 1) => {
+      this.#overloads.set(cause, (this.#overloads.get(cause) ?? 0) + count);
+      onOverload?.(cause, count);
+    };
   }
 
   #cutOff(peers: ReadonlySet<string>): void {
@@ -155,6 +158,11 @@ export class ApiServer {
   /** The certificate verification result of the TLS connection from `address:port`. */
   proofOf(peer: string): Proof | undefined {
     return this.#listener.proofOf(peer) ?? this.#workers?.proofOf(peer);
+  }
+
+  /** Warnings about client certificates in use that need renewal. */
+  certificateWarnings(): readonly string[] {
+    return this.#guard.certificateWarnings();
   }
 
   /** Closes the port and all connections immediately, as a crash would. */
@@ -188,6 +196,7 @@ export interface ApiServerOptions {
   readonly users: UsersView | undefined;
   /** Writes of keys under these prefixes are audited. */
   readonly auditedPrefixes?: readonly KeySpelling[] | undefined;
+  readonly onOverload?: OverloadListener;
   /** Number of worker processes. With 0, the default, the main process serves clients. */
   readonly processes?: number | undefined;
 }

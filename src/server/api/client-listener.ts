@@ -6,6 +6,7 @@ import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/g
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Proof } from '../../tls/proof.ts';
+import type { OverloadListener } from '../status/recent-refusals.ts';
 import { detectProtocol, type Protocol, peerAlpn } from './detect-protocol.ts';
 import { type Http2RouterComponents, routeHttp2Streams } from './http2-router.ts';
 import { ListeningSockets } from './listening-sockets.ts';
@@ -21,6 +22,7 @@ export interface ClientListenerComponents extends Http2RouterComponents {
   readonly logger: Logger;
   /** Limit on concurrent connections; unlimited by default. */
   readonly connectionsMax?: number;
+  readonly onOverload?: OverloadListener;
   /** Decides whether to serve a TLS connection after its handshake; all are served by default. */
   readonly admits?: (proof: Proof, peer: string) => boolean;
   /**
@@ -44,6 +46,7 @@ export class ClientListener {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #connectionsMax: number;
+  readonly #onOverload: OverloadListener | undefined;
   readonly #grpc: Server;
   readonly #tunnels: Tunnels | undefined;
   readonly #injector: ConnectionInjector;
@@ -67,6 +70,7 @@ export class ClientListener {
     this.#clock = clock;
     this.#logger = logger;
     this.#connectionsMax = components.connectionsMax ?? Number.POSITIVE_INFINITY;
+    this.#onOverload = given.onOverload;
     this.#grpc = server;
     this.#tunnels = given.tunnels;
     this.#servePeer = given.servePeer;
@@ -213,6 +217,7 @@ export class ClientListener {
 
   #reject(socket: Socket): void {
     socket.destroy();
+    this.#onOverload?.('connections');
     if (this.#isFull) return;
     this.#isFull = true;
     const message =

@@ -2,11 +2,13 @@
  * Entry point of a worker process, started by `WorkerProcess`. A worker exits with the main
  * process. It ignores SIGINT and SIGTERM, because the main process coordinates graceful shutdown.
  */
+
 import { Socket } from 'node:net';
 import { type Logger, silentLogger } from '../../runtime/logger.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { decodeIdentity, type TlsIdentity } from '../../tls/tls-identity.ts';
 import { openFilesMax } from '../process/open-files.ts';
+import type { OverloadCause } from '../status/recent-refusals.ts';
 import { ClientListener } from './client-listener.ts';
 import { createServer } from './grpc/create-server.ts';
 import { DirectCalls } from './grpc/direct-calls.ts';
@@ -31,6 +33,20 @@ const sendToEngine = (message: FromWorker) => process.send?.(message);
 const warn: Logger['warn'] = (event, data) => sendToEngine({ kind: 'warning', event, data });
 const logger: Logger = { ...silentLogger, warn, error: warn };
 
+/** Refusals are reported in batches, because the engine is busy when they occur. */
+const refusalBatchMs = 250;
+const refusals = new Map<OverloadCause, number>();
+
+function onOverload(cause: OverloadCause): void {
+  if (refusals.size === 0) clock.schedule(refusalBatchMs, sendRefusals);
+  refusals.set(cause, (refusals.get(cause) ?? 0) + 1);
+}
+
+function sendRefusals(): void {
+  for (const [cause, count] of refusals) sendToEngine({ kind: 'overload', cause, count });
+  refusals.clear();
+}
+
 /** Connection ids by client `address:port`. */
 const connectionIds = new Map<string, number>();
 const sockets = new Map<number, Socket>();
@@ -43,7 +59,7 @@ const frames = new FrameSocket(engine, clock, (kind, number, body) => {
   else sockets.get(number)?.destroy();
 });
 const calls = new EngineCalls({
-  ...{ clock, logger, frames },
+  ...{ clock, logger, frames, onOverload },
   connectionOf: (peer) => connectionIds.get(peer),
 });
 const identity: { current: TlsIdentity | undefined } = { current: undefined };
@@ -67,6 +83,7 @@ function begin({ paths, tunnel, tls, responseBytesMax }: WorkerStartup): ClientL
   };
   const responseQuota = new ResponseQuota(clock, {
     bytesMax: responseBytesMax,
+    onOverload,
     cutOff: (clients) => cutOff({ clock, logger, disconnect }, clients),
   });
   const clientOf = (peer: string) => {
@@ -77,6 +94,7 @@ function begin({ paths, tunnel, tls, responseBytesMax }: WorkerStartup): ClientL
   );
   const opened = new ClientListener({
     ...{ clock, logger, server: createServer({}), tunnels, onRequest: () => undefined },
+    onOverload,
     direct: new DirectCalls(clock, calls.methodsAt(paths)),
     // A client may need two descriptors: its connection and a tunnel.
     connectionsMax: (openFilesMax() - reservedFiles) / 2,

@@ -45,6 +45,11 @@ export class Revocations {
     return this.#cutoffsMs.size === 0;
   }
 
+  /** The revocations in a canonical form. */
+  get lines(): readonly string[] {
+    return [...this.#cutoffsMs].map((entry) => entry.join(' ')).sort();
+  }
+
   includes({ name: { kind, name }, validFromMs }: Revocable): boolean {
     return !this.isEmpty && validFromMs <= this.#cutoffOf(`${kind}/${name}`);
   }

@@ -18,6 +18,7 @@ import { reached } from '../../base/rare-paths.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
+import { clusterFromWire } from '../../wire/cluster-proto.ts';
 import { enumWords } from '../../wire/enum-words.ts';
 import { roundMs } from '../../wire/explanation-proto.ts';
 import { keyFromWire } from '../../wire/key-proto.ts';
@@ -32,6 +33,8 @@ import type { AntiEntropy } from '../repair/anti-entropy.ts';
 import type { Rebuild } from '../repair/rebuild.ts';
 import type { Scrubber } from '../repair/scrubber.ts';
 import { isRollback, tokensLeft, tokensMoving } from '../ring/ring-change.ts';
+import { blockedProcedures } from '../status/blocked-procedures.ts';
+import { distinctWarnings, printable, type Warning, warningsOf } from '../status/warning.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { Watches } from '../watch/watches.ts';
 import type { AddressBook } from './address-book.ts';
@@ -73,8 +76,10 @@ export interface ClusterOptions {
   readonly addresses: Pick<AddressBook, 'all'>;
   readonly storageKind: string;
   readonly status: () => NodeStatus;
-  /** Messages about conditions that need an operator's attention. */
-  readonly warnings: () => readonly string[];
+  /** The warnings that this node and its peers report about themselves. */
+  readonly warnings: () => readonly Warning[];
+  /** Why this node's or a peer's certificate prevents a link, and the remedy. */
+  readonly certificateRemedy?: (peer: string) => string | undefined;
 }
 
 /** The state of a node's process. */
@@ -111,9 +116,12 @@ function describe(components: ClusterComponents, options: ClusterOptions): Descr
   const ring = components.ring.current;
   const now = { realtimeMs: clock.realtimeMs(), monotonicMs: clock.monotonicMs() };
   const view = membership.view();
-  const nodes = options.addresses.all.map((address) => describeNode(components, address, view));
+  const nodes = options.addresses.all.map((address) => ({
+    ...describeNode(components, address, view),
+    remedy: remedyFor(components.links, address.name, options),
+  }));
   const tokenRanges = ring.heldRanges();
-  return {
+  const response: DescribeClusterResponse = {
     node,
     clusterName: options.clusterName,
     clusterId: options.clusterId(),
@@ -143,9 +151,27 @@ function describe(components: ClusterComponents, options: ClusterOptions): Descr
     damagedKeys: BigInt(storage.corrupt.size),
     lastScrubTime: timestampToWire(components.scrubber.lastPassMs),
     lastComparisonTime: timestampToWire(components.antiEntropy.lastMs),
-    warnings: [...options.warnings(), ...components.healthMonitor.warnings()],
+    warnings: [],
+    warningKinds: [],
     ringChange: ringChangeToWire(components),
   };
+  const blocked = warningsOf('blocked', blockedProcedures(clusterFromWire(response)));
+  const warnings = [...options.warnings(), ...components.healthMonitor.warnings(), ...blocked];
+  return { ...response, ...distinctWarnings(warnings) };
+}
+
+/** Advice for a peer that neither a restart nor a network fix would bring back. */
+function remedyFor(links: LinkSet, peer: string, options: ClusterOptions): string | undefined {
+  const link = links.linkTo(peer);
+  if (link === undefined || link.isLive()) return undefined;
+  const { problem, refusal, welcome } = link;
+  const isRefused = refusal?.message === problem && refusal.reason !== 'unconfirmed';
+  const isUnjoined = welcome !== undefined && welcome.clusterId === '' && links.isJoined;
+  const remedy =
+    options.certificateRemedy?.(peer) ||
+    (isRefused && `The handshake with ${peer} fails: ${problem}.`) ||
+    (isUnjoined && `${peer} is running but has not joined: run quorate status against it.`);
+  return remedy ? printable(remedy) : undefined;
 }
 
 function ringChangeToWire(components: ClusterComponents): RingChange | undefined {

@@ -19,7 +19,11 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import type { StorageHealth } from '../protocol/ports.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
 import { canStore } from '../protocol/replica-messages.ts';
+import { lowDiskWarning } from '../status/disk-space.ts';
+import { RecentDelays } from '../status/recent-delays.ts';
 import { RecentFailures } from '../status/recent-failures.ts';
+import { type OverloadCause, RecentRefusals } from '../status/recent-refusals.ts';
+import { type Warning, warningsOf } from '../status/warning.ts';
 
 interface HealthContext extends NodeContext {
   readonly clocks: { readonly monitor: ClockMonitor; readonly versionLeadMs: number };
@@ -49,6 +53,9 @@ export class HealthMonitor implements StorageHealth {
   readonly #context: HealthContext;
   readonly #startedAtMs: number;
   readonly #failures = new RecentFailures();
+  readonly #refusals = new RecentRefusals();
+  readonly #delays = new RecentDelays();
+  #checkDueMs: number | undefined;
   readonly #lastLiveMs = new Map<string, number>();
   readonly #quorums = new WeakMap<Ring, Map<ConsistencyLevel, RingQuorums>>();
   #conditions = '';
@@ -68,6 +75,8 @@ export class HealthMonitor implements StorageHealth {
   start(): void {
     const { clock, clocks, links, ring } = this.#context;
     const now = readClock(clock);
+    this.#delays.addTick(now.monotonicMs - (this.#checkDueMs ?? now.monotonicMs));
+    this.#checkDueMs = now.monotonicMs + checkEveryMs;
     const live = ring.current.nodes.filter((node) => links.isLive(node));
     for (const node of live) this.#lastLiveMs.set(node, now.monotonicMs);
     // Errors from before a node failed or recovered do not describe the present.
@@ -120,6 +129,11 @@ export class HealthMonitor implements StorageHealth {
     if (!isPredicted) this.#failures.add(kind, code, now.monotonicMs);
   }
 
+  /** Records calls that the API server refused before they reached a handler. */
+  noteOverload(cause: OverloadCause, count = 1): void {
+    this.#refusals.add(cause, count, this.#context.clock.monotonicMs());
+  }
+
   /** Why some requests at a level cannot succeed through this node; `undefined` if all can. */
   unavailability(level: ConsistencyLevel): QuorateError | undefined {
     const refusal = this.writeRefusal();
@@ -144,6 +158,7 @@ export class HealthMonitor implements StorageHealth {
       const code = predict(kind) ?? this.#failures.codeOf(kind, nowMs) ?? doubtCode;
       if (code !== undefined) failing.push({ kind, code });
     }
+    if (this.overloadWarnings().length > 0) failing.push({ kind: 'admission', code: 'OVERLOADED' });
     return {
       failing,
       uptimeMs: Math.round(nowMs - this.#startedAtMs),
@@ -152,7 +167,10 @@ export class HealthMonitor implements StorageHealth {
         dataBytes: stats.dataBytes,
         freeBytes: stats.freeBytes,
         sizeBytes: stats.sizeBytes,
+        reclaimableBytes: stats.reclaimableBytes,
+        ...(stats.isNearQuota && { isNearQuota: true }),
       },
+      ...this.#delays.report(),
       ...(problem && { storageProblem: problem }),
       ...this.#context.gcHealth(),
     };
@@ -172,22 +190,29 @@ export class HealthMonitor implements StorageHealth {
     return Math.round(this.#context.clock.monotonicMs() - lastMs);
   }
 
-  warnings(): readonly string[] {
+  /** Warnings about this node's refusals, which its peers cannot derive from its health. */
+  overloadWarnings(): readonly Warning[] {
+    return this.#refusals.warnings(this.#context.node, this.#context.clock.monotonicMs());
+  }
+
+  /** Warnings that follow from the health of all reachable nodes. */
+  warnings(): readonly Warning[] {
     const { clocks, ring } = this.#context;
     const { versionLeadMs } = clocks;
-    const lowDisks = ring.current.nodes.flatMap(
-      (node) => lowDiskWarning(node, this.healthOf(node)?.disk) ?? [],
-    );
-    const gcProblems = ring.current.nodes.flatMap((node) => this.healthOf(node)?.gcProblem ?? []);
+    const { nodes } = ring.current;
+    const lowDisks = nodes.map((node) => lowDiskWarning(node, this.healthOf(node)?.disk));
+    const gcProblems = nodes.flatMap((node) => this.healthOf(node)?.gcProblem ?? []);
     const overdue = [...new Set(gcProblems)].map(
       (problem) =>
         `tombstone GC is overdue, so deleted and expired keys still use space: ${problem}`,
     );
-    if (versionLeadMs < warnedLeadMsMin) return [...lowDisks, ...overdue];
+    const lead =
+      versionLeadMs >= warnedLeadMsMin &&
+      `clocks were set back: write times are ${Math.round(versionLeadMs / 60_000)} min ahead and converge gradually; earlier TTLs and tombstone GC are delayed`;
     return [
-      ...lowDisks,
-      ...overdue,
-      `clocks were set back: write times are ${Math.round(versionLeadMs / 60_000)} min ahead and converge gradually; earlier TTLs and tombstone GC are delayed`,
+      ...warningsOf('disk', lowDisks),
+      ...warningsOf('gc', overdue),
+      ...warningsOf('clock', [lead]),
     ];
   }
 
@@ -260,6 +285,7 @@ export class HealthMonitor implements StorageHealth {
       const warning = lowDiskWarning(node, stats);
       if (warning !== undefined && !lowDiskWarning(node, this.#diskStats)) logger.warn(warning);
       this.#diskStats = stats;
+      if (stats !== undefined) this.#delays.addCommits(stats.commits.counts);
     } catch (error: unknown) {
       this.#warnings.warn('measuring the disk failed', { reason: String(error) });
     }
@@ -268,16 +294,3 @@ export class HealthMonitor implements StorageHealth {
 }
 
 type RingQuorums = Readonly<Record<'reads' | 'writes', readonly Quorum[]>>;
-
-const freeShareMin = 0.15;
-/** A large volume can be below the share and still be far from full. */
-const ampleBytes = 16 * 2 ** 30;
-
-/** A warning that a node's disk will soon be full; `undefined` if it has enough space. */
-function lowDiskWarning(node: string, disk: NodeHealth['disk']): string | undefined {
-  if (disk === undefined) return undefined;
-  const { freeBytes, sizeBytes } = disk;
-  if (freeBytes >= Math.min(freeShareMin * sizeBytes, ampleBytes)) return undefined;
-  const percent = Math.floor((100 * freeBytes) / sizeBytes);
-  return `the disk of ${node} has ${percent}% free space: expand it, or delete keys and run \`quorate compact\``;
-}

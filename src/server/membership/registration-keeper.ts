@@ -38,6 +38,11 @@ export class RegistrationKeeper {
     this.#own = own;
   }
 
+  /** Whether another process holds this node's name. */
+  get isTaken(): boolean {
+    return this.#isTaken;
+  }
+
   /**
    * Ensures that the node is registered in the current session.
    *

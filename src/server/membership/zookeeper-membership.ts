@@ -118,6 +118,18 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
     return this.#problem;
   }
 
+  /** Why this node cannot register, and the remedy. */
+  get warning(): string | undefined {
+    const { node, session } = this.#context;
+    if (this.#problem !== undefined) return `${node}: ${this.#problem}`;
+    if (this.#isDenied)
+      return `ZooKeeper denies ${node} access: check its credentials and the ACLs of the root`;
+    if (session.state !== 'connected')
+      return `${node} cannot reach ZooKeeper: start ZooKeeper, or fix the network; a running cluster serves requests without it`;
+    if (!this.#registration.isTaken) return undefined;
+    return `another process is registered in ZooKeeper as ${node}: stop that process; the log of ${node} has its address`;
+  }
+
   /** See {@link ClusterRegister.agree}. */
   async agree(
     proposed: ClusterIdentity,

@@ -1,12 +1,24 @@
 import type { UsersView } from '../api/auth/users.ts';
 import type { HeartbeatStats, OperatorReport } from '../protocol/heartbeat-stats.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { printable, type Warning, warningsOf } from '../status/warning.ts';
 
 interface Components extends Pick<NodeContext, 'node' | 'ring'> {
   readonly users: UsersView | undefined;
+  readonly ownWarnings: () => readonly Warning[];
   /** The latest heartbeat of a peer; `undefined` unless the peer is live. */
   readonly heartbeatOf: (peer: string) => Pick<HeartbeatStats, 'operatorReport'> | undefined;
+  /** Whether a live peer that sends no report has users; `undefined` if that is unknown. */
+  readonly olderPeerHasUsers: (peer: string) => boolean | undefined;
 }
+
+interface Peer {
+  readonly name: string;
+  readonly report: OperatorReport | undefined;
+  readonly hasUsers: boolean | undefined;
+}
+
+const warningsPerNodeMax = 16;
 
 /**
  * Warnings that the status of every node shows. Each node publishes its own in heartbeats as text, so
@@ -19,39 +31,79 @@ export class ClusterWarnings {
     this.#components = components;
   }
 
-  /** This node's report. A warning that is added here reaches every node. */
+  /** This node's report for its peers. */
   report(): OperatorReport {
-    const hasUsers = this.#components.users !== undefined;
-    return { hasUsers, warnings: [...this.#missingUsers(), ...this.#ignoredRevocations()] };
+    const { users } = this.#components;
+    const own = this.#own().slice(0, warningsPerNodeMax);
+    return {
+      warnings: own.map(({ message }) => printable(message)),
+      warningKinds: own.map(({ kind }) => kind),
+      hasUsers: users !== undefined,
+      usersDigest: users?.current.digest ?? '',
+    };
   }
 
-  /** The distinct warnings of this node and its live peers. */
-  all(): readonly string[] {
-    const reports = [this.report(), ...this.#peers().map(({ report }) => report)];
-    return [...new Set(reports.flatMap((report) => report?.warnings ?? []))];
+  /** The warnings of this node and its live peers, with duplicates. */
+  all(): readonly Warning[] {
+    const reported = this.#peers().flatMap(({ report }) =>
+      (report?.warnings ?? [])
+        .slice(0, warningsPerNodeMax)
+        .map((message, index) => ({ kind: report?.warningKinds[index] ?? 'access', message })),
+    );
+    return [...this.#own(), ...reported];
   }
 
-  #missingUsers(): readonly string[] {
-    const { node, users } = this.#components;
-    if (users !== undefined || !this.#peers().some(({ report }) => report?.hasUsers)) return [];
-    return [
-      `${node} runs without --users, unlike other nodes, so anyone who can reach it can read and write everything: use --users on all nodes or on none`,
+  #own(): readonly Warning[] {
+    const peers = this.#peers();
+    const access = [
+      ...this.#missingUsers(peers),
+      ...this.#ignoredRevocations(peers),
+      this.#differingUsers(peers),
     ];
+    return [...warningsOf('access', access), ...this.#components.ownWarnings()];
+  }
+
+  #missingUsers(peers: readonly Peer[]): readonly string[] {
+    const { node, users } = this.#components;
+    const all = [{ name: node, hasUsers: users !== undefined }, ...peers];
+    if (!all.some(({ hasUsers }) => hasUsers)) return [];
+    return all
+      .filter(({ hasUsers }) => hasUsers === false)
+      .map(
+        ({ name }) =>
+          `${name} runs without --users, unlike other nodes, so anyone who can reach it can read and write everything: use --users on all nodes or on none`,
+      );
   }
 
   /** The releases that send no report are those that predate revocation. */
-  #ignoredRevocations(): readonly string[] {
+  #ignoredRevocations(peers: readonly Peer[]): readonly string[] {
     if (this.#components.users?.current.revocations.isEmpty !== false) return [];
-    return this.#peers()
+    return peers
       .filter(({ report }) => report === undefined)
       .map(({ name }) => `${name} runs a release that accepts revoked certificates: upgrade it`);
   }
 
-  #peers(): readonly { readonly name: string; readonly report: OperatorReport | undefined }[] {
-    const { heartbeatOf, ring } = this.#components;
+  /** Groups the nodes in ring order, so that all of them produce the same text. */
+  #differingUsers(peers: readonly Peer[]): string | undefined {
+    const { node, ring, users } = this.#components;
+    const groups = new Map<string, readonly string[]>();
+    for (const name of ring.current.nodes) {
+      const peer = peers.find((each) => each.name === name);
+      const digest = name === node ? users?.current.digest : peer?.report?.usersDigest;
+      if (digest) groups.set(digest, [...(groups.get(digest) ?? []), name]);
+    }
+    if (groups.size < 2) return undefined;
+    const versions = [...groups.values()].map((names) => names.join(', ')).join(' | ');
+    return `the users files differ, so access depends on the node: copy one file to all nodes (versions: ${versions})`;
+  }
+
+  #peers(): readonly Peer[] {
+    const { heartbeatOf, olderPeerHasUsers, ring } = this.#components;
     return ring.current.nodes.flatMap((name) => {
       const heartbeat = heartbeatOf(name);
-      return heartbeat === undefined ? [] : { name, report: heartbeat.operatorReport };
+      if (heartbeat === undefined) return [];
+      const report = heartbeat.operatorReport;
+      return { name, report, hasUsers: report?.hasUsers ?? olderPeerHasUsers(name) };
     });
   }
 }

@@ -1,6 +1,7 @@
 import type { Timer } from '../../runtime/clock.ts';
 import type { EngineStats, PeerActivity } from '../api/request/engine.ts';
 import { RepairScheduler } from '../hinted-handoff/repair-scheduler.ts';
+import { FailingTasks } from '../process/failing-tasks.ts';
 import { type Activity, peakRequestRate } from '../protocol/activity.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -37,7 +38,7 @@ export class Engine {
 
   constructor(environment: EngineContext, options: EngineOptions) {
     const { disk, dialerOf, membership, register, ...runtime } = environment;
-    this.context = { ...runtime, ring: disk.ring };
+    this.context = { ...runtime, ring: disk.ring, failingTasks: new FailingTasks(runtime.clock) };
     this.#options = options;
     this.#disk = disk;
     const parts = createEngineParts({

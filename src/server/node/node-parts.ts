@@ -10,7 +10,6 @@ import { StaticMembership } from '../membership/membership.ts';
 import { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import { lineageOf } from '../protocol/cluster-lineage.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import { ClusterWarnings } from './cluster-warnings.ts';
 import type { Disk } from './disk.ts';
 import { Engine } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
@@ -22,6 +21,8 @@ import {
   zookeeperSessionMsDefault,
 } from './node-options.ts';
 import type { NodeResources } from './node-resources.ts';
+import { collectWarnings } from './node-warnings.ts';
+import { revokedRemedy } from './peer-identity.ts';
 import { PeerServer, servePeersOnClientPort } from './peer-server.ts';
 import { SocketDialer } from './socket-dialer.ts';
 import { Warnings } from './warnings.ts';
@@ -58,7 +59,7 @@ export function createNodeParts(
   const warnings = new Warnings(context, {
     address: { host: options.host ?? own.host, port: options.port ?? own.port },
     identity: identity?.tls.identity,
-    isOpen: options.usersFile === undefined,
+    users,
   });
   const zookeeper = createZookeeper(context, disk, options, { ...own, incarnation });
   const engine: Engine = new Engine(
@@ -82,11 +83,7 @@ export function createNodeParts(
       acceptsLoss: options.acceptsLoss ?? false,
     },
   );
-  const { links } = engine.parts;
-  const heartbeatOf = (peer: string) =>
-    links.isLive(peer) ? links.linkTo(peer)?.heartbeatStats : undefined;
-  const clusterWarnings = new ClusterWarnings({ node, ring, users, heartbeatOf });
-  const service = new NodeEngineService(
+  const service: NodeEngineService = new NodeEngineService(
     {
       ...context,
       ...engine.parts,
@@ -102,23 +99,20 @@ export function createNodeParts(
       addresses,
       storageKind: disk.kind,
       status,
-      warnings: () => [
-        ...warnings.sentences,
-        ...clusterWarnings.all(),
-        ...links.warnings(),
-        ...engine.parts.splits.warnings(),
-        ...(zookeeper?.problem === undefined ? [] : [zookeeper.problem]),
-      ],
+      warnings: () => clusterWarnings.all(),
+      certificateRemedy: (peer) =>
+        warnings.isRevoked ? revokedRemedy(node) : identity?.remedyFor(peer),
     },
   );
   const { apiServer, peerServer } = createServers(resources, options, engine, service);
+  const clusterWarnings = collectWarnings(resources, { apiServer, engine, warnings, zookeeper });
   return { engine, service, zookeeper, warnings, apiServer, peerServer };
 }
 
 function createServers(
   { context, clusterName, addresses, disk, identity, users }: NodeResources,
   options: QuorateNodeOptions,
-  { parts: { links, ringChanges } }: Engine,
+  { parts: { healthMonitor, links, ringChanges } }: Engine,
   service: NodeEngineService,
 ): NodeServers {
   const own = addresses.of(context.node);
@@ -134,6 +128,7 @@ function createServers(
       tls: identity?.tls,
       users,
       auditedPrefixes,
+      onOverload: (cause, count) => healthMonitor.noteOverload(cause, count),
       processes: sharesPort ? 0 : options.workers,
     },
   );

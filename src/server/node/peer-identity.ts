@@ -34,6 +34,8 @@ export class PeerIdentity {
   readonly tls: PortTls;
   readonly #cluster: string;
   readonly #revocation: RevocationSource | undefined;
+  /** The certificate that each member presented when this node last connected to it. */
+  readonly #presented = new Map<string, Proof>();
 
   constructor(tls: PortTls, cluster: string, revocation?: RevocationSource) {
     this.#revocation = revocation;
@@ -53,6 +55,14 @@ export class PeerIdentity {
   isRevoked(proof: Proof | undefined): boolean {
     if (proof?.name === undefined) return false;
     return this.#revocation?.users.current.revocations.includes(proof) === true;
+  }
+
+  /** Why the certificate that a member last presented is unacceptable, and the remedy. */
+  remedyFor(node: string): string | undefined {
+    const proof = this.#presented.get(node);
+    if (this.isRevoked(proof)) return revokedRemedy(node);
+    const problem = proof && this.#verifyPeer(proof, node);
+    return problem && `Check the certificate and the address of ${node}: ${problem}.`;
   }
 
   /** Credentials that accept only `node` as the server, or any node of the cluster if omitted. */
@@ -76,6 +86,7 @@ export class PeerIdentity {
       let presented: Proof | undefined;
       const verify = (proof: Proof) => {
         presented = proof;
+        if (node !== undefined) this.#presented.set(node, proof);
         return this.#verifyPeer(proof, node);
       };
       const { current } = this.tls.identity;
@@ -105,6 +116,10 @@ export class PeerIdentity {
     const found = proof.name === undefined ? proof.problem : formatCertificateName(proof.name);
     return `the process there cannot prove that it is ${node ?? 'a node'} of cluster ${this.#cluster}: ${found}`;
   }
+}
+
+export function revokedRemedy(node: string): string {
+  return `The certificate of ${node} has been revoked: install a new one, or remove the node with quorate ring leave ${node} --without ${node}.`;
 }
 
 /** Opens a new connection, because a failed TLS handshake leaves the socket unusable. */

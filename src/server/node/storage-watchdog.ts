@@ -12,9 +12,19 @@ const tickMs = 500;
 const slowTicks = 2;
 /** Slow checks become a problem once they have lasted this many ticks without a fast one. */
 const problemTicks = 10;
+/** Other errors, such as too many open files, say nothing about the disk. */
+const problemsByErrno: ReadonlyMap<unknown, StorageProblem> = new Map([
+  ['EROFS', 'read-only'],
+  ['EIO', 'failing'],
+]);
+
+interface Inspection {
+  readonly replaced?: string | undefined;
+  readonly error?: NodeJS.ErrnoException;
+}
 
 /**
- * Detects storage that fails without an error, also on an idle node, by checking it every 2 s.
+ * Detects storage that hangs, was replaced or rejects writes, also on an idle node, by checking it every 2 s.
  *
  * Durations are counted in timer ticks instead of elapsed time, so that a paused process does not
  * blame its disk.
@@ -29,6 +39,8 @@ export class StorageWatchdog {
   #ticks = 0;
   #earlierTicks = 0;
   #timer: Timer | undefined;
+  /** The problem that the error of the previous check indicated. */
+  #suspected: StorageProblem | undefined;
   #isStopped = false;
 
   constructor(context: WatchdogContext, disk: Pick<Disk, 'check'>) {
@@ -58,23 +70,26 @@ export class StorageWatchdog {
   async #check(): Promise<void> {
     this.#ticks = 0;
     this.#schedule(tickMs, () => this.#tick());
-    const { replaced, hasFailed } = await this.#inspect();
+    const { replaced, error } = await this.#inspect();
     if (this.#isStopped) return;
     const isSlow = this.#ticks >= slowTicks;
     this.#earlierTicks = isSlow ? this.#earlierTicks + this.#ticks : 0;
+    const wasSuspected = this.#suspected !== undefined;
+    this.#suspected = problemsByErrno.get(error?.code);
     if (replaced !== undefined) this.#report('replaced', { file: replaced });
+    else if (wasSuspected && this.#suspected) this.#report(this.#suspected, { reason: `${error}` });
     // A failed check does not show that a problem is over.
-    else if (!hasFailed && this.#ticks < problemTicks)
+    else if (error === undefined && this.#ticks < problemTicks)
       this.#report(this.#earlierTicks >= problemTicks ? 'slow' : undefined);
     this.#schedule(isSlow ? 0 : checkEveryMs, () => void this.#check());
   }
 
-  async #inspect(): Promise<{ readonly replaced?: string | undefined; readonly hasFailed?: true }> {
+  async #inspect(): Promise<Inspection> {
     try {
       return { replaced: await this.#disk.check?.() };
     } catch (error: unknown) {
       if (!this.#isStopped) this.#warnings.warn('checking the disk failed', { reason: `${error}` });
-      return { hasFailed: true };
+      return { error: error instanceof Error ? error : new Error(`${error}`) };
     }
   }
 

@@ -1,6 +1,13 @@
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import type { FailingTasks } from './failing-tasks.ts';
+
+interface TaskContext {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly failingTasks?: FailingTasks;
+}
 
 /** The work of a {@link BackgroundTask}, and its schedule. */
 export interface Job {
@@ -22,11 +29,13 @@ export type Pause = Pick<BackgroundTask, 'sleep' | 'isStopped'>;
  *
  * Every task has the same error policy. A failed assertion or a TypeError is a bug, and is left
  * uncaught so that the process exits. Any other error, such as a full disk, is logged and the job
- * continues on its schedule. Consecutive identical errors are logged once.
+ * continues on its schedule. Consecutive identical errors are logged once, and lasting ones
+ * appear in status.
  */
 export class BackgroundTask {
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #failingTasks: FailingTasks | undefined;
   readonly #job: Job;
   #state: 'idle' | 'waiting' | 'rescheduled' | 'stepping' = 'idle';
   #isStopped = false;
@@ -34,7 +43,8 @@ export class BackgroundTask {
   #interrupt: (() => void) | undefined;
   #lastFailure: string | undefined;
 
-  constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }, job: Job) {
+  constructor({ clock, logger, failingTasks }: TaskContext, job: Job) {
+    this.#failingTasks = failingTasks;
     this.#clock = clock;
     this.#logger = logger;
     this.#job = job;
@@ -88,6 +98,7 @@ export class BackgroundTask {
       delayMs = this.#isStopped ? undefined : this.#job.delayMs();
     }
     this.#state = 'idle';
+    this.#failingTasks?.clear(this.#job.name);
   }
 
   /** @returns `false` if the task was rescheduled meanwhile. */
@@ -102,12 +113,14 @@ export class BackgroundTask {
     try {
       await this.#job.step();
       this.#lastFailure = undefined;
+      this.#failingTasks?.clear(this.#job.name);
     } catch (error: unknown) {
       rethrowIfBug(error);
       const reason = error instanceof Error ? error.message : String(error);
       if (reason !== this.#lastFailure)
         this.#logger.warn(`${this.#job.name} failed; retrying`, { reason });
       this.#lastFailure = reason;
+      this.#failingTasks?.noteFailure(this.#job.name, reason);
     }
   }
 }

@@ -23,7 +23,10 @@ export interface HeartbeatStats {
 export interface OperatorReport {
   /** Shown by the status of every node. Each one names the node that it is about. */
   readonly warnings: string[];
+  readonly warningKinds: string[];
   readonly hasUsers: boolean;
+  /** Empty without a users file. */
+  readonly usersDigest: string;
 }
 
 /** The writes that one replica may be missing. */

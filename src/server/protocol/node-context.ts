@@ -2,6 +2,7 @@ import type { RingView } from '../../model/ring.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Random } from '../../runtime/random.ts';
+import type { FailingTasks } from '../process/failing-tasks.ts';
 
 /** The dependencies common to all components of a node. */
 export interface NodeContext {
@@ -13,4 +14,6 @@ export interface NodeContext {
   readonly ring: RingView;
   /** The memory limit that scales quotas; without it they have their full size. */
   readonly memoryBytes?: number;
+  /** Collects the failures of background tasks for status. */
+  readonly failingTasks?: FailingTasks;
 }

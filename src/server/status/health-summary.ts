@@ -4,6 +4,7 @@ import { tokenCount } from '../../model/partitioner.ts';
 import type { HeldRange } from '../../model/ring.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import { clockSkewMsMax } from '../protocol/clock-monitor.ts';
+import { isFull } from './disk-space.ts';
 import type { HealthSummary, ObservedCluster, ObservedNode } from './observed-cluster.ts';
 import { failureSummary } from './request-failures.ts';
 
@@ -22,7 +23,8 @@ export function summarizeHealth(cluster: ObservedCluster): HealthSummary {
 }
 
 /** This node is starting or draining, which takes priority over its view of its peers. */
-function notReady({ node, status, nodes }: ObservedCluster): HealthSummary | undefined {
+function notReady(cluster: ObservedCluster): HealthSummary | undefined {
+  const { node, status, nodes, warnings = [] } = cluster;
   if (status === 'ready') return undefined;
   if (status === 'draining') {
     return {
@@ -33,12 +35,15 @@ function notReady({ node, status, nodes }: ObservedCluster): HealthSummary | und
   }
   const missing = nodes.filter(({ name, liveness }) => name !== node && liveness !== 'up');
   const state = `${node} is starting`;
+  if (missing.length === 0 && warnings.length > 0)
+    return { tone: 'warning', state, effect: 'see its warnings if it does not become ready' };
   if (missing.length === 0)
     return { tone: 'healing', state, effect: 'it will accept requests shortly' };
   // Peers that are running but also waiting have unknown liveness, and are not the cause.
   const down = missing.filter(({ liveness }) => liveness === 'down');
   const awaited = down.length > 0 ? down : missing;
-  return { tone: 'warning', state, effect: `it is waiting for ${list(awaited)}` };
+  const advice = reconnection(awaited).join(' ');
+  return { tone: 'warning', state, effect: `it is waiting for ${list(awaited)}`, advice };
 }
 
 /** Some keys have too few replicas for QUORUM. */
@@ -145,10 +150,6 @@ function causes(cluster: ObservedCluster): string {
   return clauses.join(', ');
 }
 
-function isFull({ liveness, takesWrites, health }: ObservedNode): boolean {
-  return liveness === 'up' && !takesWrites && !health?.storageProblem;
-}
-
 function storageProblem(cluster: ObservedCluster): HealthSummary | undefined {
   const { name, health } = cluster.nodes.find((node) => node.health?.storageProblem) ?? {};
   if (name === undefined || health?.storageProblem === undefined) return undefined;
@@ -204,23 +205,37 @@ function remedy(cluster: ObservedCluster): string | undefined {
   const down = absentNodes(cluster);
   const full = nodes.filter(isFull);
   const steps: string[] = [];
-  if (isIsolated(cluster)) {
+  if (isIsolated(cluster) && down.every((each) => each.remedy === undefined)) {
     steps.push(`Check whether the other nodes are running; if so, fix the network of ${node}.`);
-  } else if (down.length === 1) {
-    steps.push('Start it again or fix its network; if its disk is lost, start it with --rebuild.');
-  } else if (down.length > 1) {
-    steps.push('Start them again or fix their network.');
+  } else {
+    steps.push(...reconnection(down));
   }
   if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
   for (const { name, health } of nodes) {
     if (health?.storageProblem === 'replaced')
       steps.push(`Restore the data files of ${name}, or restart it with --rebuild.`);
+    else if (health?.storageProblem === 'read-only')
+      steps.push(`Repair and remount the file system of ${name}, then restart the node.`);
     else if (health?.storageProblem) steps.push(`Check the disk of ${name}.`);
   }
   if (steps.length === 0) return undefined;
   if (spareNodes(cluster) === 0)
     steps.push('Until then, another node failure may cause an outage.');
   return steps.join(' ');
+}
+
+/** How to bring back nodes that are not up. */
+function reconnection(absent: readonly ObservedNode[]): readonly string[] {
+  const known = [...new Set(absent.flatMap((each) => each.remedy ?? []))];
+  const rest = absent.filter((each) => each.remedy === undefined);
+  if (rest.length === 0) return known;
+  const named = known.length > 0 ? list(rest) : undefined;
+  return [
+    ...known,
+    rest.length === 1
+      ? `Start ${named ?? 'it'} again or fix its network; if its disk is lost, start it with --rebuild.`
+      : `Start ${named ?? 'them'} again or fix their network.`,
+  ];
 }
 
 /** How many more node failures every range can tolerate at QUORUM. */
@@ -255,11 +270,12 @@ function healing({ node, nodes, damagedKeys }: ObservedCluster): HealthSummary |
 
 function allWell(cluster: ObservedCluster): HealthSummary {
   const spare = spareNodes(cluster);
-  const state = 'All is well';
+  const zones = zoneTolerance(cluster);
+  const warnings = (cluster.warnings?.length ?? 0) + Number(zones?.isTolerant === false);
+  const state = warnings === 0 ? 'All is well' : `Serving, with ${count(warnings, 'warning')}`;
   if (cluster.nodes.length === 1)
     return { tone: 'good', state, effect: 'one node holds the only copy' };
   if (spare === 0) return { tone: 'good', state, effect: 'QUORUM needs every node' };
-  const zones = zoneTolerance(cluster);
   if (zones?.isTolerant) return { tone: 'good', state, effect: zones.message };
   const effect = spare === 1 ? 'any one node may fail' : `any ${spare} nodes may fail`;
   return { tone: 'good', state, effect };

@@ -7,7 +7,10 @@ import type { ClockVerdict } from '../protocol/clock-monitor.ts';
  * the cluster repairs automatically.
  */
 export interface HealthSummary {
-  /** `bad`: some requests fail. `warning`: needs an operator. `healing`: recovers automatically. */
+  /**
+   * `bad`: some requests fail. `warning`: needs an operator. `healing`: recovers
+   * automatically. Warnings alone leave it `good`, because it decides exit codes.
+   */
   readonly tone: 'good' | 'healing' | 'warning' | 'bad';
   /** The condition, such as a node being down. */
   readonly state: string;
@@ -30,6 +33,7 @@ export interface ObservedCluster {
   /** All tokens, with the nodes that hold them. */
   readonly tokenRanges: readonly HeldRange[];
   readonly nodes: readonly ObservedNode[];
+  readonly warnings?: readonly string[];
 }
 
 interface ObservedRebuild {
@@ -53,5 +57,8 @@ export interface ObservedNode {
   /** How far its clock is ahead of the observer's; `undefined` if not known. */
   readonly clockAheadMs: number | undefined;
   /** The node's report on itself, if known. */
-  readonly health?: Pick<NodeHealth, 'failing' | 'storageProblem'> | undefined;
+  readonly health?: (Pick<NodeHealth, 'failing'> & Partial<NodeHealth>) | undefined;
+  readonly roundTripMs?: number | undefined;
+  /** Set if the node is not up for a known reason, such as a revoked certificate. */
+  readonly remedy?: string | undefined;
 }

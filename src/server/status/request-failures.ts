@@ -1,7 +1,9 @@
 import type { FailingRequests, RequestKind } from '../../model/node-health.ts';
+import { failureAdvice } from './failure-advice.ts';
 import type { HealthSummary, ObservedCluster } from './observed-cluster.ts';
 
-const labels: ReadonlyMap<string, string> = new Map<RequestKind, string>([
+const labels: ReadonlyMap<string, string> = new Map<RequestKind | 'admission', string>([
+  ['admission', 'new requests'],
   ['cas', 'CAS'],
   ['ttl', 'TTL (sessions, locks)'],
 ]);
@@ -20,11 +22,13 @@ export function failureLines(cluster: ObservedCluster): readonly string[] {
 
 /** The health summary if any kind of request is failing. */
 export function failureSummary(cluster: ObservedCluster): HealthSummary | undefined {
-  const failing = failingNodes(cluster).flatMap((node) => node.failing);
+  const nodes = failingNodes(cluster);
+  const failing = nodes.flatMap((node) => node.failing);
   if (failing.length === 0) return undefined;
-  const advice = failing.some(({ code }) => code === 'CLOCK_SKEW')
-    ? 'Check NTP on every node: a majority of the clocks must agree within 250 ms.'
-    : 'Check the logs, load and network of the affected nodes.';
+  const namesOf = (code: string): readonly string[] =>
+    nodes.filter((node) => node.failing.some((each) => each.code === code)).map(({ name }) => name);
+  const byCode = new Map(failing.map(({ code }) => [code, namesOf(code)]));
+  const advice = failureAdvice(byCode, cluster.nodes);
   return { tone: 'bad', state: 'Requests are failing', effect: kindsOf(failing), advice };
 }
 

@@ -2,33 +2,109 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { Users } from '../../../src/server/api/auth/users.ts';
 import { Revocations } from '../../../src/server/config/revocations.ts';
+import { parseUsers } from '../../../src/server/config/users-file.ts';
 import { ClusterWarnings } from '../../../src/server/node/cluster-warnings.ts';
+import { OlderPeerAccess } from '../../../src/server/node/older-peer-access.ts';
 import type { OperatorReport } from '../../../src/server/protocol/heartbeat-stats.ts';
+import { distinctWarnings } from '../../../src/server/status/warning.ts';
 import { keeperOf, ringOf } from '../../support/node-context.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+
+const usersOf = (text: string): Users =>
+  new Users(
+    parseUsers(text, 'users.txt', () => undefined),
+    'test',
+    new Revocations(text),
+  );
 
 /** The warnings at node `a`, whose peer `b` sends the report while `c` is down. */
-function warningsOf(usersText: string | undefined, operatorReport?: OperatorReport): string {
-  const users = { current: new Users([], 'test', new Revocations(usersText)) };
-  return new ClusterWarnings({
+function statusOf(
+  usersText: string | undefined,
+  report?: Partial<OperatorReport>,
+  olderPeerHasUsers?: boolean,
+): ReturnType<typeof distinctWarnings> {
+  const empty = { hasUsers: false, usersDigest: '', warningKinds: [], warnings: [] };
+  const heartbeat = report === undefined ? {} : { operatorReport: { ...empty, ...report } };
+  const warnings = new ClusterWarnings({
     node: 'a',
     ring: keeperOf(ringOf('a', 'b', 'c')),
-    users: usersText === undefined ? undefined : users,
-    heartbeatOf: (peer) =>
-      peer === 'b' ? { ...(operatorReport && { operatorReport }) } : undefined,
-  })
-    .all()
-    .join();
+    users: usersText === undefined ? undefined : { current: usersOf(usersText) },
+    ownWarnings: () => [],
+    heartbeatOf: (peer) => (peer === 'b' ? heartbeat : undefined),
+    olderPeerHasUsers: () => olderPeerHasUsers,
+  });
+  return distinctWarnings(warnings.all());
 }
+
+const warningsOf = (...args: Parameters<typeof statusOf>): string =>
+  statusOf(...args).warnings.join();
+const admin = 'user ops admin\n';
+const revocation = '#!revoke user ada 2027-01-31T12:00:00Z';
 
 it('warns of a missing users file only if a peer has one', () => {
   assert.equal(warningsOf(undefined), '');
-  assert.equal(warningsOf(undefined, { hasUsers: false, warnings: [] }), '');
-  assert.match(warningsOf(undefined, { hasUsers: true, warnings: [] }), /^a runs without --users/);
+  assert.equal(warningsOf(undefined, { hasUsers: false }), '');
+  assert.match(warningsOf(undefined, { hasUsers: true }), /^a runs without --users/);
+  assert.match(warningsOf(undefined, undefined, true), /^a runs without --users/);
+});
+
+it('warns of an older release that is known to lack a users file', () => {
+  assert.equal(warningsOf(admin, undefined, undefined), '');
+  assert.equal(warningsOf(admin, undefined, true), '');
+  assert.match(warningsOf(admin, undefined, false), /^b runs without --users/);
 });
 
 it('warns of a live older release only if a certificate is revoked', () => {
-  const text = '#!revoke user ada 2027-01-31T12:00:00Z';
-  assert.equal(warningsOf(''), '');
-  assert.equal(warningsOf(text, { hasUsers: true, warnings: [] }), '');
+  const text = admin + revocation;
+  assert.equal(warningsOf(admin), '');
+  assert.equal(warningsOf(text, { hasUsers: true }), '');
   assert.equal(warningsOf(text), 'b runs a release that accepts revoked certificates: upgrade it');
+});
+
+it('warns of users files that differ in more than comments and order', () => {
+  const text = `role shop read cart:\nuser ada shop\n${admin}`;
+  const against = (other: string): string =>
+    warningsOf(text, { hasUsers: true, usersDigest: usersOf(other).digest });
+  assert.equal(against(`# Users\nrole shop read cart:\n${admin}user  ada  shop\n`), '');
+  for (const other of [
+    admin,
+    text + revocation,
+    text.replace('read', 'write'),
+    text.replace('cart:', 'car'),
+    text.replace('ada shop', `ada shop sha256:${'0'.repeat(64)}`),
+  ]) {
+    assert.match(against(other), /^the users files differ.*a \| b\)$/);
+  }
+});
+
+it("bounds a peer's warnings, and removes their control characters", () => {
+  const sent = Array.from({ length: 99 }, (_, index) => `${index}\u001b[2J\n${'x'.repeat(9_999)}`);
+  const { warnings, warningKinds } = statusOf(undefined, {
+    warnings: sent,
+    warningKinds: sent.map(() => 'future'),
+  });
+  assert.equal(warnings.length, 16);
+  assert.match(warnings[0] ?? '', /^0\?\[2J\?x{494}…$/);
+  assert.deepEqual(warningKinds, ['future']);
+});
+
+it('probes each run of an older peer until it responds', async () => {
+  const time = new SimulatedTime();
+  const responses = [undefined, true, false];
+  let incarnation = 1n;
+  const access = new OlderPeerAccess({
+    clock: new SimulatedHost(time),
+    incarnationOf: () => incarnation,
+    probe: async () => responses.shift(),
+  });
+  const after = async (ms: number): Promise<boolean | undefined> => {
+    access.hasUsers('b');
+    await time.advance(ms);
+    return access.hasUsers('b');
+  };
+  assert.equal(await after(1_000), undefined);
+  assert.equal(await after(30_000), undefined);
+  assert.equal(await after(60_000), true);
+  incarnation = 2n;
+  assert.equal(await after(1), false);
 });

@@ -328,6 +328,10 @@ export interface OperatorReport {
   warnings: string[];
   /** Whether the node has a users file. */
   hasUsers: boolean;
+  /** The distinct kinds of the warnings. */
+  warningKinds: string[];
+  /** A hash of the users, permissions and revocations in effect; empty without a users file. */
+  usersDigest: string;
 }
 
 /** The client requests that a node handled in one second. */
@@ -2690,7 +2694,7 @@ export const NodeNews: MessageFns<NodeNews> = {
 };
 
 function createBaseOperatorReport(): OperatorReport {
-  return { warnings: [], hasUsers: false };
+  return { warnings: [], hasUsers: false, warningKinds: [], usersDigest: "" };
 }
 
 export const OperatorReport: MessageFns<OperatorReport> = {
@@ -2700,6 +2704,12 @@ export const OperatorReport: MessageFns<OperatorReport> = {
     }
     if (message.hasUsers !== false) {
       writer.uint32(16).bool(message.hasUsers);
+    }
+    for (const v of message.warningKinds) {
+      writer.uint32(26).string(v!);
+    }
+    if (message.usersDigest !== "") {
+      writer.uint32(34).string(message.usersDigest);
     }
     return writer;
   },
@@ -2733,6 +2743,22 @@ export const OperatorReport: MessageFns<OperatorReport> = {
             message.hasUsers = reader.bool();
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.warningKinds.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.usersDigest = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2752,6 +2778,8 @@ export const OperatorReport: MessageFns<OperatorReport> = {
     const message = createBaseOperatorReport();
     message.warnings = object.warnings?.map((e) => e) || [];
     message.hasUsers = object.hasUsers ?? false;
+    message.warningKinds = object.warningKinds?.map((e) => e) || [];
+    message.usersDigest = object.usersDigest ?? "";
     return message;
   },
 };

@@ -64,6 +64,11 @@ export class Authorizer {
     return this.#authorize(method, this.#credentialsOf(context), () => undefined);
   }
 
+  /** Warnings about client certificates in use that need renewal. */
+  certificateWarnings(): readonly string[] {
+    return this.#certificates.expiring.warnings();
+  }
+
   /** Whether the client at `address:port` should reconnect with another certificate. */
   isDraining(peer: string): boolean {
     return this.#certificates.isDraining(this.#components.connections.proofOf(peer));

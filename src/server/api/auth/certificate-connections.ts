@@ -8,6 +8,7 @@
 import { requestLifeMsMax } from '../../../base/limits.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { hasExpired, type Proof, type VerifiedCertificate } from '../../../tls/proof.ts';
+import { ExpiringCertificates } from './expiring-certificates.ts';
 import type { UsersView } from './users.ts';
 
 /** The node's client connections, by `address:port`. */
@@ -39,11 +40,13 @@ const drainLeadMs = 3_000;
 
 /** Tracks the connections whose calls authenticate by certificate. */
 export class CertificateConnections {
+  readonly expiring: ExpiringCertificates;
   readonly #components: Components;
   readonly #open = new Map<VerifiedCertificate, Connection>();
 
   constructor(components: Components) {
     this.#components = components;
+    this.expiring = new ExpiringCertificates(components.clock);
   }
 
   /** Registers a connection at its first call. */
@@ -53,6 +56,7 @@ export class CertificateConnections {
     // A client that reconnects with the same certificate may use it until it expires.
     const drainAtMs = this.#components.clock.realtimeMs() < earlyMs ? earlyMs : proof.validUntilMs;
     this.#open.set(proof, { peer, wasValid: this.#isValid(proof), drainAtMs });
+    if (!this.#components.users?.current.revocations.includes(proof)) this.expiring.note(proof);
   }
 
   /** Drains a connection whose certificate became invalid while in use. @returns whether it did. */
@@ -75,6 +79,7 @@ export class CertificateConnections {
       if (connections.proofOf(peer) !== proof) this.#open.delete(proof);
       else if (clock.monotonicMs() >= cutOffAtMs) connections.cutOff(peer);
       else if (clock.realtimeMs() >= drainAtMs || !this.#isValid(proof)) this.#drain(connection);
+      else this.expiring.note(proof);
     }
   }
 

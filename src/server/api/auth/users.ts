@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { formatHex } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
 import { hasExpired, type Proof } from '../../../tls/proof.ts';
@@ -18,11 +19,15 @@ export interface CallerCredentials {
 /** The users file as it is now. */
 export interface UsersView {
   readonly current: Users;
+  /** Whether the file has changed but cannot be loaded. */
+  readonly isStale?: boolean;
 }
 
 /** One version of the users file, indexed by credentials. */
 export class Users {
   readonly revocations: Revocations;
+  /** Equal for files that grant the same access, whatever their comments and order. */
+  readonly digest: string;
   readonly #cluster: string;
   readonly #byName: ReadonlyMap<string, User>;
   readonly #byHash: ReadonlyMap<string, User>;
@@ -31,6 +36,10 @@ export class Users {
 
   constructor(users: readonly User[], cluster: string, revocations = new Revocations()) {
     this.revocations = revocations;
+    this.digest = hashOf([...users.map(canonical).sort(), ...revocations.lines].join('\n')).slice(
+      0,
+      16,
+    );
     this.#cluster = cluster;
     this.#byName = new Map(users.map((user) => [user.name, user]));
     this.#byHash = new Map(
@@ -102,6 +111,12 @@ export class Users {
       throw unauthenticated(`${name} is not in the users file: run quorate user add ${name}`);
     return user;
   }
+}
+
+/** Peers of other releases compare digests of this text, so its format must not change. */
+function canonical({ name, isAdmin, prefixes, secretHash }: User): string {
+  const spell = (list: readonly Uint8Array[]): readonly string[] => list.map(formatHex).sort();
+  return JSON.stringify([name, isAdmin, spell(prefixes.read), spell(prefixes.write), secretHash]);
 }
 
 function unauthenticated(message: string): QuorateError {

@@ -1,3 +1,4 @@
+import { type OverloadCause, overloadCauses } from '../../status/recent-refusals.ts';
 import type { PrometheusText } from './prometheus-text.ts';
 
 /** Statistics of the API server. */
@@ -7,6 +8,8 @@ export interface ApiStats {
   readonly unreadBytes: number;
   /** Calls rejected because the response quota was exhausted. */
   readonly refused: number;
+  /** Refusals at the limits of the API server, including those in worker processes. */
+  readonly overloads?: ReadonlyMap<OverloadCause, number>;
   /** Expiry of the node's certificate chain; `undefined` without TLS. */
   readonly certificateExpiryMs: number | undefined;
   readonly certificateRenewalMs: number | undefined;
@@ -24,6 +27,11 @@ export function writeApiStats(text: PrometheusText, stats: ApiStats): void {
     'quorate_refused_answers_total',
     'Calls rejected because unread responses exhausted the response memory quota.',
     [[stats.refused]],
+  );
+  text.counter(
+    'quorate_overload_refusals_total',
+    'Calls and connections refused at a limit of the API server, including in worker processes.',
+    overloadCauses.map((cause) => [stats.overloads?.get(cause) ?? 0, { cause }]),
   );
   const { certificateExpiryMs, certificateRenewalMs } = stats;
   text.gauge(

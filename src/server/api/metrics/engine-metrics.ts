@@ -8,6 +8,7 @@ import { consistencyLevels } from '../../../model/consistency-level.ts';
 import { type NodeHealth, requestKinds, storageProblems } from '../../../model/node-health.ts';
 import { durationToMs, timestampToMs } from '../../../wire/version-proto.ts';
 import { programVersion } from '../../process/program-version.ts';
+import { warningKinds } from '../../status/warning.ts';
 import type { EngineService, EngineStats } from '../request/engine.ts';
 import type { PrometheusText, Sample } from './prometheus-text.ts';
 
@@ -78,7 +79,16 @@ export async function writeEngine(text: PrometheusText, engine: EngineService): 
   );
   writeStats(text, stats);
   writeZones(text, cluster);
+  writeWarnings(text, cluster);
   writeHealth(text, engine, cluster.nodes.find(({ name }) => name === node)?.health);
+}
+
+function writeWarnings(text: PrometheusText, cluster: DescribeClusterResponse): void {
+  text.gauge(
+    'quorate_warning',
+    'Whether `quorate status` on this node shows a warning of this kind, about any node.',
+    warningKinds.map((kind): Sample => [cluster.warningKinds.includes(kind), { kind }]),
+  );
 }
 
 function writeIntegrity(text: PrometheusText, cluster: DescribeClusterResponse): void {
@@ -149,6 +159,11 @@ function writeStats(text: PrometheusText, stats: EngineStats): void {
     [!stats.takesWrites],
   ]);
   text.gauge('quorate_disk_data_bytes', 'Size of the data file.', [[disk?.dataBytes]]);
+  text.gauge(
+    'quorate_disk_reclaimable_bytes',
+    'Free pages in the data file, which new data reuses and `quorate compact` removes.',
+    [[disk?.reclaimableBytes]],
+  );
   text.gauge('quorate_disk_free_bytes', 'Free space on the data file system.', [[disk?.freeBytes]]);
   text.gauge('quorate_disk_size_bytes', 'Size of the data file system.', [[disk?.sizeBytes]]);
   text.histogram(
@@ -192,7 +207,7 @@ function writeHealth(
   );
   text.gauge(
     'quorate_storage_unhealthy',
-    'Whether the disk is stalled or very slow, or the data files were deleted or replaced.',
+    'Whether the disk is stalled, very slow, read-only or failing, or the data files were deleted or replaced.',
     storageProblems.map((problem): Sample => [health?.storageProblem === problem, { problem }]),
   );
   text.gauge(

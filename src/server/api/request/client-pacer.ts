@@ -3,6 +3,7 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Pacer, workOfBytes } from '../../../runtime/pacer.ts';
 import type { KeyResult } from '../../../wire/result-codec.ts';
+import type { OverloadListener } from '../../status/recent-refusals.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from './engine.ts';
 
 /** Low enough that ordinary concurrency never waits: 512 small requests start per iteration. */
@@ -21,9 +22,11 @@ const pageBytes = 256 * 1024;
  */
 export class ClientPacer {
   readonly #pacer: Pacer;
+  readonly #onOverload: OverloadListener | undefined;
   #waitingBytes = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, onOverload?: OverloadListener) {
+    this.#onOverload = onOverload;
     this.#pacer = new Pacer(clock);
   }
 
@@ -35,6 +38,7 @@ export class ClientPacer {
   admit(bodyBytes: number, start: () => void): void {
     const bytes = requestBytes + bodyBytes;
     if (this.#waitingBytes + bytes > requestBytesInFlightMax) {
+      this.#onOverload?.('requests');
       throw QuorateError.overloaded(
         {},
         'Too many requests are waiting: retry, or use another node',

@@ -1,5 +1,6 @@
 import type { ServerHttp2Stream } from 'node:http2';
 import { requestBytesInFlightMax } from '../../../base/limits.ts';
+import type { OverloadListener } from '../../status/recent-refusals.ts';
 
 const usualHeaderBytesMax = 4 * 1024;
 
@@ -18,8 +19,13 @@ export interface Upload {
 export class RequestQuota {
   /** Oldest first. */
   readonly #uploads = new Set<Upload>();
+  readonly #onOverload: OverloadListener | undefined;
   #bytes = 0;
   #headerBytes = 0;
+
+  constructor(onOverload?: OverloadListener) {
+    this.#onOverload = onOverload;
+  }
 
   /** Charges newly received bytes. */
   add(upload: Upload, bytes: number): void {
@@ -29,6 +35,7 @@ export class RequestQuota {
     while (this.#bytes > requestBytesInFlightMax) {
       const [oldest = upload] = this.#uploads;
       this.close(oldest);
+      this.#onOverload?.('uploads');
       oldest.giveUp();
     }
   }

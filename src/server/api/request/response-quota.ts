@@ -2,6 +2,7 @@ import type { Http2Stream } from 'node:http2';
 import { responseQuotaBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
+import type { OverloadListener } from '../../status/recent-refusals.ts';
 
 /** The recipient of a response. */
 export interface Client {
@@ -54,6 +55,7 @@ export class Delivery {
 
 export interface ResponseQuotaOptions {
   readonly bytesMax?: number;
+  readonly onOverload?: OverloadListener;
   /** Ends the calls of these clients and discards their unsent responses. */
   readonly cutOff: (clients: readonly Client[]) => void;
 }
@@ -74,13 +76,18 @@ export class ResponseQuota {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #cutOff: ResponseQuotaOptions['cutOff'];
+  readonly #onOverload: OverloadListener | undefined;
   /** The list is empty when the sentinel points to itself. */
   readonly #sentinel = new Delivery({ getPeer: () => '' });
   #bytes = 0;
   #refused = 0;
   #stallTimer: Timer | undefined;
 
-  constructor(clock: Clock, { bytesMax = responseQuotaBytesMax, cutOff }: ResponseQuotaOptions) {
+  constructor(
+    clock: Clock,
+    { bytesMax = responseQuotaBytesMax, cutOff, onOverload }: ResponseQuotaOptions,
+  ) {
+    this.#onOverload = onOverload;
     this.#clock = clock;
     this.#bytesMax = bytesMax;
     this.#cutOff = cutOff;
@@ -169,6 +176,7 @@ export class ResponseQuota {
 
   #reject(): QuorateError {
     this.#refused++;
+    this.#onOverload?.('responses');
     return QuorateError.overloaded({}, exhaustedMessage);
   }
 

@@ -3,6 +3,7 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import { SequenceMap } from '../../../base/sequence-map.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import type { OverloadListener } from '../../status/recent-refusals.ts';
 import type { DirectMethod } from '../grpc/direct-calls.ts';
 import { statusOf, type UnaryCall } from '../request/call-context.ts';
 import type { ForwardedFailure } from './forwarded-calls.ts';
@@ -49,6 +50,7 @@ export class EngineCalls {
     // The connection has just closed.
     if (connection === undefined) return;
     if (frames.unreadBytes > requestBytesInFlightMax) {
+      this.#components.onOverload?.('requests');
       return callback(
         statusOf(QuorateError.overloaded({}, 'too many requests are queued for this node'), logger),
       );
@@ -75,6 +77,7 @@ interface EngineCallsComponents {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly frames: FrameSocket;
+  readonly onOverload?: OverloadListener;
   /** Looks up a connection id by `address:port`. */
   readonly connectionOf: (peer: string) => number | undefined;
 }

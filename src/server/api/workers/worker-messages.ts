@@ -1,5 +1,6 @@
 import type { LogData } from '../../../runtime/logger.ts';
 import type { Proof } from '../../../tls/proof.ts';
+import type { OverloadCause } from '../../status/recent-refusals.ts';
 
 /** Control messages on the IPC channel from the engine to a worker. */
 export type ToWorker =
@@ -13,6 +14,7 @@ export type ToWorker =
 
 export type FromWorker =
   | { readonly kind: 'ready' }
+  | { readonly kind: 'overload'; readonly cause: OverloadCause; readonly count: number }
   | { readonly kind: 'warning'; readonly event: string; readonly data: LogData | undefined };
 
 /** The engine's tunnel port. */

@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import type { Proof } from '../../../tls/proof.ts';
+import type { OverloadListener } from '../../status/recent-refusals.ts';
 import type { DirectMethod } from '../grpc/direct-calls.ts';
 import { peerOf } from '../request/peer-of.ts';
 import type { ClientProofs } from './client-proofs.ts';
@@ -27,6 +28,7 @@ export interface WorkerProcessComponents {
   readonly methods: ReadonlyMap<string, DirectMethod>;
   /** Shared by all workers. */
   readonly proofs: ClientProofs;
+  readonly onOverload?: OverloadListener;
 }
 
 /**
@@ -51,7 +53,7 @@ export class WorkerProcess {
 
   /** @param onExit called once when the worker exits or fails to spawn. */
   constructor(
-    { clock, logger, methods, proofs }: WorkerProcessComponents,
+    { clock, logger, methods, onOverload, proofs }: WorkerProcessComponents,
     begin: WorkerStartup,
     onExit: (cause: string) => void,
   ) {
@@ -78,7 +80,8 @@ export class WorkerProcess {
       if (message.kind === 'ready') {
         this.isReady = true;
         settle();
-      } else logger.warn(message.event, message.data);
+      } else if (message.kind === 'overload') onOverload?.(message.cause, message.count);
+      else logger.warn(message.event, message.data);
     });
     let hasExited = false;
     const end = (cause: string) => {

@@ -3,12 +3,14 @@ import { decodeText, encodeText } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Ring } from '../../../model/ring.ts';
 import { ringOfOrigin } from '../../../model/ring-origin.ts';
+import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
 import type { DiskStats } from '../../protocol/disk-stats.ts';
 import type { SavedLeaseTimers } from '../../protocol/ports.ts';
 import type { SavedChanges } from '../../protocol/watch-messages.ts';
 import type { NodeState } from '../state/node-state.ts';
 import type { StateFile } from '../state/state-file.ts';
 import type { StoredRing } from '../state/stored-ring.ts';
+import { ballastFileName } from '../tables/ballast.ts';
 import type { JournaledTables } from '../tables/journaled-tables.ts';
 import { metaChanges } from '../tables/meta-rows.ts';
 import { saveChangeLog, takeChangeLog } from './change-log-file.ts';
@@ -44,6 +46,7 @@ interface DirectoryComponents extends Omit<DiskComponents, 'files'> {
  *     data.mdb, data.mdb-lock   records, proposals, hints and metadata
  *     journal                   changes since the last checkpoint
  *     state, ring               see DiskStateFile
+ *     ballast                   see Ballast
  *     change-log                only after a graceful stop; see change-log-file.ts
  *     lock/                     see DirectoryLock
  *     discarded-<time>/         files moved aside by --rebuild
@@ -107,7 +110,13 @@ export class DataDirectory {
         throw refusal.unfinishedMigration(path);
       const other = hasOwnFiles(files, path) ? undefined : firstOtherFile(files, path);
       if (other !== undefined) throw refusal.otherFiles(path, other);
-      const lock = await files.lock(path, components, `node ${options.node}`);
+      const takeLock = (): Promise<HeldLock> =>
+        files.lock(path, components, `node ${options.node}`);
+      const lock = await takeLock().catch((error: unknown) => {
+        if (!isOutOfSpace(error)) throw error;
+        files.remove(join(path, ballastFileName));
+        return takeLock();
+      });
       try {
         const opened = await openOrCreate(components, path, options);
         return new DataDirectory(components, lock, path, opened);
@@ -201,7 +210,16 @@ export class DataDirectory {
       join(this.#path, dataFileName),
       this.#path,
     );
-    return { dataBytes: fileBytes, freeBytes, sizeBytes, commits: this.tables.commits };
+    const { commits, reserve } = this.tables;
+    const quota = reserve?.quota;
+    return {
+      dataBytes: fileBytes,
+      reclaimableBytes: reserve?.reusableBytes ?? 0,
+      freeBytes: quota?.freeBytes ?? freeBytes,
+      sizeBytes: quota?.sizeBytes ?? sizeBytes,
+      isNearQuota: quota !== undefined,
+      commits,
+    };
   }
 
   /**

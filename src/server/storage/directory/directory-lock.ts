@@ -14,6 +14,7 @@ import { open } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type Clock, sleep } from '../../../runtime/clock.ts';
+import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
 import { makeFolder } from '../tables/system-file-access.ts';
 import { isDatabaseOpen } from './database-lock.ts';
 import { dataFileName } from './files.ts';
@@ -127,8 +128,7 @@ export class DirectoryLock {
       await file.datasync();
     } catch (error: unknown) {
       // A full disk is reported by the reserve.
-      const { code } = error as NodeJS.ErrnoException;
-      if (code !== 'ENOSPC' && code !== 'EDQUOT') throw error;
+      if (!isOutOfSpace(error)) throw error;
     } finally {
       await file.close();
     }

@@ -1,5 +1,6 @@
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { ringOfOrigin } from '../../../model/ring-origin.ts';
+import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
 import { StorageError } from '../tables/storage-error.ts';
 import type { DirectoryIdentity } from './directory-identity.ts';
 
@@ -41,7 +42,9 @@ const rebuild =
 
 export function unusable(directory: string, cause: unknown): QuorateError {
   const reason = cause instanceof Error ? cause.message : String(cause);
-  const remedy = isFull(cause) ? 'free space on its disk' : 'make it writable for this user';
+  const remedy = isFull(cause)
+    ? 'free space on its disk or raise its disk quota'
+    : 'make it writable for this user';
   const problem = `cannot be used as a data directory (${reason}): ${remedy}, or ${elsewhere}.`;
   return refusal('unusable', directory, problem, cause);
 }
@@ -60,7 +63,7 @@ export function unchecked(directory: string, cause: string): QuorateError {
 
 function isFull(error: unknown): boolean {
   if (error instanceof StorageError) return error.code === 'NO_SPACE';
-  return error instanceof Error && 'code' in error && error.code === 'ENOSPC';
+  return isOutOfSpace(error);
 }
 
 export function otherFiles(directory: string, name: string): QuorateError {

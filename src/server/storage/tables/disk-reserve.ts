@@ -1,5 +1,7 @@
 import { reached } from '../../../base/rare-paths.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
+import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
+import type { Ballast, QuotaSpace } from './ballast.ts';
 import type { FileAccess } from './file-access.ts';
 
 /** Page usage of a database file. */
@@ -19,6 +21,12 @@ export interface SpaceAlarm {
   onChange(listener: () => void): void;
 }
 
+interface ReserveComponents {
+  readonly clock: Clock;
+  readonly files: FileAccess;
+  readonly ballast?: Ballast;
+}
+
 const mebibyte = 1024 * 1024;
 const reserveBytesMax = 64 * mebibyte;
 /** With more free space than this, preallocation would only add I/O. */
@@ -33,26 +41,25 @@ const checkIntervalMs = 1_000;
  * A copy-on-write database needs new pages even to delete. The reserve, an eighth of the file system and at most
  * 64 MiB, is preallocated at the end of the data file, where no other process can take it. The alarm is raised when
  * little more than the reserve is available. It clears when deletes have freed pages in the file, or when the file
- * system has space again.
+ * system has space again. At a disk quota, the released {@link Ballast} is the reserve.
  */
 export class DiskReserve implements SpaceAlarm {
   readonly #clock: Clock;
   readonly #files: FileAccess;
+  readonly #ballast: Ballast | undefined;
   readonly #path: string;
   readonly #usage: () => PageUsage;
   readonly #listeners: (() => void)[] = [];
   #timer: Timer | undefined;
   #isRaised = false;
   #spareBytes = 0;
+  #reusableBytes = 0;
   #isNearlyFull = false;
 
-  constructor(
-    { clock, files }: { readonly clock: Clock; readonly files: FileAccess },
-    path: string,
-    usage: () => PageUsage,
-  ) {
+  constructor({ clock, files, ballast }: ReserveComponents, path: string, usage: () => PageUsage) {
     this.#clock = clock;
     this.#files = files;
+    this.#ballast = ballast;
     this.#path = path;
     this.#usage = usage;
   }
@@ -63,6 +70,15 @@ export class DiskReserve implements SpaceAlarm {
 
   get spareBytes(): number {
     return this.#spareBytes;
+  }
+
+  /** Size of the data file's free pages. */
+  get reusableBytes(): number {
+    return this.#reusableBytes;
+  }
+
+  get quota(): QuotaSpace | undefined {
+    return this.#ballast?.quota;
   }
 
   /** Whether the next checkpoint might need the reserve. */
@@ -94,21 +110,33 @@ export class DiskReserve implements SpaceAlarm {
 
   #measure(): void {
     const { sizeBytes, freeBytes, blockBytes } = this.#files.space(this.#path);
-    const reserveBytes = Math.min(
-      reserveBytesMax,
-      Math.floor(sizeBytes / blockBytes / 8) * blockBytes,
-    );
     const { allocatedBytes, reusableBytes } = this.#usage();
+    this.#reusableBytes = reusableBytes;
+    this.#allocate(() => this.#ballast?.maintain(allocatedBytes, freeBytes));
+    const { quota } = this;
+    const reserveBytes =
+      quota?.reserveBytes ??
+      Math.min(reserveBytesMax, Math.floor(sizeBytes / blockBytes / 8) * blockBytes);
     const preallocatedBytes = Math.max(0, this.#files.size(this.#path) - allocatedBytes);
-    const growthBytes = freeBytes + preallocatedBytes;
+    const growthBytes = Math.min(freeBytes, quota?.freeBytes ?? freeBytes) + preallocatedBytes;
     // Reusable pages do not count here: they may be too fragmented for large values.
     this.#isNearlyFull = sizeBytes > 0 && growthBytes < reserveBytes + checkpointBytes;
     this.#isRaised = growthBytes + reusableBytes < reserveBytes * (this.#isRaised ? 1.5 : 1.25);
     this.#spareBytes = Math.max(0, growthBytes + reusableBytes - reserveBytes / 2);
     const missingBytes = Math.min(reserveBytes - preallocatedBytes, freeBytes);
-    if (missingBytes > 0 && freeBytes < preallocateBelowBytes) {
+    if (quota === undefined && missingBytes > 0 && freeBytes < preallocateBelowBytes) {
       // An append cannot overwrite the pages of a concurrent commit.
-      this.#files.extend(this.#path, missingBytes);
+      this.#allocate(() => this.#files.extend(this.#path, missingBytes));
+    }
+  }
+
+  /** Running out of space that the file system reports as free reveals a quota. */
+  #allocate(write: () => void): void {
+    try {
+      write();
+    } catch (error: unknown) {
+      if (!isOutOfSpace(error)) throw error;
+      this.#ballast?.release();
     }
   }
 }

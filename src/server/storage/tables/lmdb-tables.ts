@@ -7,11 +7,13 @@ import type { Latencies } from '../../../base/latencies.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { Clock } from '../../../runtime/clock.ts';
+import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
+import { Ballast } from './ballast.ts';
 import { DiskReserve, type PageUsage } from './disk-reserve.ts';
 import { GroupCommit } from './group-commit.ts';
 import { lmdb } from './lmdb-library.ts';
 import { StorageError } from './storage-error.ts';
-import { systemFileAccess as files } from './system-file-access.ts';
+import { appendFiller, systemFileAccess as files } from './system-file-access.ts';
 import {
   checkChanges,
   collectRange,
@@ -41,6 +43,7 @@ export class LmdbTables implements Tables {
   readonly #zeroCopyTables: ReadonlyMap<TableName, Database<Uint8Array, Buffer>>;
   readonly #commits: GroupCommit;
   readonly #directory: string;
+  readonly #ballast: Ballast;
   readonly #newReserve: () => DiskReserve;
   #reserve: DiskReserve | undefined;
   readonly #copies = new Set<Promise<void>>();
@@ -53,8 +56,10 @@ export class LmdbTables implements Tables {
    */
   constructor(components: { readonly clock: Clock }, path: string) {
     this.#directory = dirname(path);
-    this.#newReserve = () =>
-      new DiskReserve({ clock: components.clock, files }, path, () => this.#usage());
+    const { clock } = components;
+    const ballast = new Ballast({ clock, files, appendFiller }, path);
+    this.#ballast = ballast;
+    this.#newReserve = () => new DiskReserve({ clock, files, ballast }, path, () => this.#usage());
     this.#root = lmdb.open({ path, ...options, maxDbs: tableNames.length });
     const opened = (encoders: object) =>
       new Map(tableNames.map((name) => [name, this.#root.openDB({ name, ...encoders })] as const));
@@ -281,15 +286,28 @@ export class LmdbTables implements Tables {
 
   /**
    * Recognizes a full disk. Its first symptom is often a short write, which LMDB reports as EIO
-   * without having flushed anything. EIO therefore means NO_SPACE if the disk has no space left.
+   * without having flushed anything. EIO therefore means NO_SPACE if the disk or its quota is exhausted.
    */
   #classifyError(cause: unknown): unknown {
-    const code = codeOf(cause);
-    const isFull =
-      code === constants.errno.ENOSPC ||
-      code === constants.errno.EDQUOT ||
-      (code === constants.errno.EIO && this.#spaceBytes() < spaceBytesMin);
-    return isFull ? new StorageError('NO_SPACE', { cause }) : cause;
+    if (!isOutOfSpace(cause) && codeOf(cause) !== constants.errno.EIO) return cause;
+    const isFull = isOutOfSpace(cause) || files.space(this.#directory).freeBytes < spaceBytesMin;
+    const isAtQuota = this.#releaseBallast();
+    return isFull || isAtQuota ? new StorageError('NO_SPACE', { cause }) : cause;
+  }
+
+  /** @returns whether a quota was exhausted. */
+  #releaseBallast(): boolean {
+    // Only the database of a data directory has a ballast.
+    if (this.#reserve === undefined) return false;
+    try {
+      const isAtQuota = this.#ballast.release();
+      // Raises the alarm, so that new values cannot take the released space.
+      this.#reserve.check();
+      return isAtQuota;
+    } catch {
+      // The test write failed for another reason than space.
+      return false;
+    }
   }
 
   #usage(): PageUsage {
@@ -307,7 +325,7 @@ export class LmdbTables implements Tables {
   }
 
   #spaceBytes(): number {
-    return files.space(this.#directory).freeBytes;
+    return (this.#ballast.quota ?? files.space(this.#directory)).freeBytes;
   }
 }
 

@@ -1,9 +1,13 @@
+import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { stat, statfs } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
+import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
+import { ballastFileName } from './ballast.ts';
 import type { FileAccess, FileSystemSpace, OpenFile } from './file-access.ts';
 
 const { O_DSYNC, O_RDWR, R_OK, W_OK } = fs.constants;
+const noSpaceRetries = 3;
 
 /** The operating system's files. */
 export const systemFileAccess: FileAccess = {
@@ -43,6 +47,14 @@ export const systemFileAccess: FileAccess = {
   makeFolder,
   flushFolder,
 };
+
+let filler: Buffer | undefined;
+
+/** Appends one mebibyte that a file system cannot compress. */
+export function appendFiller(path: string): void {
+  filler ??= createHash('shake128', { outputLength: 1024 * 1024 }).digest();
+  fs.appendFileSync(path, filler);
+}
 
 /** Like `mkdir -p`, but durable. Node's `recursive` option obscures the cause of a failure. */
 export function makeFolder(path: string): void {
@@ -89,11 +101,18 @@ class SystemFile implements OpenFile {
 
   write(bytes: Uint8Array, position: number): Promise<void> {
     this.#running = new Promise((resolve, reject) => {
-      fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
-        if (error !== null) reject(error);
-        else if (written !== bytes.length) reject(new Error(`short write to ${this.#path}`));
-        else resolve();
-      });
+      const attempt = (retriesLeft: number): void =>
+        fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
+          if (error === null && written === bytes.length) return resolve();
+          const failure = error ?? new Error(`short write to ${this.#path}`);
+          // A copy-on-write file system needs space even to overwrite.
+          const needsSpace = error === null || isOutOfSpace(error);
+          if (!needsSpace || retriesLeft === 0) return reject(failure);
+          fs.rm(join(dirname(this.#path), ballastFileName), () =>
+            this.#descriptor === -1 ? reject(failure) : attempt(retriesLeft - 1),
+          );
+        });
+      attempt(noSpaceRetries);
     });
     return this.#running;
   }

@@ -525,6 +525,8 @@ describe('the frame codec', () => {
             storageProblem: undefined,
             gcOverdueMs: undefined,
             gcProblem: undefined,
+            slowCommitMs: undefined,
+            eventLoopDelayMs: undefined,
           },
           versionTimeMsMin: 8n,
           operatorReport: undefined,

@@ -1,6 +1,7 @@
 import { type ZoneTolerance, zoneTolerance } from '../../../../model/zone-tolerance.ts';
 import type { DescribedCluster } from '../../../../wire/cluster-proto.ts';
 import { roundMs } from '../../../../wire/explanation-proto.ts';
+import { blockedChange } from '../../../status/blocked-procedures.ts';
 import { changeObstacle, changeSummary } from '../../../status/change-summary.ts';
 import { type QuorumReach, quorumReach, summarizeHealth } from '../../../status/health-summary.ts';
 import type { HealthSummary } from '../../../status/observed-cluster.ts';
@@ -50,11 +51,16 @@ export function dashboardState(
   const reach = tokenRanges.map((range) => quorumReach(range, nodes));
   const change = changeState(cluster.ringChange);
   const headline = summarizeHealth(cluster);
+  const zones = zoneTolerance(cluster);
+  const hasWarnings = cluster.warnings.length > 0 || zones?.isTolerant === false;
+  // The progress bar of a ring change already shows its obstacle.
+  const duplicate = change?.obstacle && blockedChange(cluster);
   return {
     ...cluster,
-    headline,
+    headline: headline.tone === 'good' && hasWarnings ? { ...headline, tone: 'warning' } : headline,
+    warnings: cluster.warnings.filter((message) => message !== duplicate),
     failures: failureLines(cluster),
-    zones: zoneTolerance(cluster),
+    zones,
     change,
     reach,
     activity: activity.map(pointOf),

@@ -1,0 +1,53 @@
+import { formatHostPort } from '../../model/node-address.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import type { ApiServer } from '../api/api-server.ts';
+import { probeAuthentication } from '../api/probe-authentication.ts';
+import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
+import { warningsOf } from '../status/warning.ts';
+import { ClusterWarnings } from './cluster-warnings.ts';
+import type { Engine } from './engine.ts';
+import { engineWarnings } from './engine-warnings.ts';
+import type { NodeResources } from './node-resources.ts';
+import { OlderPeerAccess } from './older-peer-access.ts';
+import type { Warnings } from './warnings.ts';
+
+interface WarningSources {
+  readonly apiServer: ApiServer;
+  readonly engine: Engine;
+  readonly warnings: Warnings;
+  readonly zookeeper: ZookeeperMembership | undefined;
+}
+
+const probeMsMax = 5_000;
+
+/** Connects the warnings of a node's components to its heartbeats and its status. */
+export function collectWarnings(
+  { addresses, context, identity, users }: NodeResources,
+  { apiServer, engine, warnings, zookeeper }: WarningSources,
+): ClusterWarnings {
+  const { links } = engine.parts;
+  const olderPeers = new OlderPeerAccess({
+    clock: context.clock,
+    incarnationOf: (peer) => links.linkTo(peer)?.welcome?.incarnation,
+    // Users require TLS.
+    probe: async (peer) =>
+      identity &&
+      probeAuthentication(
+        formatHostPort(addresses.of(peer)),
+        identity.credentialsFor(peer),
+        new SystemClock().realtimeMs() + probeMsMax,
+      ),
+  });
+  return new ClusterWarnings({
+    ...context,
+    users,
+    heartbeatOf: (peer) => (links.isLive(peer) ? links.linkTo(peer)?.heartbeatStats : undefined),
+    olderPeerHasUsers: (peer) => olderPeers.hasUsers(peer),
+    ownWarnings: () => [
+      ...warnings.current,
+      ...engineWarnings(engine),
+      ...warningsOf('zookeeper', [zookeeper?.warning]),
+      ...warningsOf('client-certificate', apiServer.certificateWarnings()),
+    ],
+  });
+}

@@ -1,0 +1,103 @@
+import assert from 'node:assert/strict';
+import { constants } from 'node:os';
+import { describe, it } from 'node:test';
+import { isOutOfSpace } from '../../../../src/runtime/out-of-space.ts';
+import { unusable } from '../../../../src/server/storage/directory/refusal.ts';
+import { Ballast } from '../../../../src/server/storage/tables/ballast.ts';
+import { DiskReserve } from '../../../../src/server/storage/tables/disk-reserve.ts';
+import { systemFileAccess } from '../../../../src/server/storage/tables/system-file-access.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
+
+const mebibyte = 2 ** 20;
+const dataPath = '/data/data.mdb';
+const ballastPath = '/data/ballast';
+/** As Node.js reports EDQUOT. */
+const quotaError = Object.assign(new Error('Unknown system error -122'), {
+  code: 'UNKNOWN',
+  errno: -constants.errno.EDQUOT,
+});
+
+/** A data file of 64 MiB, on a large file system with a quota that `space` does not show. */
+function setUp(quotaMebibytes: number) {
+  const time = new SimulatedTime();
+  const clock = new SimulatedHost(time);
+  const sizes = new Map([[dataPath, 64 * mebibyte]]);
+  const disk = { quotaBytes: quotaMebibytes * mebibyte, reusableBytes: 0 };
+  const size = (path: string): number => sizes.get(path) ?? 0;
+  const files = {
+    ...systemFileAccess,
+    size,
+    remove: (path: string) => void sizes.delete(path),
+    space: () => ({ sizeBytes: 2 ** 40, freeBytes: 2 ** 39, blockBytes: 4_096 }),
+  };
+  const appendFiller = (path: string): void => {
+    if (size(dataPath) + size(path) + mebibyte > disk.quotaBytes) throw quotaError;
+    sizes.set(path, size(path) + mebibyte);
+  };
+  const ballast = new Ballast({ clock, files, appendFiller }, dataPath);
+  const reserve = new DiskReserve({ clock, files, ballast }, dataPath, () => ({
+    allocatedBytes: size(dataPath),
+    reusableBytes: disk.reusableBytes,
+  }));
+  reserve.check();
+  return { ballast, disk, reserve, sizes, time };
+}
+
+async function exhaustQuota(): Promise<ReturnType<typeof setUp>> {
+  const node = setUp(100);
+  await node.time.advance(10_000);
+  assert.equal(node.sizes.get(ballastPath), 8 * mebibyte);
+  assert.equal(node.reserve.isRaised, false);
+  node.disk.quotaBytes = 72 * mebibyte;
+  assert.equal(node.ballast.release(), true);
+  node.reserve.check();
+  return node;
+}
+
+describe('a hidden disk quota', () => {
+  it('leaves the ballast to deletes, and admits writes once they have freed pages', async () => {
+    const { disk, reserve, sizes, time } = await exhaustQuota();
+    await time.advance(30_000);
+    assert.equal(sizes.has(ballastPath), false);
+    assert.equal(reserve.quota?.freeBytes, 8 * mebibyte);
+    assert.equal(reserve.isRaised, true);
+    disk.reusableBytes = 10 * mebibyte;
+    await time.advance(1_000);
+    assert.equal(reserve.isRaised, false);
+  });
+
+  it('is forgotten after it was raised', async () => {
+    const { disk, reserve, sizes, time } = await exhaustQuota();
+    disk.quotaBytes *= 2;
+    await time.advance(20_000);
+    assert.equal(reserve.quota, undefined);
+    assert.equal(reserve.isRaised, false);
+    assert.equal(sizes.get(ballastPath), 8 * mebibyte);
+  });
+
+  it('is found again at once after a restart', () => {
+    assert.equal(setUp(72).reserve.isRaised, true);
+  });
+
+  it('is found after a write of another file has deleted the ballast', async () => {
+    const { disk, reserve, sizes, time } = setUp(100);
+    await time.advance(10_000);
+    disk.quotaBytes = 72 * mebibyte;
+    sizes.delete(ballastPath);
+    await time.advance(1_000);
+    assert.equal(reserve.isRaised, true);
+  });
+
+  it('is not blamed for an I/O error while it has room', async () => {
+    const { ballast, time } = setUp(200);
+    await time.advance(10_000);
+    assert.equal(ballast.release(), false);
+    assert.equal(setUp(72).ballast.release(), false);
+  });
+
+  it('is named when it prevents a start', () => {
+    assert.match(unusable('/data', quotaError).message, /raise its disk quota/);
+    assert.equal(isOutOfSpace(new Error('wrapped', { cause: quotaError })), true);
+    assert.equal(isOutOfSpace(Object.assign(new Error(), { code: 'EIO', errno: -5 })), false);
+  });
+});
