@@ -1,37 +1,41 @@
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { connect } from 'node:net';
 import { it } from 'node:test';
-import { QuorateError } from '../../src/base/quorate-error.ts';
+import { fileURLToPath } from 'node:url';
+import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { summarizeHealth } from '../../src/server/status/health-summary.ts';
-import { startCluster, until } from '../support/processes.ts';
+import { freePorts, temporaryFolder, until, writeReplicas } from '../support/processes.ts';
+
+const mainPath = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 
 it('reports the refusals of a worker process in status and metrics', async (context) => {
-  const cluster = await startCluster({ nodes: 1, args: ['--workers=1'] });
-  context.after(() => cluster.stop());
-  const client = cluster.client('replica0', { timeoutMs: 20_000 });
-  await client.get('key');
-
-  // The worker keeps running, and queues small requests for the main process up to its limit.
-  const hasty = cluster.client('replica0', { timeoutMs: 300 });
-  await hasty.connect();
-  cluster.pause('replica0');
-  const value = { kind: 'text', text: 'v'.repeat(15_000) } as const;
-  let refused = 0;
-  const put = () =>
-    hasty.put('key', value).catch((error: unknown) => {
-      if (QuorateError.from(error).code === 'OVERLOADED') refused++;
-    });
-  const isRefusing = async (): Promise<boolean> => {
-    await Promise.all(Array.from({ length: 500 }, put));
-    return refused >= 3;
-  };
-  await until('the worker refuses requests', isRefusing, 40_000);
-  cluster.resume('replica0');
-
-  await until('status names the overload', async () => {
-    const status = await client.describeCluster();
-    const isNamed = /^replica0 is overloaded.*arrive faster/.test(status.warnings.join());
-    return isNamed && summarizeHealth(status).tone === 'bad';
+  const folder = temporaryFolder();
+  const [port = 0] = await freePorts(1);
+  const replicas = writeReplicas(folder.path, [port]);
+  const words = ['replica', 'replica0', `${port}`, replicas, '--in-memory', '--workers=1'];
+  // With this limit, a worker accepts 134 connections and the main process 204.
+  const script = ['-c', 'ulimit -n 300 && exec "$@"', 'sh', process.execPath, mainPath, ...words];
+  const node = spawn('sh', script, { stdio: 'ignore' });
+  const client = new NodeClient(`127.0.0.1:${port}`);
+  context.after(() => {
+    client.close();
+    node.kill('SIGKILL');
+    folder.remove();
   });
-  const metrics = await (await fetch(`http://${cluster.address('replica0')}/metrics`)).text();
-  assert.match(metrics, /^quorate_overload_refusals_total\{cause="requests"\} [1-9]/m);
+  const status = () => client.describeCluster().catch(() => undefined);
+  await until('the node is ready', async () => (await status())?.status === 'ready', 30_000);
+
+  const open = () => connect(port, '127.0.0.1').on('error', () => undefined);
+  const sockets = Array.from({ length: 150 }, open);
+  await until('status names the overload', async () =>
+    /^replica0 is overloaded.*connection limit/.test((await status())?.warnings.join() ?? ''),
+  );
+  assert.equal(summarizeHealth(await client.describeCluster()).tone, 'bad');
+  for (const socket of sockets) socket.destroy();
+  await until('the metric counts the refusals', async () => {
+    const response = await fetch(`http://127.0.0.1:${port}/metrics`).catch(() => undefined);
+    const metrics = (await response?.text()) ?? '';
+    return /^quorate_overload_refusals_total\{cause="connections"\} [1-9]/m.test(metrics);
+  });
 });
