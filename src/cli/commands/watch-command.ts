@@ -18,7 +18,7 @@ import {
 } from '../framework/flags.ts';
 import { entryLineOf } from '../framework/key-value-output.ts';
 import { paced } from '../framework/paced.ts';
-import { type Session, warnTo } from '../framework/session.ts';
+import { interruptionOf, type Session, warnTo } from '../framework/session.ts';
 
 const retryMs = 1_000;
 
@@ -47,7 +47,7 @@ export const watchCommand = defineCommand({
   run: async (args, session) => {
     const { prefix, current, output, limit = Number.POSITIVE_INFINITY } = args;
     warnOfWildcard(prefix, warnTo(session));
-    const signal = session.isConsole ? session.interruption : interrupted();
+    const signal = interruptionOf(session);
     let printed = 0;
     const request = watchRequest('', { prefix, includeCurrent: current });
     const call = new WatchCall<string>(request, (change) => {
@@ -91,10 +91,3 @@ const markerMessages: Readonly<Record<SyncEvent['type'], string>> = {
   current: 'watching; press Ctrl-C to stop',
   restart: 'changes were missed: all current values follow, and keys not listed no longer exist',
 };
-
-/** Turns Ctrl-C into an abort signal, so that the command exits with code 0. */
-function interrupted(): AbortSignal {
-  const interruption = new AbortController();
-  process.once('SIGINT', () => interruption.abort());
-  return interruption.signal;
-}

@@ -45,6 +45,14 @@ export function warnTo(session: Session): Warn {
   return (message) => session.say(warningPrefix + message);
 }
 
+/** Turns Ctrl-C into an abort signal, so that the command can finish its output and exit with code 0. */
+export function interruptionOf(session: Session): AbortSignal {
+  if (session.isConsole) return session.interruption;
+  const interruption = new AbortController();
+  process.once('SIGINT', () => interruption.abort());
+  return interruption.signal;
+}
+
 export interface ClientArgs extends TargetArgs {
   /** The request timeout, in milliseconds. */
   readonly timeout: number;
