@@ -42,6 +42,7 @@ export const layerOrder: readonly string[] = [
   'server/repair',
   'server/gc',
   'server/topology',
+  'server/traffic',
   'server/api/request',
   'server/api/auth',
   'server/api/metrics',
@@ -60,13 +61,14 @@ export const layerOrder: readonly string[] = [
   'cli/bench',
   'cli/cluster',
   'cli/usage',
+  'cli/top',
   'cli/commands',
   'cli/console',
   'cli',
 ];
 
 const engine =
-  'server/(paxos|storage|membership|peers|replica|coordinator|watch|locks|hinted-handoff|repair|gc|topology)/';
+  'server/(paxos|storage|membership|peers|replica|coordinator|watch|locks|hinted-handoff|repair|gc|topology|traffic)/';
 const transport = '(generated|wire|tls)/';
 
 /** Lower layers that a path must not import either, as pairs of importer and target patterns. */

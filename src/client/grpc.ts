@@ -11,3 +11,4 @@ export { Status } from '../../generated/google/rpc/status.ts';
 export * from '../../generated/quorate/v1/cluster.ts';
 export * from '../../generated/quorate/v1/key_value.ts';
 export * from '../../generated/quorate/v1/lock.ts';
+export * from '../../generated/quorate/v1/traffic.ts';

@@ -33,6 +33,8 @@ export const capabilities = [
   'lock-forwarding',
   // A ballot passes between coordinators with the advisory lease, and an accept names its sender.
   'ballot-handoff',
+  // The node counts its client requests for a traffic sample that a peer gathers.
+  'traffic-sampling',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

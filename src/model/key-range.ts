@@ -68,6 +68,15 @@ export function rangeOfPrefix(prefix: Uint8Array): KeyRange {
   return { start: prefix, end };
 }
 
+/** The longest prefix that all keys of a range share. */
+export function coveringPrefix({ start, end }: KeyRange): Uint8Array {
+  const covers = (length: number): boolean =>
+    isSameEnd(earlierEnd(rangeOfPrefix(start.subarray(0, length)).end, end), end);
+  let length = 0;
+  while (length < start.length && (start[length] === end?.[length] || covers(length + 1))) length++;
+  return start.subarray(0, length);
+}
+
 /** The part of a range after a key in scan order, excluding the key. */
 export function rangeBehind(
   { start, end }: KeyRange,

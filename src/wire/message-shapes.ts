@@ -39,4 +39,5 @@ export const requestShapes = {
   list: { nested: { 3: flatShape }, oneof: delimited(1, 2, 3) },
   acquire: { nested: { 3: flatShape, 7: flatShape } },
   importEntries: { nested: { 1: entry }, repeated: 1 },
+  sampleTraffic: { nested: { 1: flatShape } },
 } as const satisfies Record<string, MessageShape>;

@@ -1,6 +1,7 @@
 import { ClusterServiceService as cluster } from '../../generated/quorate/v1/cluster.ts';
 import { KeyValueServiceService as keyValue } from '../../generated/quorate/v1/key_value.ts';
 import { LockServiceService as locks } from '../../generated/quorate/v1/lock.ts';
+import { TrafficServiceService as traffic } from '../../generated/quorate/v1/traffic.ts';
 import { decodeImport } from './entry-proto.ts';
 import { encodeListed } from './listed-codec.ts';
 import { decodeAcquire, decodeLeaseRequest, encodeAcquired, encodeRenewed } from './lock-proto.ts';
@@ -9,6 +10,7 @@ import { decodeStrictly, type StrictDecoder } from './protobuf.ts';
 import { decodeList, decodeWatch, encodeWatchEvents } from './range-proto.ts';
 import { decodeRequest, type KeyRequestKind } from './request-codec.ts';
 import { encodeExpiry, encodeResult, encodeSum } from './result-codec.ts';
+import { decodeSampleQuery, encodeTrafficReport } from './traffic-proto.ts';
 
 /**
  * An entry in the method table, the single definition of each public method: its generated path and
@@ -88,6 +90,12 @@ export const methods = {
   exportEntries: { ...strict(cluster.exportEntries), ...inspect },
   changeRing: { ...strict(cluster.changeRing), ...manage },
   importEntries: { ...cluster.importEntries, requestDeserialize: decodeImport, ...manage },
+  sampleTraffic: {
+    ...traffic.sampleTraffic,
+    requestDeserialize: decodeSampleQuery,
+    responseSerialize: encodeTrafficReport,
+    ...inspect,
+  },
 } as const;
 
 /** The full names of the public services, such as `quorate.v1.LockService`. */

@@ -309,4 +309,15 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
     ],
     test: [lockPauses, 'cancels during its grant'],
   },
+  {
+    name: 'polls a node of 0.3.0 for a traffic sample',
+    edits: [
+      {
+        file: 'src/server/traffic/gather-traffic.js',
+        find: "links.capabilities.supports(node, 'traffic-sampling')",
+        replace: 'true',
+      },
+    ],
+    test: ['test/scenarios/traffic-samples.test.js', 'names nodes that are down'],
+  },
 ];

@@ -9,6 +9,7 @@ import { Users } from '../../src/server/api/auth/users.ts';
 import type { Handlers, StreamContext } from '../../src/server/api/request/engine.ts';
 import { Revocations } from '../../src/server/config/revocations.ts';
 import { parseUsers } from '../../src/server/config/users-file.ts';
+import { TrafficSampler } from '../../src/server/traffic/traffic-sampler.ts';
 import { readIdentity } from '../../src/tls/identity-files.ts';
 import { methods } from '../../src/wire/methods.ts';
 import { ClusterCertificates } from './cluster-certificates.ts';
@@ -55,6 +56,7 @@ export async function startSecureApi(context: TestContext, processes: number) {
       logger,
       random: new SystemRandom(),
       engine,
+      traffic: new TrafficSampler(clock),
       joinError: () => undefined,
     },
     { hosts: [], tls: { identity, isRequired: true }, users, processes },

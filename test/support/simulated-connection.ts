@@ -24,6 +24,7 @@ import { lockHandlers } from '../../src/server/handlers/lock-handlers.ts';
 import { rangeHandlers } from '../../src/server/handlers/range-handlers.ts';
 import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';
 import { retryElsewhere } from '../../src/server/handlers/retry-elsewhere.ts';
+import { gatherTraffic } from '../../src/server/traffic/gather-traffic.ts';
 import { clusterFromWire } from '../../src/wire/cluster-proto.ts';
 import { type Method, methods } from '../../src/wire/methods.ts';
 import { handlersOf } from './cluster-handlers.ts';
@@ -142,6 +143,8 @@ export class SimulatedConnection implements Connection {
       ...rangeHandlers(engine.parts),
       ...lockHandlers(engine.parts.locks, () => ''),
       ...handlersOf(this.#cluster, this.#node),
+      sampleTraffic: (query, { onCancel }) =>
+        gatherTraffic({ ...engine.context, ...engine.parts }, query, onCancel),
     });
     return retryElsewhere(reporting);
   }

@@ -17,6 +17,7 @@ import { ringCommand } from './ring-command.ts';
 import { rpcCommand } from './rpc-command.ts';
 import { snapshotCommand } from './snapshot-command.ts';
 import { statusCommand } from './status-command.ts';
+import { topCommand } from './top-command.ts';
 import { ttlCommand } from './ttl-command.ts';
 import { usageCommand } from './usage-command.ts';
 import { watchCommand } from './watch-command.ts';
@@ -36,6 +37,7 @@ export const clientCommands: readonly Command[] = [
   locateCommand,
   statusCommand,
   usageCommand,
+  topCommand,
   ringCommand,
   hintsCommand,
   entriesCommand,

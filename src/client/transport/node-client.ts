@@ -9,6 +9,7 @@ import type {
 import { timeoutMsDefault } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type ConsistencyLevel, defaultConsistencyLevel } from '../../model/consistency-level.ts';
+import type { SampleQuery, TrafficReport } from '../../model/traffic.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import {
   clusterFromWire,
@@ -24,7 +25,9 @@ import {
   outgoingRequest,
   type RequestOptions,
 } from '../../wire/outgoing-request.ts';
+import { trafficReportFromWire } from '../../wire/traffic-proto.ts';
 import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-proto.ts';
+import { durationToWire } from '../../wire/version-proto.ts';
 import { Channel, type ChannelInit } from './channel.ts';
 import { type Credentials, credentialsOf } from './credentials.ts';
 import type { PipelineEvents, PipelineStream } from './pipeline-stream.ts';
@@ -93,6 +96,8 @@ const pageSize = 10_000;
 /** One batch. Releases up to 0.3.0 send this many records whatever their size. */
 const bufferedPageSize = 256;
 const importTimeoutMs = 10_000;
+/** The last two polls of a sample may each wait for an unresponsive node. */
+const sampleOverrunMsMax = 5_000;
 
 /**
  * A client for a single node. It resumes interrupted exports and entry listings, but retries no other
@@ -359,6 +364,22 @@ export class NodeClient {
     const { outcomes, warning } = await this.#call(methods.importEntries, request, importTimeoutMs);
     for (const line of warning?.split('\n') ?? []) onWarning?.(line);
     return outcomes.map((outcome) => importOutcomes[outcome] ?? 'ahead-of-clock');
+  }
+
+  /**
+   * Samples the requests of the whole cluster, until the duration is over or the signal is aborted.
+   *
+   * @returns cumulative reports, about one a second.
+   * @throws QuorateError
+   */
+  async *sampleTraffic(
+    { durationMs, limit }: SampleQuery,
+    signal?: AbortSignal,
+  ): AsyncIterable<TrafficReport> {
+    const request = { duration: durationToWire(durationMs), limit };
+    const timeoutMs = durationMs + sampleOverrunMsMax + this.#options.timeoutMs;
+    const responses = this.#channel.stream(methods.sampleTraffic, request, { timeoutMs, signal });
+    for await (const response of responses) yield trafficReportFromWire(response);
   }
 
   /** Closes the connection. Calls in flight fail with CANCELLED or UNAVAILABLE. */

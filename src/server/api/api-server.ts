@@ -19,6 +19,7 @@ import { Metrics } from './metrics/metrics.ts';
 import { ClientPacer } from './request/client-pacer.ts';
 import { cutOff } from './request/cut-off.ts';
 import { preemptStalled } from './request/preempt-stalled.ts';
+import { recordTraffic, type TrafficRecorder } from './request/record-traffic.ts';
 import { type JoinError, rejectUntilJoined } from './request/reject-until-joined.ts';
 import { RequestQuota } from './request/request-quota.ts';
 import { ResponseQuota } from './request/response-quota.ts';
@@ -29,12 +30,13 @@ import { WorkerPool, type WorkerPoolComponents } from './workers/worker-pool.ts'
 interface ApiServerComponents extends Omit<GrpcServerComponents, 'responseQuota' | 'pacer'> {
   readonly random: Random;
   readonly joinError: JoinError;
+  readonly traffic: TrafficRecorder;
   readonly memoryBytes?: number;
 }
 
 /**
  * A node's client API: gRPC and HTTP on one port. Every protocol calls the same chain of handlers
- * (metrics, authorization, engine) and shares the same request and response memory quotas.
+ * (metrics, sampling, authorization, engine) and shares the same request and response memory quotas.
  */
 export class ApiServer {
   readonly #metrics: Metrics;
@@ -60,9 +62,10 @@ export class ApiServer {
     const pacer = new ClientPacer(clock, onOverload);
     const paced = preemptStalled(clock, pacer.paceResults(given.engine.handlers));
     const waiterStreams = new WaiterStreams();
-    const handlers = guard.guarded(
+    const guarded = guard.guarded(
       rejectUntilJoined(waiterStreams.counting(paced), given.joinError),
     );
+    const handlers = recordTraffic(guarded, given.traffic, (context) => guard.userOf(context));
     const metrics = new Metrics(given.clock, given.engine, handlers, () => ({
       connections: this.#listener.connections + (this.#workers?.connections ?? 0),
       unreadBytes: responseQuota.bytes,

@@ -1,5 +1,6 @@
 import type { EngineHealth, EngineService, Handlers } from '../api/request/engine.ts';
 import type { Locks } from '../locks/locks.ts';
+import { type GatherComponents, gatherTraffic } from '../traffic/gather-traffic.ts';
 import {
   type ClusterComponents,
   type ClusterOptions,
@@ -25,6 +26,7 @@ export class NodeEngineService implements EngineService {
 
   constructor(
     components: ClusterComponents &
+      GatherComponents &
       Pick<EngineService, 'stats' | 'exchangeActivity'> & { readonly locks: Locks },
     options: ClusterOptions,
   ) {
@@ -39,6 +41,7 @@ export class NodeEngineService implements EngineService {
       ...rangeHandlers(components),
       ...lockHandlers(components.locks, options.clusterId),
       ...clusterHandlers(components, options),
+      sampleTraffic: (query, { onCancel }) => gatherTraffic(components, query, onCancel),
     });
     this.handlers = retryElsewhere(reporting);
   }

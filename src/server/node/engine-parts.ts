@@ -29,6 +29,7 @@ import { Bootstrap } from '../topology/bootstrap.ts';
 import { Decommission } from '../topology/decommission.ts';
 import { LoadMeter } from '../topology/load-meter.ts';
 import { RingChanges } from '../topology/ring-changes.ts';
+import { TrafficSampler } from '../traffic/traffic-sampler.ts';
 import { Watches } from '../watch/watches.ts';
 import { ClockSupervisor } from './clock-supervisor.ts';
 import type { Disk } from './disk.ts';
@@ -94,6 +95,7 @@ interface RequestParts {
   readonly decommission: Decommission;
   readonly watches: Watches;
   readonly locks: Locks;
+  readonly traffic: TrafficSampler;
   readonly loadMeter: LoadMeter;
   readonly paxosRepair: PaxosRepair;
 }
@@ -157,6 +159,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     ...context,
     failures,
     handleLock: (request) => lazy().locks.handle(request),
+    handleSample: (request) => lazy().traffic.handle(request),
     ring,
     storage,
     gcThresholds,
@@ -390,5 +393,6 @@ function createRequestParts(
     changes,
     finish,
   });
-  return { readRepair, coordinator, decommission, watches, locks, loadMeter, paxosRepair };
+  const traffic = new TrafficSampler(context.clock);
+  return { readRepair, coordinator, decommission, watches, locks, traffic, loadMeter, paxosRepair };
 }

@@ -144,11 +144,12 @@ export class Engine {
     await this.parts.coordinator.idle();
   }
 
-  /** Rejects new requests at once, and ends lock waits and watches. */
+  /** Rejects new requests at once, and ends lock waits, watches and traffic samples. */
   rejectRequests(): void {
     this.#isStopped = true;
     void this.parts.locks.stop();
     this.parts.watches.stop();
+    this.parts.traffic.stop();
     this.parts.coordinator.accept(false);
   }
 

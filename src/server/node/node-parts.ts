@@ -112,7 +112,7 @@ export function createNodeParts(
 function createServers(
   { context, clusterName, addresses, disk, identity, users }: NodeResources,
   options: QuorateNodeOptions,
-  { parts: { healthMonitor, links, ringChanges } }: Engine,
+  { parts: { healthMonitor, links, ringChanges, traffic } }: Engine,
   service: NodeEngineService,
 ): NodeServers {
   const own = addresses.of(context.node);
@@ -122,7 +122,7 @@ function createServers(
   // Heartbeats must not queue behind client traffic in a worker process.
   const sharesPort = own.port !== 0 && own.port === own.peerPort;
   const apiServer = new ApiServer(
-    { ...transport, engine: service, joinError: () => links.joinError() },
+    { ...transport, engine: service, traffic, joinError: () => links.joinError() },
     {
       hosts,
       tls: identity?.tls,

@@ -1,5 +1,6 @@
 import { linkBytesMax, valueBytesMax } from '../../base/limits.ts';
 import type { RingKeeper } from '../../model/ring.ts';
+import { trafficLists } from '../../model/traffic.ts';
 import { recordBytes, type VersionedValue } from '../../model/versioned-value.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
@@ -242,6 +243,10 @@ function replyBytes(reply: ReplicaReply): number {
       return sumOf(reply.changes);
     case 'proposals':
       return sumOf(reply.proposals);
+    case 'sample':
+      return sumOf(
+        trafficLists.flatMap((list) => reply[list].counts.map(({ name }) => ({ key: name }))),
+      );
     default:
       return recordBytes(noKey, undefined);
   }

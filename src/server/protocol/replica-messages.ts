@@ -6,6 +6,7 @@ import type { AdvisoryLeaseRequest, PaxosReply, VoteRequest } from './paxos-mess
 import type { RepairReply, RepairRequest } from './repair-messages.ts';
 import type { SliceReply, SliceRequest } from './slice-messages.ts';
 import type { TopologyReply, TopologyRequest } from './topology-messages.ts';
+import type { SampleReply, SampleRequest } from './traffic-messages.ts';
 import type { ChangesReply, WatchPoll } from './watch-messages.ts';
 
 /** Any request to a replica, local or remote. The `*-messages.ts` files define them by feature. */
@@ -31,6 +32,7 @@ type RequestBody =
   | BatchRequest
   | GcRequest
   | LockRequest
+  | SampleRequest
   | {
       /** A placeholder for a request that could not be decoded or encoded. It is always refused. */
       readonly operation: 'unreadable';
@@ -58,6 +60,7 @@ export type ReplicaReply =
   | BatchReply
   | GcReply
   | LockReply
+  | SampleReply
   | {
       /** Certainly nothing was stored. */
       readonly outcome: 'refused';

@@ -7,6 +7,7 @@ import type { HybridClock } from '../protocol/hybrid-clock.ts';
 import type { LockRequest } from '../protocol/lock-messages.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
 import type { RingRequest } from '../protocol/topology-messages.ts';
+import type { SampleRequest } from '../protocol/traffic-messages.ts';
 import type { SharedDigests } from '../storage/records/shared-digests.ts';
 import type { SpaceAlarm } from '../storage/tables/disk-reserve.ts';
 import type { KeyAcceptorContext } from './key-acceptor.ts';
@@ -22,6 +23,7 @@ export interface ReplicaContext extends ReplicaReadsContext, KeyAcceptorContext 
   readonly changes: RecentChanges;
   readonly failures: FailureDetector;
   readonly handleLock: (request: LockRequest) => ReplicaReply | Promise<ReplicaReply>;
+  readonly handleSample: (request: SampleRequest) => ReplicaReply;
   /** Whether the other replicas' GC thresholds are known; `false` early in a rebuild. */
   readonly knowsThresholds: () => boolean;
   readonly bootstrap: BootstrapProgress;

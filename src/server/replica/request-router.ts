@@ -101,6 +101,9 @@ export class RequestRouter {
         return context.copies.want(request.round, TokenSet.fromBytes(request.tokens));
       case 'handoff-status':
         return { outcome: 'copying', isDone: context.hasHandedOver() };
+      case 'poll-sample':
+      case 'end-sample':
+        return context.handleSample(request);
       case 'unreadable':
         return this.#refuseMalformed(request.reason);
       default:
@@ -183,5 +186,7 @@ const servedWhileRebuilding: ReadonlySet<FencedRequest['operation']> = new Set([
   'repair-tokens',
   'handoff-status',
   'read-gc-thresholds',
+  'poll-sample',
+  'end-sample',
   'unreadable',
 ] as const);

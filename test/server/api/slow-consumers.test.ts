@@ -18,6 +18,7 @@ import type { Handlers } from '../../../src/server/api/request/engine.ts';
 import { envelope } from '../../../src/server/api/request/envelopes.ts';
 import { rangeHandlers } from '../../../src/server/handlers/range-handlers.ts';
 import { RecordScans, scansMax } from '../../../src/server/handlers/record-scans.ts';
+import { TrafficSampler } from '../../../src/server/traffic/traffic-sampler.ts';
 import { methods } from '../../../src/wire/methods.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
 import { SingleReplicaEngine } from '../../support/http-test-server.ts';
@@ -100,7 +101,12 @@ async function setUp(context: TestContext, processes: number, engine = new Strea
   };
   const components = { clock, transportClock: clock, logger, random: new SystemRandom(), engine };
   const server = new ApiServer(
-    { ...components, joinError: () => undefined, memoryBytes: 1 },
+    {
+      ...components,
+      traffic: new TrafficSampler(clock),
+      joinError: () => undefined,
+      memoryBytes: 1,
+    },
     { hosts: [], tls: undefined, users: undefined, processes },
   );
   const address = `127.0.0.1:${await server.listen('127.0.0.1', 0)}`;

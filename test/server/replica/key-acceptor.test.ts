@@ -39,6 +39,7 @@ describe('KeyAcceptor', () => {
     replica = new Replica({
       failures: neverFailing,
       handleLock: () => assert.fail('no test sends a lock call'),
+      handleSample: () => assert.fail('no test samples traffic'),
       leases: { isRunning: () => undefined, note: () => {} },
       bootstrap: noBootstrap,
       ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),

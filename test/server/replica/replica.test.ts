@@ -154,6 +154,7 @@ describe('Replica', () => {
     replica = new Replica({
       failures: neverFailing,
       handleLock: () => assert.fail('no test sends a lock call'),
+      handleSample: () => assert.fail('no test samples traffic'),
       leases: { isRunning: () => undefined, note: () => {} },
       bootstrap: noBootstrap,
       ...context,

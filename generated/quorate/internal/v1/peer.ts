@@ -380,7 +380,7 @@ export interface PeerRequest {
     | undefined;
   /** A set of tokens as a 256-bit bitmap. Token 0 is the lowest bit of the first byte. */
   tokens: Buffer;
-  /** Identifies a copy request, a GC round, an advisory lease or a forwarded lock call. */
+  /** Identifies a copy request, a GC round, an advisory lease, a forwarded lock call or a sample. */
   round: bigint;
   /** The GC round's new threshold as an HLC timestamp, or a ballot for the round's outcome. */
   clock: bigint;
@@ -550,6 +550,13 @@ export const PeerRequest_Operation = {
   RENEW_LOCK: 42,
   /** RELEASE_LOCK - End a lease on `key`. */
   RELEASE_LOCK: 43,
+  /**
+   * POLL_SAMPLE - Start or continue the traffic sample `round`, and return its counts. A sample that is not
+   * polled for 10 s ends. This operation and the next require the capability "traffic-sampling".
+   */
+  POLL_SAMPLE: 44,
+  /** END_SAMPLE - End the traffic sample `round`, and return its counts. */
+  END_SAMPLE: 45,
 } as const;
 
 export type PeerRequest_Operation = typeof PeerRequest_Operation[keyof typeof PeerRequest_Operation];
@@ -599,6 +606,8 @@ export namespace PeerRequest_Operation {
   export type OFFER_LOCK = typeof PeerRequest_Operation.OFFER_LOCK;
   export type RENEW_LOCK = typeof PeerRequest_Operation.RENEW_LOCK;
   export type RELEASE_LOCK = typeof PeerRequest_Operation.RELEASE_LOCK;
+  export type POLL_SAMPLE = typeof PeerRequest_Operation.POLL_SAMPLE;
+  export type END_SAMPLE = typeof PeerRequest_Operation.END_SAMPLE;
 }
 
 /** The result of a LockService call. */
@@ -887,7 +896,11 @@ export interface PeerReply {
   /** One byte for each key of a batch: 1 if the operation succeeded for it, otherwise 0. */
   succeeded: Buffer;
   /** The result of a forwarded lock call. */
-  lock: LockResult | undefined;
+  lock:
+    | LockResult
+    | undefined;
+  /** The counts of a traffic sample. */
+  sample: TrafficSample | undefined;
 }
 
 /** Reply types. */
@@ -952,6 +965,8 @@ export const PeerReply_Outcome = {
   BATCH: 28,
   /** LOCK - The result of a lock call is in `lock`. */
   LOCK: 29,
+  /** SAMPLE - The counts of a traffic sample are in `sample`. */
+  SAMPLE: 30,
 } as const;
 
 export type PeerReply_Outcome = typeof PeerReply_Outcome[keyof typeof PeerReply_Outcome];
@@ -987,6 +1002,47 @@ export namespace PeerReply_Outcome {
   export type GC_ABORT = typeof PeerReply_Outcome.GC_ABORT;
   export type BATCH = typeof PeerReply_Outcome.BATCH;
   export type LOCK = typeof PeerReply_Outcome.LOCK;
+  export type SAMPLE = typeof PeerReply_Outcome.SAMPLE;
+}
+
+/** The client requests that one node has received during a sample. */
+export interface TrafficSample {
+  /** How long the node has been counting, in milliseconds. */
+  sampledMs: number;
+  /** Number of reads. */
+  reads: bigint;
+  /** Number of writes. */
+  writes: bigint;
+  /** The busiest keys. */
+  keys:
+    | TrafficSummary
+    | undefined;
+  /** The busiest prefixes. */
+  prefixes:
+    | TrafficSummary
+    | undefined;
+  /** The busiest callers. */
+  callers: TrafficSummary | undefined;
+}
+
+/** The most frequent names of one kind. */
+export interface TrafficSummary {
+  /** The listed names. */
+  counts: TrafficSummary_Count[];
+  /** An upper bound on the requests of any name that is not listed. */
+  unlistedMax: bigint;
+}
+
+/** The requests of one name, as in quorate.v1.TrafficCount. */
+export interface TrafficSummary_Count {
+  /** The key, prefix or caller. */
+  name: Buffer;
+  /** A lower bound on the number of reads. */
+  reads: bigint;
+  /** A lower bound on the number of writes. */
+  writes: bigint;
+  /** An upper bound on the number of further requests. */
+  uncountedMax: bigint;
 }
 
 /** A digest of the keys and versions in a range. */
@@ -4717,6 +4773,7 @@ function createBasePeerReply(): PeerReply {
     digests: [],
     succeeded: Buffer.alloc(0),
     lock: undefined,
+    sample: undefined,
   };
 }
 
@@ -4787,6 +4844,9 @@ export const PeerReply: MessageFns<PeerReply> = {
     }
     if (message.lock !== undefined) {
       LockResult.encode(message.lock, writer.uint32(162).fork()).join();
+    }
+    if (message.sample !== undefined) {
+      TrafficSample.encode(message.sample, writer.uint32(170).fork()).join();
     }
     return writer;
   },
@@ -4964,6 +5024,14 @@ export const PeerReply: MessageFns<PeerReply> = {
             message.lock = LockResult.decode(reader, reader.uint32());
             continue;
           }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.sample = TrafficSample.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5015,6 +5083,310 @@ export const PeerReply: MessageFns<PeerReply> = {
     message.lock = (object.lock !== undefined && object.lock !== null)
       ? LockResult.fromPartial(object.lock)
       : undefined;
+    message.sample = (object.sample !== undefined && object.sample !== null)
+      ? TrafficSample.fromPartial(object.sample)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseTrafficSample(): TrafficSample {
+  return { sampledMs: 0, reads: 0n, writes: 0n, keys: undefined, prefixes: undefined, callers: undefined };
+}
+
+export const TrafficSample: MessageFns<TrafficSample> = {
+  encode(message: TrafficSample, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sampledMs !== 0) {
+      writer.uint32(8).uint32(message.sampledMs);
+    }
+    if (message.reads !== 0n) {
+      if (BigInt.asUintN(64, message.reads) !== message.reads) {
+        throw new globalThis.Error("value provided for field message.reads of type uint64 too large");
+      }
+      writer.uint32(16).uint64(message.reads);
+    }
+    if (message.writes !== 0n) {
+      if (BigInt.asUintN(64, message.writes) !== message.writes) {
+        throw new globalThis.Error("value provided for field message.writes of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.writes);
+    }
+    if (message.keys !== undefined) {
+      TrafficSummary.encode(message.keys, writer.uint32(34).fork()).join();
+    }
+    if (message.prefixes !== undefined) {
+      TrafficSummary.encode(message.prefixes, writer.uint32(42).fork()).join();
+    }
+    if (message.callers !== undefined) {
+      TrafficSummary.encode(message.callers, writer.uint32(50).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TrafficSample {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTrafficSample();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sampledMs = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.reads = reader.uint64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.writes = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.keys = TrafficSummary.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.prefixes = TrafficSummary.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.callers = TrafficSummary.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<TrafficSample>): TrafficSample {
+    return TrafficSample.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TrafficSample>): TrafficSample {
+    const message = createBaseTrafficSample();
+    message.sampledMs = object.sampledMs ?? 0;
+    message.reads = (object.reads !== undefined && object.reads !== null) ? BigInt(object.reads) : 0n;
+    message.writes = (object.writes !== undefined && object.writes !== null) ? BigInt(object.writes) : 0n;
+    message.keys = (object.keys !== undefined && object.keys !== null)
+      ? TrafficSummary.fromPartial(object.keys)
+      : undefined;
+    message.prefixes = (object.prefixes !== undefined && object.prefixes !== null)
+      ? TrafficSummary.fromPartial(object.prefixes)
+      : undefined;
+    message.callers = (object.callers !== undefined && object.callers !== null)
+      ? TrafficSummary.fromPartial(object.callers)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseTrafficSummary(): TrafficSummary {
+  return { counts: [], unlistedMax: 0n };
+}
+
+export const TrafficSummary: MessageFns<TrafficSummary> = {
+  encode(message: TrafficSummary, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.counts) {
+      TrafficSummary_Count.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.unlistedMax !== 0n) {
+      if (BigInt.asUintN(64, message.unlistedMax) !== message.unlistedMax) {
+        throw new globalThis.Error("value provided for field message.unlistedMax of type uint64 too large");
+      }
+      writer.uint32(16).uint64(message.unlistedMax);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TrafficSummary {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTrafficSummary();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.counts.push(TrafficSummary_Count.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.unlistedMax = reader.uint64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<TrafficSummary>): TrafficSummary {
+    return TrafficSummary.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TrafficSummary>): TrafficSummary {
+    const message = createBaseTrafficSummary();
+    message.counts = object.counts?.map((e) => TrafficSummary_Count.fromPartial(e)) || [];
+    message.unlistedMax = (object.unlistedMax !== undefined && object.unlistedMax !== null)
+      ? BigInt(object.unlistedMax)
+      : 0n;
+    return message;
+  },
+};
+
+function createBaseTrafficSummary_Count(): TrafficSummary_Count {
+  return { name: Buffer.alloc(0), reads: 0n, writes: 0n, uncountedMax: 0n };
+}
+
+export const TrafficSummary_Count: MessageFns<TrafficSummary_Count> = {
+  encode(message: TrafficSummary_Count, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name.length !== 0) {
+      writer.uint32(10).bytes(message.name);
+    }
+    if (message.reads !== 0n) {
+      if (BigInt.asUintN(64, message.reads) !== message.reads) {
+        throw new globalThis.Error("value provided for field message.reads of type uint64 too large");
+      }
+      writer.uint32(16).uint64(message.reads);
+    }
+    if (message.writes !== 0n) {
+      if (BigInt.asUintN(64, message.writes) !== message.writes) {
+        throw new globalThis.Error("value provided for field message.writes of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.writes);
+    }
+    if (message.uncountedMax !== 0n) {
+      if (BigInt.asUintN(64, message.uncountedMax) !== message.uncountedMax) {
+        throw new globalThis.Error("value provided for field message.uncountedMax of type uint64 too large");
+      }
+      writer.uint32(32).uint64(message.uncountedMax);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TrafficSummary_Count {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTrafficSummary_Count();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = Buffer.from(reader.bytes());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.reads = reader.uint64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.writes = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.uncountedMax = reader.uint64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<TrafficSummary_Count>): TrafficSummary_Count {
+    return TrafficSummary_Count.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TrafficSummary_Count>): TrafficSummary_Count {
+    const message = createBaseTrafficSummary_Count();
+    message.name = object.name ?? Buffer.alloc(0);
+    message.reads = (object.reads !== undefined && object.reads !== null) ? BigInt(object.reads) : 0n;
+    message.writes = (object.writes !== undefined && object.writes !== null) ? BigInt(object.writes) : 0n;
+    message.uncountedMax = (object.uncountedMax !== undefined && object.uncountedMax !== null)
+      ? BigInt(object.uncountedMax)
+      : 0n;
     return message;
   },
 };

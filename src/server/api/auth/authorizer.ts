@@ -69,6 +69,16 @@ export class Authorizer {
     return this.#certificates.expiring.warnings();
   }
 
+  /** The caller's user name, or `undefined` if it is not authenticated. Audits nothing. */
+  userOf(context: Pick<CallContext, 'caller'>): string | undefined {
+    const { clock, users } = this.#components;
+    try {
+      return users?.current.find(this.#credentialsOf(context), clock.realtimeMs()).name;
+    } catch {
+      return undefined;
+    }
+  }
+
   /** Whether the client at `address:port` should reconnect with another certificate. */
   isDraining(peer: string): boolean {
     return this.#certificates.isDraining(this.#components.connections.proofOf(peer));

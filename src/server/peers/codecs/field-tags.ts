@@ -51,6 +51,7 @@ export const replyTags = {
   digests: bytes(18),
   succeeded: bytes(19),
   lock: bytes(20),
+  sample: bytes(21),
 } as const;
 
 export const recordTags = {

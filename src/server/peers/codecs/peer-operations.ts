@@ -216,11 +216,19 @@ const gcList: Format<'gc-list'> = {
   },
 };
 
-const gcStep: Format<'gc-settle' | 'gc-close' | 'gc-prepare' | 'gc-raise' | 'gc-end' | 'gc-leave'> =
-  {
-    write: (writer, { round }) => writer.uint32(tags.round).fixed64(round),
-    read: (operation, { epoch, decodeAll }) => ({ operation, epoch, round: decodeAll().round }),
-  };
+const roundOnly: Format<
+  | 'gc-settle'
+  | 'gc-close'
+  | 'gc-prepare'
+  | 'gc-raise'
+  | 'gc-end'
+  | 'gc-leave'
+  | 'poll-sample'
+  | 'end-sample'
+> = {
+  write: (writer, { round }) => writer.uint32(tags.round).fixed64(round),
+  read: (operation, { epoch, decodeAll }) => ({ operation, epoch, round: decodeAll().round }),
+};
 
 const gcVote: Format<'gc-promise' | 'gc-commit' | 'gc-abort'> = {
   write: (writer, { round, clock }) =>
@@ -252,17 +260,17 @@ export const peerOperations: { readonly [Name in PeerOperation]: readonly [Wire,
   'read-gc-thresholds': [Wire.READ_FLOORS, noFields],
   'gc-join': [Wire.JOIN_RECLAIM, tokenRound],
   'gc-open': [Wire.OPEN_RECLAIM, gcOpen],
-  'gc-close': [Wire.SEAL_RECLAIM, gcStep],
-  'gc-raise': [Wire.RAISE_RECLAIM, gcStep],
+  'gc-close': [Wire.SEAL_RECLAIM, roundOnly],
+  'gc-raise': [Wire.RAISE_RECLAIM, roundOnly],
   compare: [Wire.COMPARE, compare],
   'query-clock': [Wire.QUERY_CLOCK, noFields],
   prepare: [Wire.PREPARE, vote],
   accept: [Wire.ACCEPT, vote],
   'list-proposals': [Wire.LIST_PROPOSALS, scan],
   'gc-list': [Wire.LIST_RECLAIM, gcList],
-  'gc-settle': [Wire.SETTLE_RECLAIM, gcStep],
-  'gc-end': [Wire.END_RECLAIM, gcStep],
-  'gc-leave': [Wire.LEAVE_RECLAIM, gcStep],
+  'gc-settle': [Wire.SETTLE_RECLAIM, roundOnly],
+  'gc-end': [Wire.END_RECLAIM, roundOnly],
+  'gc-leave': [Wire.LEAVE_RECLAIM, roundOnly],
   watch: [Wire.WATCH, watch],
   'read-slice': [Wire.READ_SLICE, slice],
   'promise-ring': [Wire.PROMISE_RING, ringVote],
@@ -273,7 +281,7 @@ export const peerOperations: { readonly [Name in PeerOperation]: readonly [Wire,
   'release-advisory-lease': [Wire.END_TURN, advisoryLease],
   digest: [Wire.DIGEST, scan],
   'handoff-status': [Wire.HAND_OVER, noFields],
-  'gc-prepare': [Wire.PREPARE_RECLAIM, gcStep],
+  'gc-prepare': [Wire.PREPARE_RECLAIM, roundOnly],
   'gc-promise': [Wire.PROMISE_RECLAIM, gcVote],
   'gc-commit': [Wire.COMMIT_RECLAIM, gcVote],
   'gc-abort': [Wire.ABORT_RECLAIM, gcVote],
@@ -285,6 +293,8 @@ export const peerOperations: { readonly [Name in PeerOperation]: readonly [Wire,
   'offer-lock': [Wire.OFFER_LOCK, lock],
   'renew-lock': [Wire.RENEW_LOCK, lock],
   'release-lock': [Wire.RELEASE_LOCK, lock],
+  'poll-sample': [Wire.POLL_SAMPLE, roundOnly],
+  'end-sample': [Wire.END_SAMPLE, roundOnly],
 };
 
 function validTokens(tokens: Uint8Array): Uint8Array {

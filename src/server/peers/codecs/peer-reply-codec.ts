@@ -17,6 +17,7 @@ import {
 } from '../../protocol/replica-messages.ts';
 import type { SliceReply } from '../../protocol/slice-messages.ts';
 import type { RingVote } from '../../protocol/topology-messages.ts';
+import type { SampleReply } from '../../protocol/traffic-messages.ts';
 import { replyTags } from './field-tags.ts';
 import type { LinkReply } from './frames.ts';
 import { readLockResult, writeLockResult } from './lock-codec.ts';
@@ -41,6 +42,7 @@ import {
 } from './peer-record-codec.ts';
 import { readRingVote, writeTokensReply } from './ring-codec.ts';
 import { readDigest, readSlice, writeDigests, writeSlice } from './slice-codec.ts';
+import { readSample, writeSample } from './traffic-codec.ts';
 import { type ChangesParts, readChanges, writeChanges } from './watch-codec.ts';
 
 const refusals = {
@@ -84,6 +86,7 @@ function writeRare(writer: BinaryWriter, reply: ReplicaReply): void {
   if (reply.outcome === 'slice') writeSlice(writer.uint32(replyTags.slice), reply);
   else if (reply.outcome === 'gc-vote') writer.uint32(replyTags.versionClock).fixed64(reply.ballot);
   else if (reply.outcome === 'digested') writeDigests(writer, reply.digests);
+  else if (reply.outcome === 'sample') writeSample(writer.uint32(replyTags.sample), reply);
   else if (reply.outcome === 'lock') {
     writeLockResult(writer.uint32(replyTags.lock), reply);
   } else if (reply.outcome === 'batch') {
@@ -209,6 +212,7 @@ interface RareReply {
   tokens: Uint8Array;
   succeeded: Uint8Array;
   lock: LockReply | undefined;
+  sample: SampleReply | undefined;
   readonly digests: RangeDigest[];
 }
 
@@ -227,6 +231,7 @@ function noRareReply(): RareReply {
     tokens: noBytes,
     succeeded: noBytes,
     lock: undefined,
+    sample: undefined,
     digests: [],
   };
 }
@@ -239,12 +244,18 @@ function readRareReplyPart(tag: number, reader: PeerReader, rare: RareReply): vo
   else if (tag === replyTags.differences) rare.differences.push(readDifference(reader));
   else if (tag === replyTags.promise) rare.promise = readPromise(reader);
   else if (tag === replyTags.proposals) rare.proposals.push(readKeyedProposal(reader));
-  else if (tag === replyTags.changes) rare.changes = readChanges(reader);
+  else readFeaturePart(tag, reader, rare);
+}
+
+/** Reads a field that only one kind of reply uses, or skips an unknown field. */
+function readFeaturePart(tag: number, reader: PeerReader, rare: RareReply): void {
+  if (tag === replyTags.changes) rare.changes = readChanges(reader);
   else if (tag === replyTags.slice) rare.slice = readSlice(reader);
   else if (tag === replyTags.ringVote) rare.accepted = readRingVote(reader);
   else if (tag === replyTags.tokens) rare.tokens = reader.bytes();
   else if (tag === replyTags.succeeded) rare.succeeded = reader.bytes();
   else if (tag === replyTags.lock) rare.lock = readLockResult(reader);
+  else if (tag === replyTags.sample) rare.sample = readSample(reader);
   else if (tag === replyTags.digests) rare.digests.push(readDigest(reader));
   else reader.skip(tag & 7, tag >>> 3);
 }
@@ -264,6 +275,9 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
     case PeerReply_Outcome.LOCK:
       check(rare.lock !== undefined, 'a lock reply without a result');
       return rare.lock;
+    case PeerReply_Outcome.SAMPLE:
+      check(rare.sample !== undefined, 'a sample reply without counts');
+      return rare.sample;
     case PeerReply_Outcome.COMPARED:
       return { outcome: 'compared', differences };
     case PeerReply_Outcome.CHANGES:
@@ -318,6 +332,7 @@ const outcomes = {
   digested: PeerReply_Outcome.DIGESTED,
   batch: PeerReply_Outcome.BATCH,
   lock: PeerReply_Outcome.LOCK,
+  sample: PeerReply_Outcome.SAMPLE,
 } as const;
 
 function outcomeOf(reply: ReplicaReply): number {

@@ -21,6 +21,7 @@ const requests = {
   listEntries: '',
   snapshot: '',
   exportEntries: '',
+  sampleTraffic: '',
 };
 const streams = Object.entries(requests).map(([name, hex]) => ({
   path: methods[name as keyof typeof requests].path,

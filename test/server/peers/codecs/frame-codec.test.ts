@@ -14,6 +14,7 @@ import {
 import { asBuffer } from '../../../../src/base/bytes.ts';
 import { RecordPacker } from '../../../../src/model/packed-records.ts';
 import { serializeRecord } from '../../../../src/model/record-layout.ts';
+import { perList } from '../../../../src/model/traffic.ts';
 import type { Version } from '../../../../src/model/version.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import {
@@ -86,6 +87,8 @@ const operations = {
   'offer-lock': 41,
   'renew-lock': 42,
   'release-lock': 43,
+  'poll-sample': 44,
+  'end-sample': 45,
   'gc-prepare': 32,
   'gc-promise': 33,
   'gc-commit': 34,
@@ -254,6 +257,21 @@ function wireLockResult(reply: ReplicaReply) {
   };
 }
 
+function wireSample(reply: ReplicaReply) {
+  if (reply.outcome !== 'sample') return undefined;
+  const lists = perList((list) => ({
+    counts: reply[list].counts.map(({ name, reads, writes, uncountedMax }) => ({
+      name: Buffer.from(name),
+      reads: BigInt(reads),
+      writes: BigInt(writes),
+      uncountedMax: BigInt(uncountedMax),
+    })),
+    unlistedMax: BigInt(reply[list].unlistedMax),
+  }));
+  const { sampledMs, reads, writes } = reply;
+  return { sampledMs, reads: BigInt(reads), writes: BigInt(writes), ...lists };
+}
+
 function wireWatched({ end, since, isLongPoll }: WatchPoll) {
   return {
     end: Buffer.from(end ?? []),
@@ -288,6 +306,7 @@ function outcomeOf({ reply }: LinkReply): PeerReply_Outcome {
   if (reply.outcome === 'gc-vote') return reply.isCommit ? 26 : 27;
   if (reply.outcome === 'batch') return 28;
   if (reply.outcome === 'lock') return 29;
+  if (reply.outcome === 'sample') return 30;
   return refusals[reply.reason];
 }
 
@@ -316,6 +335,7 @@ function wireReply(linkReply: LinkReply) {
     promise: wirePromise(reply),
     slice: wireSlice(reply),
     lock: wireLockResult(reply),
+    sample: wireSample(reply),
     proposals: (proposals?.proposals ?? []).map((proposal) => ({
       key: Buffer.from(proposal.key),
       ballot: wireVersion(proposal.ballot),
