@@ -7,10 +7,11 @@ import { KeyPanel } from './key-panel.tsx';
 import { LockPanel } from './lock-panel.tsx';
 import { NodeTable } from './node-table.tsx';
 import { Ring } from './ring.tsx';
+import { TrafficPanel } from './traffic-panel.tsx';
 import { type PolledCluster, useCluster } from './use-cluster.ts';
 import type { FoundKey } from './use-outcome.ts';
 
-/** The dashboard's layout: health summary, ring, charts, key browser, nodes and locks. */
+/** The dashboard's layout: health summary, ring, charts, key browser, nodes, traffic and locks. */
 export function Page() {
   const cluster = useCluster();
   const [found, setFound] = useState<FoundKey>();
@@ -69,6 +70,7 @@ export function Page() {
         />
         <KeyPanel state={state} onFound={setFound} />
         <NodeTable state={state} />
+        <TrafficPanel />
         <LockPanel />
       </main>
     </div>
