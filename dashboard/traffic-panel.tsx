@@ -14,7 +14,7 @@ import { sampleTraffic } from './sample-traffic.ts';
 const seconds = sampleLimits.durationMsDefault / 1_000;
 const headings: Readonly<Record<TrafficList, string>> = {
   keys: 'Key',
-  prefixes: 'Listed or watched prefix',
+  prefixes: 'Prefix',
   callers: 'Caller',
 };
 
