@@ -5,6 +5,7 @@
  * module, so it must not use `Buffer`.
  */
 import { encodeText } from '../base/bytes.ts';
+import { keyBytes } from './key-bytes.ts';
 import {
   isQueueState,
   type QueueState,
@@ -61,7 +62,7 @@ export class LockListing {
   #keyCount = 0;
 
   constructor(kind: LockKind, namePrefix: string | Uint8Array, rowsMax: number) {
-    this.keyPrefix = Uint8Array.of(...encodeText(keyPrefixes[kind]), ...bytesOf(namePrefix));
+    this.keyPrefix = Uint8Array.of(...encodeText(keyPrefixes[kind]), ...keyBytes(namePrefix));
     this.keysMax = 2 * rowsMax + 1;
     this.#kind = kind;
     this.#rowsMax = rowsMax;
@@ -70,7 +71,7 @@ export class LockListing {
   /** Adds the next entry, in ascending key order. */
   add({ key, json, expireTimeMs }: ListedEntry): void {
     const kind = this.#kind;
-    const bytes = bytesOf(key);
+    const bytes = keyBytes(key);
     const name = Uint8Array.from(bytes.subarray(keyPrefixes[kind].length));
     this.#lastKey = String.fromCharCode(...bytes);
     this.#keyCount++;
@@ -121,8 +122,4 @@ export function holderLabel(holder: string): string {
 /** Formats the number of waiters, such as `3`, `64+` or `unknown`. */
 export function formatWaiters({ waiters, mayHaveMoreWaiters }: LockRow): string {
   return `${waiters ?? 'unknown'}${mayHaveMoreWaiters ? '+' : ''}`;
-}
-
-function bytesOf(key: string | Uint8Array): Uint8Array {
-  return typeof key === 'string' ? encodeText(key) : key;
 }

@@ -1,6 +1,7 @@
-import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
+import { asBuffer, decodeText } from '../base/bytes.ts';
 import { isKeyLength, keyBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
+import { keyBytes } from '../model/key-bytes.ts';
 
 /** The `key_form` oneof of the generated types. */
 export type KeyForm =
@@ -84,7 +85,7 @@ export function outgoingKey(spelling: WireKeySpelling): PlainKey {
   // A UTF-16 code unit takes at most three bytes in UTF-8.
   const bytesMax = typeof key === 'string' ? key.length * 3 : key.length;
   if (!isKeyLength(bytesMax)) {
-    checkKeyLength('key', typeof key === 'string' ? encodeText(key) : key);
+    checkKeyLength('key', keyBytes(key));
   }
   return key;
 }

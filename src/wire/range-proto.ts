@@ -5,10 +5,11 @@ import {
   WatchRequest,
   WatchResponse,
 } from '../../generated/quorate/v1/key_value.ts';
-import { asBuffer, encodeText } from '../base/bytes.ts';
+import { asBuffer } from '../base/bytes.ts';
 import { keyBytesMax } from '../base/limits.ts';
 import { Memo } from '../base/memo.ts';
 import { QuorateError } from '../base/quorate-error.ts';
+import { keyBytes } from '../model/key-bytes.ts';
 import {
   everything,
   type KeyRange,
@@ -103,7 +104,7 @@ function rangeFromWire({ startForm, endForm }: KeyRangeForm): KeyRange {
 }
 
 function boundFromWire({ $case, value }: BoundForm): Uint8Array {
-  const bound = typeof value === 'string' ? encodeText(value) : value;
+  const bound = keyBytes(value);
   if (bound.length <= keyBytesMax) return bound;
   const field = fieldNames[$case];
   const message = `${field} has ${bound.length} bytes, but keys are limited to ${keyBytesMax}`;

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ImportEntriesResponse_Outcome as Outcome } from '../../generated/quorate/v1/cluster.ts';
-import { keyBytes } from '../../src/cli/backup/formats/import-item.ts';
 import { Salvage } from '../../src/cli/backup/salvage.ts';
 import { type EntryResult, importedEntry } from '../../src/client/transport/responses.ts';
+import { keyBytes } from '../../src/model/key-bytes.ts';
 import { byteOrderedPartitioner } from '../../src/model/partitioner.ts';
 import { takeSnapshots } from '../simulation/backups.ts';
 import { OperatedCluster } from '../simulation/operated-cluster.ts';

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { EntryResult, ImportedEntry } from '../../client/transport/responses.ts';
-import type { KeySpelling } from '../../server/config/key-spelling.ts';
+import type { KeySpelling } from '../../model/key-bytes.ts';
 import { entryFromFields, type Fields } from '../framework/entry-line.ts';
 import { usageError } from '../framework/exit-code.ts';
 import { elementsOf } from './formats/chunked.ts';

@@ -1,5 +1,6 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { checkEntry } from '../../client/transport/check-entry.ts';
+import { keyBytes } from '../../model/key-bytes.ts';
 import type { Chunked } from './formats/chunked.ts';
 import { readCsv } from './formats/csv.ts';
 import { type CsvDialect, detectDialect } from './formats/csv-dialect.ts';
@@ -11,7 +12,6 @@ import type { ImportFormat } from './formats/import-flags.ts';
 import { ImportInput } from './formats/import-input.ts';
 import {
   type ImportItem,
-  keyBytes,
   noVersion,
   type ReadContext,
   UnreadableInput,

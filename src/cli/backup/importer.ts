@@ -1,12 +1,13 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ImportMode, NodeClient } from '../../client/transport/node-client.ts';
+import { type KeySpelling, keyBytes } from '../../model/key-bytes.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
-import { formatKey, type KeySpelling } from '../../server/config/key-spelling.ts';
+import { formatKey } from '../../server/config/key-spelling.ts';
 import { describeError, type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { BatchSize } from './batch-size.ts';
 import type { Chunked } from './formats/chunked.ts';
-import { type ImportItem, type ImportRecord, keyBytes, noVersion } from './formats/import-item.ts';
+import { type ImportItem, type ImportRecord, noVersion } from './formats/import-item.ts';
 import type { ImportReport } from './import-report.ts';
 
 interface ImporterComponents {

@@ -5,9 +5,9 @@ import type {
   EntryPage,
   ImportedEntry,
 } from '../../client/transport/responses.ts';
+import { keyBytes } from '../../model/key-bytes.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
-import { keyBytes } from './formats/import-item.ts';
 import type { KeyCopy } from './salvage-core.ts';
 
 /** A running node that has kept its data. */

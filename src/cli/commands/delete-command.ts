@@ -1,7 +1,8 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { quote } from '../../base/quote.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import { formatKey, type KeySpelling, parseKey } from '../../server/config/key-spelling.ts';
+import type { KeySpelling } from '../../model/key-bytes.ts';
+import { formatKey, parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand, type ValuesOf } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { keyFlags, keysArgument, optional, toggle } from '../framework/flags.ts';

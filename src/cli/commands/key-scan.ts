@@ -3,8 +3,8 @@ import { listRequest } from '../../client/keys/range-requests.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
 import { toListedResult } from '../../client/transport/responses.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
+import type { KeySpelling } from '../../model/key-bytes.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import type { KeySpelling } from '../../server/config/key-spelling.ts';
 import { ProgressLine } from '../framework/progress-line.ts';
 import type { ClientArgs, Session } from '../framework/session.ts';
 

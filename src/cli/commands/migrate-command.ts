@@ -1,11 +1,11 @@
 import { parseChoice } from '../../model/choices.ts';
+import { keyBytes } from '../../model/key-bytes.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { parseKey } from '../../server/config/key-spelling.ts';
 import type { MigrationStep } from '../../server/migration/migrate.ts';
 import { byteKeyModes } from '../../server/migration/migrated-records.ts';
 import type { MigrationReport } from '../../server/migration/migration-report.ts';
-import { keyBytes } from '../backup/formats/import-item.ts';
 import { defineCommand, type Flag } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, optionalList, outputFlag, preset, toggle } from '../framework/flags.ts';

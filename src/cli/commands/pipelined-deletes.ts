@@ -2,8 +2,8 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { CallOptions } from '../../client/keys/key-view.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
+import type { KeySpelling } from '../../model/key-bytes.ts';
 import { nodesScheme } from '../../model/target.ts';
-import type { KeySpelling } from '../../server/config/key-spelling.ts';
 
 /** Deletes batches of keys over a Pipeline stream, which costs far less CPU than a call per key. */
 export class PipelinedDeletes {

@@ -1,11 +1,12 @@
 /** The arguments and flags of `quorate replica`. */
 
 import { parseChoice, parseMode } from '../../model/choices.ts';
+import type { KeySpelling } from '../../model/key-bytes.ts';
 import { parseHostPort } from '../../model/node-address.ts';
 import { parseZoneName } from '../../model/zones.ts';
 import { parseZookeeper, parseZookeeperAuth } from '../../model/zookeeper-address.ts';
 import { resourceLimits, workersThatFit } from '../../runtime/resource-limits.ts';
-import { type KeySpelling, parseKey } from '../../server/config/key-spelling.ts';
+import { parseKey } from '../../server/config/key-spelling.ts';
 import type { ValuesOf } from '../framework/command.ts';
 import { dataFlags } from '../framework/data-flags.ts';
 import { usageError } from '../framework/exit-code.ts';

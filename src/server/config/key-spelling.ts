@@ -1,13 +1,11 @@
-import { decodeText, encodeText, parseHex } from '../../base/bytes.ts';
+import { decodeText, parseHex } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { type KeySpelling, keyBytes } from '../../model/key-bytes.ts';
 
 /**
  * Key syntax for the command line, the console, HTTP queries and the users file: text, or
  * `hex:00ff` for a key that is not printable. Formatting and parsing round-trip.
  */
-
-/** Text, or bytes. */
-export type KeySpelling = string | Uint8Array;
 
 const hexPrefix = 'hex:';
 
@@ -39,7 +37,7 @@ const unprintable = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/u;
 
 /** Formats any key as hexadecimal digits. Avoids `Buffer`, because the dashboard calls it too. */
 export function formatHexKey(key: KeySpelling): string {
-  const bytes = typeof key === 'string' ? encodeText(key) : key;
+  const bytes = keyBytes(key);
   return bytes.reduce((text, byte) => text + byte.toString(16).padStart(2, '0'), hexPrefix);
 }
 

@@ -5,6 +5,7 @@
  */
 import { encodeText } from '../../base/bytes.ts';
 import { quote } from '../../base/quote.ts';
+import { keyBytes } from '../../model/key-bytes.ts';
 import { formatKey, parseKey } from './key-spelling.ts';
 import { isNodeName } from './replicas-file.ts';
 import { errorAt, messageAt, type SourceLine, type Warn } from './source-line.ts';
@@ -83,7 +84,7 @@ function parsePrefix(word: string, source: SourceLine, warn: Warn): Uint8Array {
   }
   try {
     const key = parseKey(word);
-    return typeof key === 'string' ? encodeText(key) : key;
+    return keyBytes(key);
   } catch {
     throw errorAt(source, `${quote(word)} is not hexadecimal: write pairs of 0-9 a-f after hex:`);
   }

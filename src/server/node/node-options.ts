@@ -1,9 +1,9 @@
+import type { KeySpelling } from '../../model/key-bytes.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { IdentityFiles } from '../../tls/identity-files.ts';
-import type { KeySpelling } from '../config/key-spelling.ts';
 import type { FileSystem } from '../storage/directory/file-system.ts';
 import type { OpenDirectory } from './disk.ts';
 import type { JoinCluster } from './joining.ts';

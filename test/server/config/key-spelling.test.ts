@@ -2,11 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { encodeText, formatHex } from '../../../src/base/bytes.ts';
-import { formatKey, type KeySpelling, parseKey } from '../../../src/server/config/key-spelling.ts';
+import { type KeySpelling, keyBytes } from '../../../src/model/key-bytes.ts';
+import { formatKey, parseKey } from '../../../src/server/config/key-spelling.ts';
 
 /** The bytes that a spelling names. */
 function bytesOf(key: KeySpelling): string {
-  return formatHex(typeof key === 'string' ? encodeText(key) : key);
+  return formatHex(keyBytes(key));
 }
 
 describe('key syntax', () => {

@@ -1,7 +1,6 @@
 /** What the reader of every input format produces. */
-import { encodeText } from '../../../base/bytes.ts';
 import type { ImportedEntry, PlainValue } from '../../../client/transport/responses.ts';
-import type { KeySpelling } from '../../../server/config/key-spelling.ts';
+import type { KeySpelling } from '../../../model/key-bytes.ts';
 import type { ExportTotals } from './export-format.ts';
 import { recordBytesMax } from './lines.ts';
 
@@ -47,9 +46,4 @@ export function newEntry(
   expireTimeMs?: number,
 ): ImportedEntry {
   return { key, value, version: noVersion, writeTimeMs: undefined, expireTimeMs };
-}
-
-/** The bytes that a key has in the cluster. */
-export function keyBytes(key: KeySpelling): Uint8Array {
-  return typeof key === 'string' ? encodeText(key) : key;
 }

@@ -1,7 +1,7 @@
 /** Reads a JSON document: an object, an array of records, or a dump of etcd or Consul. */
 import { decodeText } from '../../../base/bytes.ts';
 import type { ImportedEntry } from '../../../client/transport/responses.ts';
-import type { KeySpelling } from '../../../server/config/key-spelling.ts';
+import type { KeySpelling } from '../../../model/key-bytes.ts';
 import { type Fields, parseBase64 } from '../../framework/entry-line.ts';
 import {
   type ImportItem,

@@ -6,6 +6,7 @@
  */
 import { bytesToMapKey, compareBytes } from '../../../base/bytes.ts';
 import type { ImportedEntry } from '../../../client/transport/responses.ts';
+import { keyBytes } from '../../../model/key-bytes.ts';
 import { murmur3 } from '../../../model/murmur3.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../../model/partitioner.ts';
 import { formatKey } from '../../../server/config/key-spelling.ts';
@@ -14,7 +15,7 @@ import { entryFromFields, type Fields, formerTextPrefix } from '../../framework/
 import { elementsOf } from './chunked.ts';
 import { hasChecksum } from './export-format.ts';
 import type { ImportInput } from './import-input.ts';
-import { type ImportRecord, keyBytes, type ReadContext } from './import-item.ts';
+import type { ImportRecord, ReadContext } from './import-item.ts';
 import { firstRecordOf, parseRecord } from './json-record.ts';
 import { recordsOf } from './lines.ts';
 

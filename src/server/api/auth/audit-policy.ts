@@ -4,12 +4,13 @@ import {
   ChangeRingRequest_Action,
   type ImportEntriesRequest,
 } from '../../../../generated/quorate/v1/cluster.ts';
-import { encodeText, startsWith } from '../../../base/bytes.ts';
+import { startsWith } from '../../../base/bytes.ts';
+import { type KeySpelling, keyBytes } from '../../../model/key-bytes.ts';
 import type { LogData } from '../../../runtime/logger.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
 import { plainKeyFromWire } from '../../../wire/key-proto.ts';
 import { methods } from '../../../wire/methods.ts';
-import { formatKey, type KeySpelling } from '../../config/key-spelling.ts';
+import { formatKey } from '../../config/key-spelling.ts';
 import type { Handlers } from '../request/engine.ts';
 
 /** Returns the details of each audit event for a request. */
@@ -27,7 +28,7 @@ export function auditPolicy(
   prefixes: readonly KeySpelling[],
 ): AuditPolicy | undefined {
   const { verb } = methods[name];
-  const encoded = prefixes.map(bytesOf);
+  const encoded = prefixes.map(keyBytes);
   const writeEvents = (key: Uint8Array): LogData[] =>
     encoded.some((prefix) => startsWith(key, prefix)) ? [{ key: formatKey(key) }] : [];
   if (prefixes.length > 0 && verb === 'write') {
@@ -35,7 +36,7 @@ export function auditPolicy(
   }
   if (prefixes.length > 0 && name === 'importEntries') {
     return ({ entries, dryRun }: ImportEntriesRequest) => {
-      const keys = dryRun ? [] : entries.map(({ keyForm }) => bytesOf(plainKeyFromWire(keyForm)));
+      const keys = dryRun ? [] : entries.map(({ keyForm }) => keyBytes(plainKeyFromWire(keyForm)));
       return [{}, ...keys.flatMap(writeEvents)];
     };
   }
@@ -45,8 +46,4 @@ export function auditPolicy(
 
 function ringEvents({ action, node, planId }: ChangeRingRequest): readonly LogData[] {
   return [{ action: ringActions[action], member: node || undefined, planId: planId || undefined }];
-}
-
-function bytesOf(key: KeySpelling): Uint8Array {
-  return typeof key === 'string' ? encodeText(key) : key;
 }

@@ -1,11 +1,11 @@
 import { timeoutMsDefault } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import type { KeySpelling } from '../../../model/key-bytes.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { AcquireResult } from '../../../model/lock-request.ts';
 import type { CallContext } from '../../../model/request.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 import { methods } from '../../../wire/methods.ts';
-import type { KeySpelling } from '../../config/key-spelling.ts';
 import type { User } from '../../config/users-file.ts';
 import type { Handlers, StreamContext } from '../request/engine.ts';
 import type { Audit } from './audit.ts';

@@ -1,4 +1,3 @@
-import { encodeText } from '../../../../base/bytes.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import {
   type ConsistencyLevel,
@@ -7,6 +6,7 @@ import {
   parseConsistencyLevel,
 } from '../../../../model/consistency-level.ts';
 import { parseDuration } from '../../../../model/duration.ts';
+import { keyBytes } from '../../../../model/key-bytes.ts';
 import { parseZonedTime } from '../../../../runtime/format-time.ts';
 import { checkKeyLength } from '../../../../wire/key-proto.ts';
 import { wholeExpireTime, wholeTtl } from '../../../../wire/ttl-proto.ts';
@@ -102,7 +102,7 @@ export function keyIn(query: Query, name: string): Uint8Array | undefined {
   if (text === undefined || text === '') return undefined;
   try {
     const key = parseKey(text);
-    return checkKeyLength(name, typeof key === 'string' ? encodeText(key) : key);
+    return checkKeyLength(name, keyBytes(key));
   } catch (error: unknown) {
     throw QuorateError.invalid(name, QuorateError.from(error).message, 'INVALID_KEY');
   }
