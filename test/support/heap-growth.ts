@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
@@ -11,4 +12,14 @@ export async function heapGrowth(work: () => Promise<unknown>): Promise<number> 
   await work();
   collectGarbage();
   return process.memoryUsage().heapUsed - before;
+}
+
+/** The reachable bytes of the heap and of buffers. */
+export async function retainedBytes(): Promise<number> {
+  collectGarbage();
+  // Buffers are freed in the background, at the latest by the next collection.
+  await setImmediate();
+  collectGarbage();
+  const { heapUsed, external } = process.memoryUsage();
+  return heapUsed + external;
 }

@@ -16,6 +16,22 @@ import { ClusterCertificates } from './cluster-certificates.ts';
 import { SingleReplicaEngine } from './http-test-server.ts';
 import { temporaryFolder } from './processes.ts';
 
+const hexRequests = {
+  list: '',
+  watch: '',
+  acquire: '0a016c',
+  listEntries: '',
+  snapshot: '',
+  exportEntries: '',
+  sampleTraffic: '',
+};
+
+/** A valid request of each server-streaming method. */
+export const streamRequests = Object.entries(hexRequests).map(([name, hex]) => ({
+  path: methods[name as keyof typeof hexRequests].path,
+  request: Buffer.from(hex, 'hex'),
+}));
+
 /** An engine whose server streams send nothing and end normally when they are cancelled. */
 class IdleStreamsEngine extends SingleReplicaEngine {
   openStreams = 0;

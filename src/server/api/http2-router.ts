@@ -16,6 +16,7 @@ import { methods } from '../../wire/methods.ts';
 import type { CallStreams } from './grpc/call-streams.ts';
 import type { DirectCalls } from './grpc/direct-calls.ts';
 import { normalizeTimeout } from './grpc/grpc-timeout.ts';
+import { releaseRequest } from './grpc/release-request.ts';
 import { Http2Keepalive } from './http2-keepalive.ts';
 import { renewStreamTable } from './renew-stream-table.ts';
 import type { RequestQuota } from './request/request-quota.ts';
@@ -84,10 +85,11 @@ export function routeHttp2Streams(
     components.callStreams?.add(stream, headers);
     serveGrpc?.call(server, stream, headers, ...rest);
     const isStreamed = requestStreamPaths.includes(headers[':path'] ?? '');
+    if (requestQuota === undefined) return;
     // gRPC clients report this code as RESOURCE_EXHAUSTED.
-    requestQuota?.watch(stream, isStreamed, () =>
-      stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM),
-    );
+    const giveUp = () => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    requestQuota.watch(stream, isStreamed, giveUp);
+    if (!isStreamed) releaseRequest(stream, requestQuota, giveUp);
   };
   const serveCall: StreamListener = (stream, headers, ...rest) => {
     const fallBack = (): void => serveOther(stream, headers, ...rest);

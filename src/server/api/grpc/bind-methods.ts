@@ -17,7 +17,7 @@ import {
 } from '../request/call-context.ts';
 import type { Handlers, StreamContext, StreamHandler, UnaryHandler } from '../request/engine.ts';
 import { Delivery } from '../request/response-quota.ts';
-import { streamRequestError } from '../request/stream-request-limit.ts';
+import { decodeStreamRequest } from '../request/stream-request.ts';
 import type { CallStreams } from './call-streams.ts';
 import type { DirectMethod } from './direct-calls.ts';
 
@@ -53,10 +53,10 @@ export function bindMethods(
     service[name] = { ...method, requestDeserialize: asIs, responseSerialize: asIs };
     const codec = { decode: method.requestDeserialize, encode: method.responseSerialize } as Codec;
     if (method.responseStream) {
-      const requestDeserialize = (bytes: Buffer) => streamRequestError(method.path, bytes) ?? bytes;
+      const requestDeserialize = (bytes: Buffer) => decodeOnArrival(name as keyof Handlers, bytes);
       service[name] = { ...method, requestDeserialize, responseSerialize: asIs };
       const streamed = handler as StreamHandler<unknown, unknown>;
-      implementation[name] = serverStream(components, streamed, codec, method.isWrite);
+      implementation[name] = serverStream(components, streamed, codec.encode, method.isWrite);
       continue;
     }
     const handle = unary(components, handler as UnaryHandler<unknown, unknown>, codec);
@@ -112,19 +112,28 @@ export function unary<Request, Response>(
   };
 }
 
-/** An oversized request is replaced by its error on arrival, so that the call cannot retain it. */
-type StreamCall = ServerWritableStream<Buffer | QuorateError, Buffer>;
+/** Holds a decoded request, or the QuorateError of an invalid one. */
+type StreamCall = ServerWritableStream<unknown, Buffer>;
 
-function requestOf({ request }: StreamCall): Buffer {
+/** grpc-js retains the result until the call ends, and would report a thrown error as INTERNAL. */
+function decodeOnArrival(name: keyof Handlers, message: Buffer): unknown {
+  try {
+    return decodeStreamRequest(name, message);
+  } catch (thrown: unknown) {
+    return QuorateError.from(thrown);
+  }
+}
+
+function requestOf({ request }: StreamCall): unknown {
   if (request instanceof QuorateError) throw request;
   return request;
 }
 
 /** Adapts a server-streaming handler to grpc-js, buffering at most one message. */
-function serverStream<Request, Response>(
+function serverStream<Response>(
   components: StreamComponents,
-  handle: StreamHandler<Request, Response>,
-  { decode, encode }: Codec<Request, Response>,
+  handle: StreamHandler<unknown, Response>,
+  encode: (response: Response) => Buffer,
   isWrite: boolean,
 ): (call: StreamCall) => void {
   const { callStreams, responseQuota } = components;
@@ -154,7 +163,7 @@ function serverStream<Request, Response>(
         caller: callerOf(call),
         retain: (page) => responseQuota.retain(delivery, page),
       };
-      for await (const response of handle(decode(requestOf(call)), context)) {
+      for await (const response of handle(requestOf(call), context)) {
         if (call.cancelled || call.destroyed) return;
         const bytes = encode(response);
         // Later messages reuse the capacity released by the previous one.

@@ -4,7 +4,6 @@ import { requestBytesMax } from '../../../base/limits.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { HandlerComponents } from '../request/call-context.ts';
 import type { EngineHealth, EngineService } from '../request/engine.ts';
-import { streamRequestError } from '../request/stream-request-limit.ts';
 import { bindMethods } from './bind-methods.ts';
 import { CallStreams } from './call-streams.ts';
 import { createServer } from './create-server.ts';
@@ -16,6 +15,11 @@ import { addReflection } from './reflection.ts';
 const readyService = 'quorate.v1.KeyValueService';
 /** Health check name for up-to-date membership. */
 const membershipService = 'quorate.v1.Membership';
+const initialHealth = {
+  '': 'SERVING',
+  [readyService]: 'NOT_SERVING',
+  [membershipService]: 'NOT_SERVING',
+} as const;
 
 /** Dependencies of the client-facing gRPC server. */
 export interface GrpcServerComponents extends HandlerComponents {
@@ -26,11 +30,7 @@ export interface GrpcServerComponents extends HandlerComponents {
 /** Serves the public gRPC services, health checks and reflection. */
 export class GrpcServer {
   readonly #pipelines: Pipelines;
-  readonly #health = new HealthImplementation({
-    '': 'SERVING',
-    [readyService]: 'NOT_SERVING',
-    [membershipService]: 'NOT_SERVING',
-  });
+  readonly #health = new HealthImplementation(initialHealth);
   readonly server = createServer({ 'grpc.max_receive_message_length': requestBytesMax });
   readonly direct: DirectCalls;
   readonly callStreams = new CallStreams();
@@ -49,7 +49,7 @@ export class GrpcServer {
     );
     this.direct = new DirectCalls(components.transportClock, unary);
     this.#health.addToServer({
-      addService: (service, handlers) => server.addService(withRequestLimit(service), handlers),
+      addService: (service, handlers) => server.addService(withKnownNames(service), handlers),
     });
     addReflection(this.server);
     this.#publishHealth(engine.health);
@@ -72,17 +72,16 @@ export class GrpcServer {
   }
 }
 
-/** Health watches need no credentials, and retain their request like any other stream. */
-function withRequestLimit(service: ServiceDefinition): ServiceDefinition {
-  const limited = Object.entries(service).map(([name, method]) => {
+/** The health library keeps every name that was ever watched, so all unknown names become one. */
+function withKnownNames(definition: ServiceDefinition): ServiceDefinition {
+  const methods = Object.entries(definition).map(([name, method]) => {
     const requestDeserialize = (bytes: Buffer): unknown => {
-      const error = streamRequestError(method.path, bytes);
-      if (error !== undefined) throw error;
-      return method.requestDeserialize(bytes);
+      const { service } = method.requestDeserialize(bytes);
+      return { service: Object.hasOwn(initialHealth, service) ? service : 'unknown' };
     };
     return [name, method.responseStream ? { ...method, requestDeserialize } : method];
   });
-  return Object.fromEntries(limited);
+  return Object.fromEntries(methods);
 }
 
 function servingIf(isServing: boolean): 'SERVING' | 'NOT_SERVING' {

@@ -11,22 +11,11 @@ import { methods } from '../../../../src/wire/methods.ts';
 import { PipelineMessageWriter } from '../../../../src/wire/pipeline-call-codec.ts';
 import { PipelineResponseReader } from '../../../../src/wire/pipeline-response-codec.ts';
 import { until } from '../../../support/processes.ts';
-import { type SecureApi, startSecureApi } from '../../../support/secure-api.ts';
-
-/** A valid request of each server-streaming method, in hexadecimal. */
-const requests = {
-  list: '',
-  watch: '',
-  acquire: '0a016c',
-  listEntries: '',
-  snapshot: '',
-  exportEntries: '',
-  sampleTraffic: '',
-};
-const streams = Object.entries(requests).map(([name, hex]) => ({
-  path: methods[name as keyof typeof requests].path,
-  request: Buffer.from(hex, 'hex'),
-}));
+import {
+  type SecureApi,
+  startSecureApi,
+  streamRequests as streams,
+} from '../../../support/secure-api.ts';
 
 const revocation = 'user tester admin\n#!revoke user tester 2999-01-01T00:00:00Z';
 const losses: readonly (readonly [string, (api: SecureApi) => void, QuorateErrorCode])[] = [
@@ -71,10 +60,12 @@ function openPipeline({ channel }: SecureApi) {
 }
 
 it('covers every streaming method', () => {
-  const all = Object.entries(methods).filter(
-    ([, each]) => each.responseStream || each.requestStream,
+  const all = Object.values(methods).filter((each) => each.responseStream || each.requestStream);
+  assert.deepEqual(
+    all.map(({ path }) => path).sort(),
+    [...streams, methods.pipeline].map(({ path }) => path).sort(),
+    'list the method in streamRequests',
   );
-  assert.deepEqual(all.map(([name]) => name).sort(), [...Object.keys(requests), 'pipeline'].sort());
 });
 
 for (const workers of [0, 1]) {
@@ -123,21 +114,6 @@ for (const workers of [0, 1]) {
       assert.equal(await status(), 404);
       api.expire();
       assert.deepEqual([await status(), await status()], [503, 401]);
-    });
-
-    it('rejects stream requests that an unknown field pads', async (context) => {
-      const api = await startSecureApi(context, workers);
-      const padding = Buffer.concat([Buffer.from('7a808004', 'hex'), Buffer.alloc(65_536)]);
-      for (const { path, request } of streams) {
-        assert.equal(
-          await outcomeOf(api, path, Buffer.concat([request, padding])),
-          'INVALID_ARGUMENT',
-          path,
-        );
-      }
-      const health = '/grpc.health.v1.Health/Watch';
-      assert.equal(await outcomeOf(api, health, padding), 'INTERNAL');
-      assert.equal(await outcomeOf(api, health, Buffer.of()), 'message');
     });
   });
 }

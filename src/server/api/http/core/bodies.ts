@@ -38,20 +38,20 @@ export class Bodies {
     sendContinue();
     return new Promise((resolve) => {
       const chunks: Buffer[] = [];
-      let isSettled = false;
+      let settle: typeof resolve | undefined = resolve;
       const end = (outcome: Buffer | HttpResponse | undefined) => {
-        if (isSettled) return;
-        isSettled = true;
-        // The request's listeners would retain the chunks until the connection is idle.
+        if (settle === undefined) return;
+        settle(outcome);
+        // The request's listeners would retain the chunks and the body until the connection is idle.
+        settle = undefined;
         chunks.length = 0;
         this.#requestQuota.close(upload);
         timer.cancel();
-        resolve(outcome);
       };
       const upload = { bytes: 0, giveUp: () => end(this.#reject(request, tooMany())) };
       const timer = this.#clock.schedule(timeoutMsMax, () => end(this.#reject(request, tooSlow())));
       request.on('data', (chunk: Buffer) => {
-        if (isSettled) return;
+        if (settle === undefined) return;
         chunks.push(chunk);
         this.#requestQuota.add(upload, chunk.length);
         if (upload.bytes > bytesMax) end(this.#reject(request, tooLong(bytesMax)));

@@ -2,6 +2,7 @@ import { QuorateError } from '../../../../base/quorate-error.ts';
 import { jsonMethods } from '../../../../wire/json-methods.ts';
 import { methods } from '../../../../wire/methods.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from '../../request/engine.ts';
+import { decodeStreamRequest } from '../../request/stream-request.ts';
 import { parseJsonBody } from '../core/json-body.ts';
 
 /**
@@ -26,10 +27,12 @@ export function contractMethods(handlers: Handlers): ReadonlyMap<string, Contrac
     const method = methods[name as keyof Handlers];
     const jsonMethod = json.get(method.path);
     if (jsonMethod === undefined) continue;
+    const decode = method.responseStream
+      ? (message: Buffer) => decodeStreamRequest(name as keyof Handlers, message)
+      : method.requestDeserialize;
     const encode = method.responseSerialize as (response: unknown) => Buffer;
     known.set(method.path, {
-      decode: (message, isJson) =>
-        method.requestDeserialize(isJson ? fromJson(jsonMethod, message) : message),
+      decode: (message, isJson) => decode(isJson ? fromJson(jsonMethod, message) : message),
       encode: (response, isJson) => {
         const bytes = encode(response);
         if (!isJson) return bytes;

@@ -5,7 +5,6 @@ import { serviceNames } from '../../../../wire/methods.ts';
 import { toHandlerError } from '../../request/call-context.ts';
 import type { Handlers } from '../../request/engine.ts';
 import { endOfStream, envelope, messageIn } from '../../request/envelopes.ts';
-import { streamRequestBytesMax } from '../../request/stream-request-limit.ts';
 import { errorToConnect } from '../core/connect-error.ts';
 import { connectErrorResponse, refusal } from '../core/errors.ts';
 import type { HttpRequest, HttpResponse, PostType, Route } from '../core/route.ts';
@@ -56,7 +55,7 @@ async function callMethod(
   request: HttpRequest,
   logger: Logger,
 ): Promise<HttpResponse> {
-  const { mediaType, headers, body, context } = request;
+  const { mediaType, headers, body, context, onDeadline, retain } = request;
   const types = method.isStream ? streamTypes : unaryTypes;
   if (!types.includes(mediaType as PostType)) {
     const kind = method.isStream ? 'streaming' : 'unary';
@@ -68,11 +67,14 @@ async function callMethod(
   const isJson = mediaType.endsWith('json');
   const contentType = { 'content-type': mediaType };
   if (method.isStream) {
-    return {
-      status: 200,
-      headers: contentType,
-      body: envelopes(path, method, request, isJson, logger),
-    };
+    // Decode first, so that the stream does not retain the body.
+    const responses = await messageIn(body, headers, requestBytesMax)
+      .then((message) => method.decode(message, isJson))
+      .then(
+        (query) => envelopes(method, query, { context, onDeadline, retain }, isJson, logger),
+        (thrown: unknown) => failedStream(thrown, logger),
+      );
+    return { status: 200, headers: contentType, body: responses };
   }
   try {
     checkVersion(headers['connect-protocol-version']);
@@ -91,24 +93,20 @@ function checkVersion(version: string | string[] | undefined): void {
 
 /** Yields an envelope per response, then the end-of-stream envelope. */
 async function* envelopes(
-  path: string,
   method: Extract<ContractMethod, { isStream: true }>,
-  { body, headers, context, onDeadline, retain }: HttpRequest,
+  request: unknown,
+  { context, onDeadline, retain }: Pick<HttpRequest, 'context' | 'onDeadline' | 'retain'>,
   isJson: boolean,
   logger: Logger,
 ): AsyncIterable<Uint8Array> {
   const ending = new AbortController();
   const { signal } = ending;
-  // Listen before the message is decoded, during which the client may disconnect.
   context.onCancel?.(() => ending.abort(new QuorateError('CANCELLED')));
   onDeadline(() =>
     ending.abort(new QuorateError('READ_TIMEOUT', {}, 'connect-timeout-ms has passed')),
   );
   const onCancel = (cancel: () => void): void => signal.addEventListener('abort', cancel);
   try {
-    const message = await messageIn(body, headers, streamRequestBytesMax(path));
-    const request = method.decode(message, isJson);
-    signal.throwIfAborted();
     for await (const response of method.handle(request, { ...context, onCancel, retain })) {
       signal.throwIfAborted();
       yield envelope(method.encode(response, isJson));
@@ -116,6 +114,10 @@ async function* envelopes(
     signal.throwIfAborted();
     yield endOfStream();
   } catch (thrown: unknown) {
-    yield endOfStream(errorToConnect(toHandlerError(signal.reason ?? thrown, logger)).body);
+    yield failedStream(signal.reason ?? thrown, logger);
   }
+}
+
+function failedStream(thrown: unknown, logger: Logger): Uint8Array {
+  return endOfStream(errorToConnect(toHandlerError(thrown, logger)).body);
 }

@@ -123,11 +123,15 @@ describe('a server-streaming method', () => {
   });
 
   it('accepts gzip within the size limit', async () => {
-    const largest = envelope(1, paddedGzip('{}', 16_384));
+    const largest = envelope(1, paddedGzip('{}', requestBytesMax));
     const cases: readonly (readonly [Buffer, string, RegExp])[] = [
       [largest, 'gzip', /nextPageToken/],
       [envelope(0, '{}'), 'gzip', /nextPageToken/],
-      [envelope(1, paddedGzip('{}', 16_385)), 'gzip', /exceeds the limit of 16384 bytes/],
+      [
+        envelope(1, paddedGzip('{}', requestBytesMax + 1)),
+        'gzip',
+        /exceeds the limit of 4128768 bytes/,
+      ],
       [Buffer.concat(Array(900).fill(largest)), 'gzip', /it has several messages/],
       [envelope(1, '{}'), 'gzip', /not valid gzip data/],
       [largest, 'zstd', /"unimplemented".*or with gzip/],
@@ -149,7 +153,7 @@ describe('a server-streaming method', () => {
       [envelope(0, '{}').subarray(0, 3), /it ends within a message/],
       [envelope(0, '{}').subarray(0, 6), /it ends within a message/],
       [envelope(2, '{}'), /the flags 2/],
-      [Buffer.of(0, 255, 0, 0, 0), /exceeds the limit of 16384 bytes/],
+      [Buffer.of(0, 255, 0, 0, 0), /exceeds the limit of 4128768 bytes/],
     ];
     for (const [body, message] of wrong) {
       const response = await call('ClusterService/ListEntries', body, type);
