@@ -1,27 +1,24 @@
 /** Renewal under load, revocation and write auditing on a real cluster. */
 import assert from 'node:assert/strict';
-import { copyFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { userCommand } from '../../src/cli/commands/user-command.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { callDynamically } from '../../src/client/transport/dynamic-call.ts';
+import { describeLapsedCertificates } from '../support/lapsed-certificates.ts';
 import { until } from '../support/processes.ts';
 import { runLine } from '../support/run-line.ts';
 import { SecureCluster } from '../support/secure-cluster.ts';
 
 const hourMs = 3_600_000;
-const cases = ['expiry', 'revocation'].flatMap((cause) =>
-  [true, false].map((pipelining) => ({ cause, pipelining, user: `${cause}-${pipelining}` })),
-);
 let cluster: SecureCluster;
 let usersFile: string;
 
 before(async () => {
   cluster = await SecureCluster.start(({ folder }) => {
     usersFile = join(folder.path, 'users.txt');
-    const names = ['ada', 'late', ...cases.map(({ user }) => user)];
-    writeFileSync(usersFile, names.map((name) => `user ${name} admin`).join('\n'));
+    writeFileSync(usersFile, 'user ada admin');
     return { usersFile, auditedPrefixes: ['config:'] };
   });
 });
@@ -30,66 +27,10 @@ after(() => cluster.stop());
 const revoke = (file: string) => runLine([userCommand], `user revoke ${file} --users ${usersFile}`);
 const ada = () => ({ certificate: cluster.certificate('users/ada') });
 
-describe('a client whose certificate lapses', { concurrency: true }, () => {
-  it('ends its watches with UNAUTHENTICATED if the file is not replaced', async (context) => {
-    const nowMs = Date.now();
-    const certificate = cluster.issue('user', 'late', {
-      fromMs: nowMs - hourMs,
-      untilMs: nowMs + hourMs,
-    });
-    const target = `quorate://127.0.0.1:${cluster.nodes[0]?.port}`;
-    const client = await QuorateClient.connect(target, { certificate, timeoutMs: 10_000 });
-    context.after(() => client.close());
-    const events = client.watch({ prefix: 'late/' })[Symbol.asyncIterator]();
-    await events.next();
-    await revoke(certificate);
-    await assert.rejects(events.next(), { code: 'UNAUTHENTICATED', message: /revoked/ });
-  });
-
-  for (const { cause, pipelining, user } of cases) {
-    it(`fails no call at the ${cause} if the file is replaced, with pipelining ${pipelining}`, async (context) => {
-      const nowMs = Date.now();
-      const untilMs = nowMs + (cause === 'expiry' ? 6_000 : hourMs);
-      const certificate = cluster.issue('user', user, { fromMs: nowMs - hourMs, untilMs });
-      const old = `${certificate}.old`;
-      copyFileSync(certificate, old);
-      const options = { certificate, pipelining, timeoutMs: 10_000 };
-      const client = await QuorateClient.connect(
-        `quorate://127.0.0.1:${cluster.nodes[0]?.port}`,
-        options,
-      );
-      context.after(() => client.close());
-      const events = client.watch({ prefix: `${user}/last` })[Symbol.asyncIterator]();
-      await events.next();
-      const change = events.next();
-      let isOver = false;
-      const writers = Array.from({ length: 8 }, async (_, index) => {
-        while (!isOver) await client.put(`${user}/${index}`, 'value');
-      });
-      const replace = async () => {
-        cluster.issue('user', user, { fromMs: nowMs - 60_000, untilMs: nowMs + hourMs });
-        if (cause === 'revocation') await revoke(old);
-        const stale = cluster.client({ certificate: old });
-        await until(
-          'the old certificate is rejected',
-          () =>
-            stale.get('key').then(
-              () => false,
-              ({ code }) => code === 'UNAUTHENTICATED',
-            ),
-          20_000,
-        );
-        await client.put(`${user}/last`, 'value');
-        assert.equal((await change).value?.type, 'put');
-      };
-      await Promise.all([
-        ...writers,
-        replace().finally(() => {
-          isOver = true;
-        }),
-      ]);
-    });
-  }
+describeLapsedCertificates({
+  version: 'this build',
+  load: async () => ({ QuorateClient }),
+  rejectedCode: /UNAUTHENTICATED/,
 });
 
 describe('the audit log', () => {

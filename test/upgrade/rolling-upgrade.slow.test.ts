@@ -15,7 +15,9 @@ import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { programVersion } from '../../src/server/process/program-version.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
 import { serverFlags } from '../support/cluster-certificates.ts';
+import { describeLapsedCertificates } from '../support/lapsed-certificates.ts';
 import { freePorts, runCli, until } from '../support/processes.ts';
+import { releaseProgram } from './release-build.ts';
 import { RoundRobinCaller } from './round-robin-caller.ts';
 import { type Release, releases, UpgradeCluster } from './upgrade-cluster.ts';
 import { UpgradeTraffic } from './upgrade-traffic.ts';
@@ -32,6 +34,13 @@ for (const release of isLong ? releases : releases.slice(-1)) {
   for (const isUpgradeSecure of isLong ? [true, false] : [true])
     describeUpgrade(release, isUpgradeSecure);
 }
+
+// These cases are in this file so that the release is built only once.
+describeLapsedCertificates({
+  version: '0.3.0',
+  load: () => import(new URL('../client/index.js', pathToFileURL(releaseProgram('93f88da'))).href),
+  rejectedCode: /CONNECTION_FAILED|NO_COORDINATOR/,
+});
 
 /** The cases share a cluster, because aging its keys is slow. Exactly one of them uses TLS. */
 function describeUpgrade(release: Release, isUpgradeSecure: boolean): void {

@@ -17,7 +17,7 @@ import type { SlowReads } from './slow-reads.ts';
 export interface SharedCallState {
   readonly clock: Clock;
   readonly random: Random;
-  readonly links: Pick<ClusterLinks, 'stalled' | 'choose' | 'isAnyUp' | 'problem'>;
+  readonly links: Pick<ClusterLinks, 'stalled' | 'choose' | 'isAnyUp' | 'problem' | 'connectError'>;
   readonly deadlines: Deadlines<OpenCall>;
   /** Hedging timers; `undefined` if hedging is disabled. */
   readonly slowReads: SlowReads | undefined;
@@ -261,16 +261,19 @@ export class Call<Result> implements CallAttempt, OpenCall {
 
   #deadlineError(): QuorateError {
     const isSent = this.#isSent;
-    // The links know better than an earlier broken connection why no node is available now.
-    const isOutdated = this.#lastError?.code === 'CONNECTION_FAILED' && !this.#isInFlight;
-    if (isOutdated && !this.#context.links.isAnyUp) {
-      const reason = this.#context.links.problem;
-      return new QuorateError('CONNECTION_FAILED', { mayHaveApplied: false, reason });
+    const { links } = this.#context;
+    if (!this.#isInFlight && !links.isAnyUp) {
+      // The links know better than an earlier attempt why no node is available now.
+      const error = links.connectError;
+      if (error.code === 'UNAUTHENTICATED') return error;
+      if (this.#lastError?.code === 'CONNECTION_FAILED') {
+        const details = { mayHaveApplied: false, reason: links.problem };
+        return new QuorateError('CONNECTION_FAILED', details);
+      }
     }
     if (!isSent && this.#lastError !== undefined) return this.#lastError;
     if (!this.#isInFlight) {
-      const reason = this.#context.links.problem;
-      return new QuorateError('NO_COORDINATOR', { mayHaveApplied: false, reason });
+      return new QuorateError('NO_COORDINATOR', { mayHaveApplied: false, reason: links.problem });
     }
     const reason = isSent
       ? 'timed out waiting for a response'

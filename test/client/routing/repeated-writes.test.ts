@@ -146,7 +146,13 @@ describe('a write that may have been applied', () => {
         const around = {
           clock,
           random: new SeededRandom(1),
-          links: { stalled: new StalledNodes(), choose: () => link, isAnyUp: true, problem: '' },
+          links: {
+            stalled: new StalledNodes(),
+            choose: () => link,
+            isAnyUp: true,
+            problem: '',
+            connectError: new QuorateError('NO_COORDINATOR'),
+          },
           deadlines: new Deadlines<OpenCall>(clock, 1, (call) => call.onDeadline()),
           slowReads: undefined,
           latencies: new RecentLatencies(),

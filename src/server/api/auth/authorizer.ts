@@ -4,7 +4,8 @@ import type { KeySpelling } from '../../../model/key-bytes.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { AcquireResult } from '../../../model/lock-request.ts';
 import type { CallContext } from '../../../model/request.ts';
-import type { Clock, Timer } from '../../../runtime/clock.ts';
+import { type Clock, sleep, type Timer } from '../../../runtime/clock.ts';
+import type { Proof } from '../../../tls/proof.ts';
 import { methods } from '../../../wire/methods.ts';
 import type { User } from '../../config/users-file.ts';
 import type { Handlers, StreamContext } from '../request/engine.ts';
@@ -29,7 +30,7 @@ export interface AuthorizerComponents {
 }
 
 type Name = keyof Handlers;
-type AnyHandler = (request: never, context: StreamContext) => unknown;
+type AnyHandler = (request: never, context: StreamContext & Partial<CallContext>) => unknown;
 
 const sweepEveryMs = 500;
 
@@ -43,6 +44,8 @@ export class Authorizer {
   readonly #certificates: CertificateConnections;
   readonly #streams = new GuardedStreams();
   #timer: Timer | undefined;
+  /** The users at the last sweep. */
+  #sweptUsers: Users | undefined;
 
   constructor(components: AuthorizerComponents) {
     this.#components = components;
@@ -51,11 +54,12 @@ export class Authorizer {
 
   /** Starts applying expiries and changes of the users file to idle streams and connections. */
   start(): void {
-    this.#sweep(undefined);
+    this.#sweep();
   }
 
   stop(): void {
     this.#timer?.cancel();
+    this.#timer = undefined;
   }
 
   /** Authenticates the caller; `method` is for the audit log. @throws QuorateError */
@@ -104,11 +108,16 @@ export class Authorizer {
       return lease && Promise.resolve(handlers.release(lease, { timeoutMs: timeoutMsDefault }));
     };
     return (request, context) => {
-      const credentials = this.#credentialsOf(context);
+      const credentials = this.#credentialsOf(context, name === 'watch');
       const { peer, proof } = credentials;
       const authorize = () =>
         this.#authorize(method, credentials, (user) => requirePermission(user, verb, request));
-      const user = authorize()?.name;
+      let user: string | undefined;
+      try {
+        user = authorize()?.name;
+      } catch (error: unknown) {
+        return this.#reject(error, proof, responseStream ? 0 : context.timeoutMs);
+      }
       for (const event of eventsOf?.(request) ?? []) audit.done({ user, peer, method }, event);
       if (user === undefined || !responseStream) return handle(request, context);
       const readable = (): readonly KeyRange[] => {
@@ -125,13 +134,23 @@ export class Authorizer {
     };
   }
 
-  #credentialsOf(context: Pick<CallContext, 'caller'>): CallerCredentials {
+  /**
+   * Fails a call. The error would make a client drop a lapsed connection, so a unary call first waits
+   * for the connection's drain, but leaves half of its timeout for a retry.
+   */
+  #reject(error: unknown, proof: Proof | undefined, timeoutMs = 0): Promise<never> {
+    const delayMs = Math.min(this.#certificates.delayMs(proof), timeoutMs / 2);
+    if (delayMs <= 0) throw error;
+    return sleep(this.#components.clock, delayMs).then(() => Promise.reject(error));
+  }
+
+  #credentialsOf(context: Pick<CallContext, 'caller'>, isWatch = false): CallerCredentials {
     const { connections, users } = this.#components;
     const caller = context.caller?.();
     if (caller === undefined) return {};
     if (users === undefined || caller.authorization !== undefined) return caller;
     const proof = connections.proofOf(caller.peer);
-    if (proof?.name !== undefined) this.#certificates.track(caller.peer, proof);
+    if (proof?.name !== undefined) this.#certificates.track(caller.peer, proof, isWatch);
     return { peer: caller.peer, proof };
   }
 
@@ -156,18 +175,29 @@ export class Authorizer {
       const error = QuorateError.from(thrown);
       const { peer, proof } = credentials;
       audit.refused({ user: user?.name, peer, method }, error.code);
-      if (proof?.name === undefined || !this.#certificates.drainIfLapsed(proof)) throw error;
+      if (proof?.name === undefined || !this.#certificates.hasLapsed(proof)) throw error;
+      if (!this.#certificates.isDraining(proof)) this.#sweepEarly();
       // Clients treat UNAUTHENTICATED as final, but retry this error on a new connection.
       const details = { mayHaveApplied: false, reason: error.message };
       throw new QuorateError('CONNECTION_FAILED', details, error.message);
     }
   }
 
-  #sweep(previous: Users | undefined): void {
+  /** The streams are checked in a later turn, because one of their checks may be the caller. */
+  #sweepEarly(): void {
+    this.#certificates.sweep();
+    if (this.#timer === undefined) return;
+    this.#timer.cancel();
+    this.#timer = this.#components.clock.schedule(0, () => this.#sweep());
+  }
+
+  #sweep(): void {
     const users = this.#components.users?.current;
     if (users === undefined) return;
+    const isChanged = users !== this.#sweptUsers;
+    this.#sweptUsers = users;
     this.#certificates.sweep();
-    this.#streams.recheck((proof) => users !== previous || this.#certificates.isDraining(proof));
-    this.#timer = this.#components.clock.schedule(sweepEveryMs, () => this.#sweep(users));
+    this.#streams.recheck((proof) => isChanged || this.#certificates.isDraining(proof));
+    this.#timer = this.#components.clock.schedule(sweepEveryMs, () => this.#sweep());
   }
 }

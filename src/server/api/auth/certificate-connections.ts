@@ -3,6 +3,11 @@
  * certificate only in the handshake, so it cannot use a renewed one until it reconnects.
  *
  * Draining starts shortly before expiry, so that no call fails if the client has a renewed file.
+ *
+ * A typed client of 0.3.0 or earlier learns that its certificate is rejected only if a watch reopens
+ * while the client's connection for calls is still up; otherwise the watch retries forever. If a lapsed
+ * certificate has watches, its other connections are therefore drained a moment later.
+ *
  * Connections that use only API tokens are not affected.
  */
 import { requestLifeMsMax } from '../../../base/limits.ts';
@@ -32,11 +37,15 @@ interface Connection {
   readonly wasValid: boolean;
   /** Wall-clock time. */
   readonly drainAtMs: number;
-  /** Monotonic time; set when draining starts. */
-  cutOffAtMs?: number;
+  hasWatches: boolean;
+  /** Monotonic time; set when the connection becomes due. */
+  goAwayAtMs?: number;
 }
 
 const drainLeadMs = 3_000;
+/** Time for a watch to reopen on a new connection. */
+const watchLeadMs = 1_000;
+const cutOffAfterMs = drainLeadMs + requestLifeMsMax;
 
 /** Tracks the connections whose calls authenticate by certificate. */
 export class CertificateConnections {
@@ -49,44 +58,65 @@ export class CertificateConnections {
     this.expiring = new ExpiringCertificates(components.clock);
   }
 
-  /** Registers a connection at its first call. */
-  track(peer: string, proof: VerifiedCertificate): void {
-    if (this.#open.has(proof)) return;
-    const earlyMs = proof.validUntilMs - drainLeadMs;
-    // A client that reconnects with the same certificate may use it until it expires.
-    const drainAtMs = this.#components.clock.realtimeMs() < earlyMs ? earlyMs : proof.validUntilMs;
-    this.#open.set(proof, { peer, wasValid: this.#isValid(proof), drainAtMs });
-    if (!this.#components.users?.current.revocations.includes(proof)) this.expiring.note(proof);
+  /** Registers a call on a connection. */
+  track(peer: string, proof: VerifiedCertificate, isWatch: boolean): void {
+    const connection = this.#open.get(proof) ?? this.#add(peer, proof);
+    connection.hasWatches ||= isWatch;
   }
 
-  /** Drains a connection whose certificate became invalid while in use. @returns whether it did. */
-  drainIfLapsed(proof: VerifiedCertificate): boolean {
-    const connection = this.#open.get(proof);
-    if (connection?.wasValid !== true || this.#isValid(proof)) return false;
-    this.#drain(connection);
-    return true;
+  /** Whether the connection's certificate became invalid while it was in use. */
+  hasLapsed(proof: VerifiedCertificate): boolean {
+    return this.#open.get(proof)?.wasValid === true && !this.#isValid(proof);
   }
 
   isDraining(proof: Proof | undefined): boolean {
-    return proof?.name !== undefined && this.#open.get(proof)?.cutOffAtMs !== undefined;
+    return this.#goAwayAtMs(proof) !== undefined;
+  }
+
+  /** How long a draining connection must still appear to be up. */
+  delayMs(proof: Proof | undefined): number {
+    return Math.max(0, (this.#goAwayAtMs(proof) ?? 0) - this.#components.clock.monotonicMs());
   }
 
   /** Drains the connections that are due, and closes those whose clients have not left in time. */
   sweep(): void {
     const { clock, connections } = this.#components;
+    const due: (readonly [VerifiedCertificate, Connection])[] = [];
     for (const [proof, connection] of this.#open) {
-      const { peer, drainAtMs, cutOffAtMs = Number.POSITIVE_INFINITY } = connection;
+      const { peer, drainAtMs, goAwayAtMs } = connection;
       if (connections.proofOf(peer) !== proof) this.#open.delete(proof);
-      else if (clock.monotonicMs() >= cutOffAtMs) connections.cutOff(peer);
-      else if (clock.realtimeMs() >= drainAtMs || !this.#isValid(proof)) this.#drain(connection);
+      else if (goAwayAtMs !== undefined) this.#cutOffIfLate(peer, goAwayAtMs);
+      else if (clock.realtimeMs() >= drainAtMs || !this.#isValid(proof))
+        due.push([proof, connection]);
       else this.expiring.note(proof);
+    }
+    const watching = due.filter(([proof, { hasWatches }]) => hasWatches && !this.#isValid(proof));
+    const watchers = new Set(watching.map(([{ name }]) => name.name));
+    for (const [{ name }, connection] of due) {
+      const delayMs = watchers.has(name.name) && !connection.hasWatches ? watchLeadMs : 0;
+      connection.goAwayAtMs = clock.monotonicMs() + delayMs;
+      if (delayMs === 0) connections.drain(connection.peer);
+      else clock.schedule(delayMs, () => connections.drain(connection.peer));
     }
   }
 
-  #drain(connection: Connection): void {
+  #add(peer: string, proof: VerifiedCertificate): Connection {
+    const earlyMs = proof.validUntilMs - drainLeadMs;
+    // A client that reconnects with the same certificate may use it until it expires.
+    const drainAtMs = this.#components.clock.realtimeMs() < earlyMs ? earlyMs : proof.validUntilMs;
+    const connection = { peer, wasValid: this.#isValid(proof), drainAtMs, hasWatches: false };
+    this.#open.set(proof, connection);
+    if (!this.#components.users?.current.revocations.includes(proof)) this.expiring.note(proof);
+    return connection;
+  }
+
+  #goAwayAtMs(proof: Proof | undefined): number | undefined {
+    return proof?.name === undefined ? undefined : this.#open.get(proof)?.goAwayAtMs;
+  }
+
+  #cutOffIfLate(peer: string, goAwayAtMs: number): void {
     const { clock, connections } = this.#components;
-    connection.cutOffAtMs ??= clock.monotonicMs() + drainLeadMs + requestLifeMsMax;
-    connections.drain(connection.peer);
+    if (clock.monotonicMs() >= goAwayAtMs + cutOffAfterMs) connections.cutOff(peer);
   }
 
   #isValid(proof: VerifiedCertificate): boolean {
