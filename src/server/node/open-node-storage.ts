@@ -101,8 +101,9 @@ export async function openNodeStorage(
   if (opened.isRebuilding) await markRestore(disk, options);
   const known = [...options.replicas, ...disk.ring.current.addresses];
   if (known.some(({ name }) => name === node)) return disk;
+  const isFounder = options.replicas.length === 0 && disk.ring.current.nodes.includes(node);
   await disk.close(false);
-  throw notListedError(options);
+  throw isFounder ? missingReplicasFileError(node) : notListedError(options);
 }
 
 /** Records whether a rebuilding node takes part in a restore. A start without flags changes nothing. */
@@ -255,6 +256,12 @@ function notListedError({
   }
   const names = replicas.map(({ name }) => name).join(', ');
   const message = `the replicas file has no node named "${node}"; it has ${names}; to add a node to a running cluster, omit the file and pass --join host:port`;
+  return new QuorateError('CONFIGURATION', { node }, message);
+}
+
+/** A node stores the addresses of the members only once the ring has changed. */
+function missingReplicasFileError(node: string): QuorateError {
+  const message = `${node} is a founding member of a cluster whose ring has not changed, so it needs the replicas file, even with --join: run quorate replica ${node} PORT replicas.txt with the same flags`;
   return new QuorateError('CONFIGURATION', { node }, message);
 }
 
