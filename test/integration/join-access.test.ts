@@ -8,6 +8,7 @@ import { type LogData, silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { probeAuthentication } from '../../src/server/api/probe-authentication.ts';
+import { type JoinParams, joinCluster } from '../../src/server/node/joining.ts';
 import type { QuorateNodeOptions } from '../../src/server/node/node-options.ts';
 import { PeerIdentity } from '../../src/server/node/peer-identity.ts';
 import { QuorateNode } from '../../src/server/node/quorate-node.ts';
@@ -21,7 +22,11 @@ const host = '127.0.0.1';
 const folder = temporaryFolder();
 const certificates = new ClusterCertificates(folder.path);
 const usersFile = join(folder.path, 'users.txt');
-const [seedPort = 0, port = 0] = await freePorts(2);
+const [seedPort = 0, founderPort = 0, legacyPort = 0, port = 0] = await freePorts(4);
+const replicas = [
+  { name: 'seed', host, port: seedPort },
+  { name: 'founder', host, port: founderPort },
+];
 const joining = { join: `${host}:${seedPort}`, host, port };
 const audited: (LogData | undefined)[] = [];
 const running: QuorateNode[] = [];
@@ -38,25 +43,21 @@ async function start(node: string, options: Partial<QuorateNodeOptions>): Promis
   return opened;
 }
 
-function pastIssuer(): CertificateFolder {
-  const components = {
-    clock: new SystemClock(() => -700 * 86_400_000),
-    random: new SystemRandom(),
-  };
-  return new CertificateFolder(components, join(folder.path, 'certificates'), 'quorate');
+function issuer(ageDays: number): CertificateFolder {
+  const clock = new SystemClock(() => -ageDays * 86_400_000);
+  const path = join(folder.path, 'certificates');
+  return new CertificateFolder({ clock, random: new SystemRandom() }, path, 'quorate');
 }
 
 function expiredUser(name: string): string {
-  const issuer = pastIssuer();
-  issuer.complete([], [name]);
-  return issuer.pathOf('user', name);
+  issuer(700).complete([], [name]);
+  return issuer(0).pathOf('user', name);
 }
 
 function expiredTls(name: string) {
-  const issuer = pastIssuer();
-  const certificate = issuer.pathOf('node', name);
+  const certificate = issuer(0).pathOf('node', name);
   rmSync(certificate, { force: true });
-  issuer.complete([{ name, host, port }], []);
+  issuer(700).complete([{ name, host, port }], []);
   return { certificate, isRequired: true };
 }
 
@@ -68,11 +69,54 @@ const outcomesOf = (node: string) =>
 describe('a cluster with users', () => {
   before(async () => {
     writeFileSync(usersFile, 'user tester admin\n#!revoke node retired 2999-01-01T00:00:00Z\n');
-    await start('seed', { usersFile, replicas: [{ name: 'seed', host, port: seedPort }] });
+    const [, founder] = await Promise.all([
+      start('seed', { usersFile, replicas }),
+      start('founder', { usersFile, replicas }),
+    ]);
+    await founder.stop();
   });
   after(async () => {
     await Promise.all(running.map((node) => node.kill()));
     folder.remove();
+  });
+
+  const rebuilding = { replicas, rebuild: true, port: founderPort };
+  const routes = { 'its peers': rebuilding, 'a seed': { ...joining, ...rebuilding } };
+
+  it('refuses to rebuild a member with an expired certificate', async () => {
+    const options = { ...rebuilding, usersFile, tls: expiredTls('founder') };
+    await assert.rejects(start('founder', options), /of founder has expired/);
+    rmSync(options.tls.certificate);
+    issuer(0).complete(replicas, []);
+  });
+
+  for (const [route, options] of Object.entries(routes)) {
+    it(`refuses to rebuild a member without users through ${route}`, async () => {
+      await assert.rejects(start('founder', options), /start it with --users/);
+    });
+  }
+
+  it('asks a founder that rebuilds through a seed for the replicas file', async () => {
+    const options = { ...routes['a seed'], usersFile };
+    await assert.rejects(start('founder', { ...options, replicas: [] }), /needs the replicas file/);
+    await start('founder', options);
+  });
+
+  it('refuses a new node, but not a member, of a release that does not report its users', async () => {
+    const joinAsOldRelease = (node: string, params: Partial<JoinParams>) => {
+      const current = readIdentity({ certificate: certificates.node(node) });
+      const identity = new PeerIdentity({ identity: { current }, isRequired: true }, 'quorate');
+      const place = { node, host, port, through: joining.join, isRebuilding: false, ...params };
+      return joinCluster(
+        { clock: new SystemClock(), random: new SystemRandom() },
+        { ...place, clusterName: 'quorate', clusterId: '' },
+        identity.credentialsFor(),
+      );
+    };
+    await assert.rejects(joinAsOldRelease('legacy', {}), /upgrade legacy/);
+    await (await start('legacy', { ...joining, usersFile, port: legacyPort })).stop();
+    const { ring } = await joinAsOldRelease('legacy', { isRebuilding: true, port: legacyPort });
+    assert.ok(ring.nodes.includes('legacy'));
   });
 
   it('refuses a new node without users', async () => {

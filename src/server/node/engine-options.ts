@@ -26,6 +26,8 @@ export interface EngineOptions {
   readonly onClockVerdict?: (verdict: ClockVerdict) => void;
   /** Sent to the peers with every heartbeat. */
   readonly operatorReport?: () => OperatorReport;
+  /** Whether the node authenticates its clients. */
+  readonly hasUsers?: boolean;
   /** A random 64-bit ID of this run of the process. */
   readonly incarnation: bigint;
   /** Duration of one full scrub pass; 24 h by default. */

@@ -212,6 +212,7 @@ function createClusterParts(
     register: network.register,
     clusterName: options.clusterName,
     incarnation: options.incarnation,
+    hasUsers: options.hasUsers,
     release: options.release,
     service: replica,
     heartbeatStats,

@@ -8,7 +8,7 @@ import { shortId } from '../../runtime/random.ts';
 import { isNodeName } from '../config/replicas-file.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
 import type { OwnData } from '../peers/data-history.ts';
-import { protocolVersion } from '../peers/handshake.ts';
+import { missingUsersMessage, protocolVersion } from '../peers/handshake.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { missingRingSupport, requireRingSupport } from '../ring/ring-capabilities.ts';
@@ -119,9 +119,7 @@ export class JoinAdmission {
       const next = withNode(now, address, addresses.all);
       requireRingSupport(now, next, links.capabilities);
       refusal =
-        (now.nodes.includes(address.name)
-          ? undefined
-          : this.#checkNewcomer(request, certificate)) ??
+        this.#checkAccess(request, certificate, now.nodes.includes(address.name)) ??
         this.#checkNameAndAddress(address, request) ??
         missingRingSupport(now, address.name, request.capabilities);
       const isMember = isSameAddress(addresses.find(address.name), address);
@@ -130,18 +128,25 @@ export class JoinAdmission {
     return refusal;
   }
 
-  /** Members are exempt, so that they can restart after a long shutdown or to turn users off. */
-  #checkNewcomer(
+  /**
+   * Members that have their data are exempt, so that they can restart after a long shutdown or to turn
+   * users off. Releases up to 0.3.0 do not say whether they have users: their members may rebuild, so
+   * that a mixed cluster survives a lost disk, but a new node can run the current release.
+   */
+  #checkAccess(
     request: JoinRequest,
     certificate: JoinCertificate | undefined,
+    isMember: boolean,
   ): string | undefined {
     const { hasUsers, logger, node } = this.#components;
+    if (isMember && request.clusterId !== '') return undefined;
     if (certificate?.isExpired) {
       return `the certificate of ${request.node} has expired: renew it with quorate certificates`;
     }
     if (!hasUsers || request.hasUsers) return undefined;
-    if (request.hasUsers === false) {
-      return `${node} requires authentication, but ${request.node} would serve the data to anyone: start it with --users and the cluster's users file`;
+    if (request.hasUsers === false) return missingUsersMessage(request.node, node);
+    if (!isMember) {
+      return `${node} requires authentication, but the release on ${request.node} cannot confirm that it has --users: upgrade ${request.node}`;
     }
     logger.warn('a node of an older release is joining: check that it has --users', {
       node: request.node,

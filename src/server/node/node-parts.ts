@@ -75,6 +75,7 @@ export function createNodeParts(
       clusterName,
       mode,
       incarnation,
+      hasUsers: users !== undefined,
       onOutdated,
       onDeparting,
       onClockVerdict,

@@ -1,6 +1,8 @@
+import { QuorateError } from '../../base/quorate-error.ts';
 import { quotaMemoryBytes } from '../../runtime/resource-limits.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
+import { chainExpiryMs } from '../../tls/tls-identity.ts';
 import { followUsers } from '../api/auth/follow-users.ts';
 import type { UsersView } from '../api/auth/users.ts';
 import { AddressBook } from '../handlers/address-book.ts';
@@ -42,6 +44,7 @@ export async function openNodeResources(
   const hasUsers = usersFile !== undefined;
   const users = hasUsers ? followUsers(runtime, usersFile, clusterName) : undefined;
   const identity = peerIdentity(runtime, clusterName, options.tls, users);
+  if (options.rebuild) requireUnexpired(runtime, identity);
   const { directory, files } = components;
   const join: JoinCluster =
     components.joinCluster ??
@@ -60,6 +63,17 @@ export async function openNodeResources(
     throw error;
   });
   return { context, clusterName, addresses, disk, identity, users, restore };
+}
+
+/** Peers accept expired members, so a node that rebuilds without a seed must check its own certificate. */
+function requireUnexpired(
+  { node, clock }: Pick<NodeContext, 'node' | 'clock'>,
+  identity: PeerIdentity | undefined,
+): void {
+  const expiryMs = identity && chainExpiryMs(identity.tls.identity.current);
+  if (expiryMs === undefined || clock.realtimeMs() < expiryMs) return;
+  const message = `the certificate of ${node} has expired: renew it with quorate certificates before rebuilding`;
+  throw new QuorateError('CONFIGURATION', { node }, message);
 }
 
 /** @throws QuorateError CONFIGURATION if the certificate is not this node's. */

@@ -77,7 +77,19 @@ export function validateHello(
         : `another process also runs as ${own.node}: stop one of the two, or use another name`;
     return { reason: 'duplicate-node', message };
   }
-  return undefined;
+  return refuseOpenRebuild(other, own) ?? refuseOpenRebuild(own, other);
+}
+
+/** A node that rebuilds without a seed gets its cluster ID, and then the data, through handshakes. */
+function refuseOpenRebuild(joiner: Hello, member: Hello): Refusal | undefined {
+  const isJoining = joiner.data.isRebuilding && joiner.clusterId === '' && member.clusterId !== '';
+  if (!isJoining || joiner.hasUsers !== false || member.hasUsers !== true) return undefined;
+  return { reason: 'protocol', message: missingUsersMessage(joiner.node, member.node) };
+}
+
+/** @param by the refusing node, which has a users file. */
+export function missingUsersMessage(node: string, by: string): string {
+  return `${by} requires authentication, but ${node} would serve the data to anyone: start it with --users and the cluster's users file`;
 }
 
 /**

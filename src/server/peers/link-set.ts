@@ -38,6 +38,7 @@ export interface LinkSetContext
   readonly clusterName: string;
   /** A random 64-bit ID of this run of the process. */
   readonly incarnation: bigint;
+  readonly hasUsers?: boolean | undefined;
   readonly membership: Membership;
   readonly clockMonitor: ClockMonitor;
   readonly service: ReplicaService;
@@ -324,6 +325,7 @@ export class LinkSet {
       data: this.#context.ownData.origin,
       status: this.#context.service.status,
       release: this.#release,
+      hasUsers: this.#context.hasUsers ?? false,
       ...((this.#hasSnapshotData || this.#context.restoreMarker?.isSet) && { isRestored: true }),
       ...(snapshotTimeMs !== undefined && { snapshotTimeMs }),
       ...(this.#release.capabilities.includes('founding-baseline') && {

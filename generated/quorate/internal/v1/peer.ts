@@ -181,7 +181,11 @@ export interface Hello {
    * If the cluster was restored from snapshots, when the first one was taken, in Unix milliseconds.
    * Version 0.3.0 and earlier omit it.
    */
-  snapshotTimeMs?: number | undefined;
+  snapshotTimeMs?:
+    | number
+    | undefined;
+  /** Whether the node has a users file. Version 0.3.0 and earlier omit it. */
+  hasUsers?: boolean | undefined;
 }
 
 /** The software that a node runs. */
@@ -1733,6 +1737,7 @@ function createBaseHello(): Hello {
     versionBaseline: undefined,
     isRestored: false,
     snapshotTimeMs: undefined,
+    hasUsers: undefined,
   };
 }
 
@@ -1813,6 +1818,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.snapshotTimeMs !== undefined) {
       writer.uint32(161).double(message.snapshotTimeMs);
+    }
+    if (message.hasUsers !== undefined) {
+      writer.uint32(168).bool(message.hasUsers);
     }
     return writer;
   },
@@ -1992,6 +2000,14 @@ export const Hello: MessageFns<Hello> = {
             message.snapshotTimeMs = reader.double();
             continue;
           }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.hasUsers = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2036,6 +2052,7 @@ export const Hello: MessageFns<Hello> = {
       : undefined;
     message.isRestored = object.isRestored ?? false;
     message.snapshotTimeMs = object.snapshotTimeMs ?? undefined;
+    message.hasUsers = object.hasUsers ?? undefined;
     return message;
   },
 };

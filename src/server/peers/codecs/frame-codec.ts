@@ -316,6 +316,7 @@ function helloFromWire(wire: WireHello): Hello {
     ...(wire.versionBaseline !== undefined && { versionBaseline: wire.versionBaseline }),
     ...(wire.isRestored && { isRestored: true }),
     ...(wire.snapshotTimeMs !== undefined && { snapshotTimeMs: wire.snapshotTimeMs }),
+    ...(wire.hasUsers !== undefined && { hasUsers: wire.hasUsers }),
   };
 }
 

@@ -36,6 +36,8 @@ export interface Hello {
   readonly isRestored?: true;
   /** See `SnapshotTime`. Absent from version 0.3.0 and earlier. */
   readonly snapshotTimeMs?: number;
+  /** Whether the sender has a users file. Absent from version 0.3.0 and earlier. */
+  readonly hasUsers?: boolean;
 }
 
 /** The identity of a node's data directory; see `data-history.ts`. */
