@@ -43,7 +43,9 @@ const recipes = {
   takeSnapshots: script('Take snapshots'),
   restoreSnapshots: script('Restore snapshots'),
   addNode: script('Add a node'),
-  restart: script('Rolling restart', 'Renew certificates'),
+  restart: script('Rolling restart'),
+  retire: script('Retire a machine'),
+  renew: script('Renew certificates'),
 };
 
 let machines: Machines;
@@ -114,8 +116,32 @@ if (process.env['QUORATE_TEST_LONG'] !== undefined) {
     assert.ok(ranges.some(({ owner }: { owner: string }) => owner === 'db4'));
   });
 
-  it('performs a rolling restart and renews certificates', { skip }, async () => {
+  it('performs a rolling restart', { skip }, async () => {
     await asOperator(recipes.restart);
+    assert.match(await asOperator('quorate status'), /All is well/);
+  });
+
+  it('retires a machine, whose certificates stop working', { skip }, async () => {
+    const plan = await asOperator('quorate ring leave db4');
+    const [commit] = /quorate ring leave db4 --commit \S+/.exec(plan) ?? assert.fail(plan);
+    await asOperator(`${commit}; quorate ring status --watch
+      mkdir leaked; cp certificates/nodes/db4.pem certificates/users/backup.pem leaked/
+      ${recipes.retire}sleep 2`);
+    const join = 'replica db4 --join 10.0.0.1:9090 --users users.txt --certificate leaked/db4.pem';
+    await assert.rejects(asOperator(`quorate ${join}`), /rejected certificate/);
+    const get = 'quorate get greeting --certificate leaked/backup.pem';
+    await assert.rejects(asOperator(get), /backup has been revoked/);
+    await asOperator('ssh root@db3 systemctl start quorate-backup');
+    assert.match(await asOperator('quorate status --wait 1m'), /All is well/);
+  });
+
+  it('renews certificates, which the nodes serve without a restart', { skip }, async () => {
+    const serial = `openssl s_client -connect 10.0.0.2:9090 < /dev/null 2> /dev/null |
+      openssl x509 -noout -serial`;
+    const before = await asOperator(serial);
+    // A missing certificate is issued like one that is about to expire.
+    await asOperator(`rm certificates/nodes/*.pem\n${recipes.renew}sleep 2`);
+    assert.notEqual(await asOperator(serial), before);
     assert.match(await asOperator('quorate status'), /All is well/);
   });
 }

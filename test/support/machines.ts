@@ -31,7 +31,8 @@ while [ $# -gt 1 ]; do
   path=\${to#*:}; case $path in */) path=$path$(basename "$1") ;; esac
   ssh "\${to%%:*}" "cat > $path" < "$1"; shift
 done`,
-  systemctl: `for unit; do :; done
+  systemctl: `[ "$1 $2" = 'disable --now' ] && exec systemctl stop "$3"
+for unit; do :; done
 case $unit in daemon-reload | *.timer) exit 0 ;; esac
 file=/etc/systemd/system/$unit.service; run=/run/$unit
 of() { sed -n "s/^$1=-*//p" $file; }
