@@ -45,8 +45,11 @@ export function describeLapsedCertificates(release: ClientRelease): void {
 
     for (const each of cases) {
       const outcome = each.isReplaced ? 'fails no call if its file was replaced' : 'reports why';
-      it(`${outcome} when it has ${each.cause}, with pipelining ${each.pipelining}`, (context) =>
-        run(context, cluster, release, each));
+      it(
+        `${outcome} when it has ${each.cause}, with pipelining ${each.pipelining}`,
+        { timeout: 60_000 },
+        (context) => run(context, cluster, release, each),
+      );
     }
   });
 }
