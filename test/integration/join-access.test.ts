@@ -102,7 +102,7 @@ describe('a cluster with users', () => {
     await start('founder', options);
   });
 
-  it('refuses a new node, but not a member, of a release that does not report its users', async () => {
+  it('admits a node of a release that does not report its users', async () => {
     const joinAsOldRelease = (node: string, params: Partial<JoinParams>) => {
       const current = readIdentity({ certificate: certificates.node(node) });
       const identity = new PeerIdentity({ identity: { current }, isRequired: true }, 'quorate');
@@ -113,7 +113,7 @@ describe('a cluster with users', () => {
         identity.credentialsFor(),
       );
     };
-    await assert.rejects(joinAsOldRelease('legacy', {}), /upgrade legacy/);
+    await joinAsOldRelease('legacy', { port: legacyPort });
     await (await start('legacy', { ...joining, usersFile, port: legacyPort })).stop();
     const { ring } = await joinAsOldRelease('legacy', { isRebuilding: true, port: legacyPort });
     assert.ok(ring.nodes.includes('legacy'));

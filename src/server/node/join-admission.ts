@@ -130,8 +130,8 @@ export class JoinAdmission {
 
   /**
    * Members that have their data are exempt, so that they can restart after a long shutdown or to turn
-   * users off. Releases up to 0.3.0 do not say whether they have users: their members may rebuild, so
-   * that a mixed cluster survives a lost disk, but a new node can run the current release.
+   * users off. Releases up to 0.3.0 do not say whether they have users, so they are admitted, and
+   * status warns if one of them has none.
    */
   #checkAccess(
     request: JoinRequest,
@@ -145,9 +145,6 @@ export class JoinAdmission {
     }
     if (!hasUsers || request.hasUsers) return undefined;
     if (request.hasUsers === false) return missingUsersMessage(request.node, node);
-    if (!isMember) {
-      return `${node} requires authentication, but the release on ${request.node} cannot confirm that it has --users: upgrade ${request.node}`;
-    }
     logger.warn('a node of an older release is joining: check that it has --users', {
       node: request.node,
     });

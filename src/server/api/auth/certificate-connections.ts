@@ -90,6 +90,11 @@ export class CertificateConnections {
         due.push([proof, connection]);
       else this.expiring.note(proof);
     }
+    this.#drain(due);
+  }
+
+  #drain(due: readonly (readonly [VerifiedCertificate, Connection])[]): void {
+    const { clock, connections } = this.#components;
     const watching = due.filter(([proof, { hasWatches }]) => hasWatches && !this.#isValid(proof));
     const watchers = new Set(watching.map(([{ name }]) => name.name));
     for (const [{ name }, connection] of due) {
