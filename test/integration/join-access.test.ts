@@ -171,7 +171,7 @@ describe('a cluster with users', () => {
     appendFileSync(usersFile, '#!revoke node member 2999-01-01T00:00:00Z\n');
     await until('status names the revocation', async () => {
       const { advice = '' } = summarizeHealth(await client.describeCluster());
-      return /^The certificate of member has been revoked/.test(advice) && !/network/.test(advice);
+      return /^The certificate of member has been revoked.* Start legacy again/.test(advice);
     });
   });
 });
