@@ -10,6 +10,8 @@ import { ReleaseWatch } from './release-watch.ts';
 
 /** How often a held lock is read in case the watch has stalled. */
 const heldPollMs = 5_000;
+/** Below `heldPollMs`, so that each poll of an idle lock may attempt a takeover. */
+const takeoverEveryMs = 4_000;
 /** How often a free lock that is reserved for other waiters is read, per waiter ahead. */
 const reservedPollMs = 20;
 const reservedPollMsMax = 250;
@@ -62,6 +64,7 @@ export class LockContender {
   /** Set from the first grant until the queue is next updated. */
   #batchEndMs: number | undefined;
   #respondedAtMs = 0;
+  #takeoverAtMs = -Infinity;
   #failures = 0;
 
   /** @param isFair whether to queue behind the waiters of other clients. */
@@ -142,11 +145,21 @@ export class LockContender {
       if (!isFirst) await this.#yieldToEarlier(queue, first, startMs);
       return;
     }
-    // After clocks are set back, an abandoned lease reads as held long after it can be taken over.
-    if (mayBeFree || this.#unchangedMs >= first.ttlMs) await this.#tryLock(first);
+    if (mayBeFree || this.#startsTakeover(first)) await this.#tryLock(first);
     this.#waiters.rejectWith((waiter) => waiter.onHeld?.());
     if (this.#waiters.size === 0) return this.#yieldToRenewal(first);
     await this.#release.wait(Math.min(await this.#publish(), this.#busyPollMs()));
+  }
+
+  /**
+   * After clocks are set back, an abandoned lease reads as held long after it can be taken over. The
+   * attempts are spaced, because they delay the renewals of a live holder with a longer TTL.
+   */
+  #startsTakeover({ ttlMs }: LockWaiter): boolean {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (this.#unchangedMs < ttlMs || nowMs - this.#takeoverAtMs < takeoverEveryMs) return false;
+    this.#takeoverAtMs = nowMs;
+    return true;
   }
 
   /** A grant with a short first term is renewed at once, which must not wait for the queue's fsync. */

@@ -1,6 +1,7 @@
 /** Callers of LockService that set `first_ttl`. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { decodeText } from '../../src/base/bytes.ts';
 import { takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { durationToMs, durationToWire } from '../../src/wire/version-proto.ts';
 import { nodeFaults } from '../support/node-faults.ts';
@@ -70,6 +71,18 @@ describe('a grant with a first TTL', () => {
       assert.ok(pauseMsMax > 2_500, 'no fault came after the write of the lease');
     });
   }
+
+  it('does not make each new waiter write to a lock whose holder renews rarely', async (context) => {
+    const { cluster, time, first, acquire } = await start();
+    await time.settle(acquire(first, { ttl: request.ttl }));
+    const { mock } = context.mock.method(cluster.engine(first).parts.coordinator, 'writeIf');
+    for (let waiter = 0; waiter < 40; waiter++) {
+      acquire(first, request).catch(() => undefined);
+      await time.advance(250);
+    }
+    const writes = mock.calls.filter(({ arguments: [{ key }] }) => decodeText(key) === 'lock:a');
+    assert.ok(writes.length > 0 && writes.length <= 3, `${writes.length} writes`);
+  });
 
   it('keeps the rate of a lock whose waits exceed half a second', async () => {
     const { cluster, rateThrough } = await start();
