@@ -41,7 +41,11 @@ const rebuild =
   'restore the missing files, or start this node once with --rebuild, which moves the existing files aside and copies the data from the other replicas';
 
 export function unusable(directory: string, cause: unknown): QuorateError {
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const message = cause instanceof Error ? cause.message : String(cause);
+  // Node.js has no text for EDQUOT.
+  const reason = isFull(cause)
+    ? message.replace(/(Unknown system error -\d+(: )?)+/, 'disk quota exceeded')
+    : message;
   const remedy = isFull(cause)
     ? 'free space on its disk or raise its disk quota'
     : 'make it writable for this user';

@@ -14,7 +14,7 @@ export const ballastFileName = 'ballast';
 
 interface BallastComponents {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly files: Pick<FileAccess, 'remove' | 'size' | 'space'>;
+  readonly files: Pick<FileAccess, 'exists' | 'remove' | 'size' | 'space'>;
   /** Appends one mebibyte of incompressible data, creating the file if necessary. */
   readonly appendFiller: (path: string) => void;
 }
@@ -78,18 +78,22 @@ export class Ballast {
   }
 
   /**
-   * Frees the ballast after a failed write, and measures the remaining quota.
+   * Frees the ballast, and measures the remaining quota.
    *
+   * @param hasCommitFailed without this evidence, a failure to create the file measures nothing,
+   * because the file system may lack only inodes.
    * @returns whether a quota was exhausted.
    */
-  release(): boolean {
+  release(hasCommitFailed = false): boolean {
     const { clock, files } = this.#components;
     this.#measuredAtMs = clock.monotonicMs();
     const releasedBytes = files.size(this.#path);
     files.remove(this.#path);
     this.#heldBytes = 0;
     const isVisible = files.space(this.#dataPath).freeBytes < freeBytesMin;
-    const leftBytes = isVisible ? undefined : this.#testWrite(2 * this.#reserveBytes);
+    const fitted = isVisible ? undefined : this.#testWrite(2 * this.#reserveBytes);
+    if (fitted === 'no-file' && !hasCommitFailed) return false;
+    const leftBytes = fitted === 'no-file' ? 0 : fitted;
     this.#limitBytes = leftBytes === undefined ? undefined : files.size(this.#dataPath) + leftBytes;
     return leftBytes !== undefined && leftBytes - releasedBytes < exhaustedBelowBytes;
   }
@@ -99,14 +103,14 @@ export class Ballast {
   }
 
   /** @returns how many bytes fit; `undefined` if all do. */
-  #testWrite(bytes: number): number | undefined {
+  #testWrite(bytes: number): number | 'no-file' | undefined {
     const { appendFiller, files } = this.#components;
     try {
       for (let written = 0; written < bytes; written += mebibyte) appendFiller(this.#path);
       return undefined;
     } catch (error: unknown) {
       if (!isOutOfSpace(error)) throw error;
-      return files.size(this.#path);
+      return files.exists(this.#path) ? files.size(this.#path) : 'no-file';
     } finally {
       files.remove(this.#path);
     }

@@ -300,7 +300,7 @@ export class LmdbTables implements Tables {
     // Only the database of a data directory has a ballast.
     if (this.#reserve === undefined) return false;
     try {
-      const isAtQuota = this.#ballast.release();
+      const isAtQuota = this.#ballast.release(true);
       // Raises the alarm, so that new values cannot take the released space.
       this.#reserve.check();
       return isAtQuota;

@@ -22,15 +22,18 @@ function setUp(quotaMebibytes: number) {
   const time = new SimulatedTime();
   const clock = new SimulatedHost(time);
   const sizes = new Map([[dataPath, 64 * mebibyte]]);
-  const disk = { quotaBytes: quotaMebibytes * mebibyte, reusableBytes: 0 };
+  const disk = { quotaBytes: quotaMebibytes * mebibyte, reusableBytes: 0, hasInodes: true };
   const size = (path: string): number => sizes.get(path) ?? 0;
   const files = {
     ...systemFileAccess,
     size,
+    exists: (path: string) => sizes.has(path),
     remove: (path: string) => void sizes.delete(path),
     space: () => ({ sizeBytes: 2 ** 40, freeBytes: 2 ** 39, blockBytes: 4_096 }),
   };
   const appendFiller = (path: string): void => {
+    if (!sizes.has(path) && !disk.hasInodes) throw quotaError;
+    sizes.set(path, size(path));
     if (size(dataPath) + size(path) + mebibyte > disk.quotaBytes) throw quotaError;
     sizes.set(path, size(path) + mebibyte);
   };
@@ -95,8 +98,20 @@ describe('a hidden disk quota', () => {
     assert.equal(setUp(72).ballast.release(), false);
   });
 
+  it('is not inferred from a lack of inodes', async () => {
+    const { ballast, disk, reserve, sizes, time } = setUp(200);
+    disk.hasInodes = false;
+    sizes.delete(ballastPath);
+    await time.advance(30_000);
+    assert.deepEqual([reserve.quota, reserve.isRaised], [undefined, false]);
+    assert.equal(ballast.release(true), true);
+  });
+
   it('is named when it prevents a start', () => {
-    assert.match(unusable('/data', quotaError).message, /raise its disk quota/);
+    assert.match(
+      unusable('/data', quotaError).message,
+      /\(disk quota exceeded\).* raise its disk quota/,
+    );
     assert.equal(isOutOfSpace(new Error('wrapped', { cause: quotaError })), true);
     assert.equal(isOutOfSpace(Object.assign(new Error(), { code: 'EIO', errno: -5 })), false);
   });
