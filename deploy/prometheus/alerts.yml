@@ -184,7 +184,7 @@ groups:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | printf \"%.0f\" }} days; clients will then reject the node."
           action: Run `quorate certificates` and install the new file; the node reloads it automatically.
 
-      # Every node reports the warnings of all nodes. The other kinds have alerts of their own.
+      # Every node reports the warnings of all nodes. The excluded kinds are fully covered by other alerts.
       - alert: QuorateStatusWarning
         expr: max by (job, namespace, kind) (quorate_warning{kind!~"certificate|gc|overload"}) == 1
         for: 15m

@@ -1,4 +1,4 @@
-/** The structured fields of a log event. Client values are never logged, and keys only at debug. */
+/** The structured fields of a log event. Client values are never logged, and keys only at debug or with `--audit-writes`. */
 export type LogData = Readonly<Record<string, string | number | boolean | undefined>>;
 
 export interface Logger {

@@ -68,7 +68,10 @@ const outcomesOf = (node: string) =>
 
 describe('a cluster with users', () => {
   before(async () => {
-    writeFileSync(usersFile, 'user tester admin\n#!revoke node retired 2999-01-01T00:00:00Z\n');
+    writeFileSync(
+      usersFile,
+      'user tester admin\nuser late admin\n#!revoke node retired 2999-01-01T00:00:00Z\n',
+    );
     const [, founder] = await Promise.all([
       start('seed', { usersFile, replicas }),
       start('founder', { usersFile, replicas }),
@@ -164,10 +167,13 @@ describe('a cluster with users', () => {
   it("warns of a client's expired certificate, and names a revoked member", async (context) => {
     const client = new NodeClient(joining.join, { certificate: certificates.client() });
     const late = new NodeClient(joining.join, { certificate: expiredUser('late') });
-    context.after(() => [client, late].map((each) => each.close()));
+    const stranger = new NodeClient(joining.join, { certificate: expiredUser('stranger') });
+    context.after(() => [client, late, stranger].map((each) => each.close()));
     await assert.rejects(late.describeCluster());
+    await assert.rejects(stranger.describeCluster());
     const { warnings } = await client.describeCluster();
     assert.match(warnings.join(), /user late has a certificate that expired/);
+    assert.doesNotMatch(warnings.join(), /stranger/);
     appendFileSync(usersFile, '#!revoke node member 2999-01-01T00:00:00Z\n');
     await until('status names the revocation', async () => {
       const { advice = '' } = summarizeHealth(await client.describeCluster());

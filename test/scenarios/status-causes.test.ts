@@ -85,6 +85,8 @@ describe('a warning', () => {
     assert.match(warned.warnings.join(), /^chore keeps failing on replica0.*no luck$/);
     assert.equal(summarizeHealth(warned).state, 'Serving, with 1 warning');
     assert.equal(healthExitCode(warned), 0);
+    const open = { ...warned, warningKinds: ['open-access'] };
+    assert.equal(summarizeHealth(open).state, 'All is well');
     isFailing = false;
     await cluster.time.advance(2_000);
     assert.deepEqual((await status(cluster)).warnings, []);

@@ -39,7 +39,9 @@ function blockedCopy(
   const isSource = (other: ObservedNode): boolean =>
     other !== target && shared.some(({ preferenceList }) => preferenceList.includes(other.name));
   const sources = servesReads && mayLack <= missedWrites ? [] : nodes.filter(isSource);
-  const cause = cannotStore(target) ?? sources.flatMap((node) => cannotServe(node) ?? [])[0];
+  // A repair resumes after a rebuild, which has a warning of its own if it is blocked.
+  const obstacles = sources.filter((node) => !servesReads || node.liveness === 'down');
+  const cause = cannotStore(target) ?? obstacles.flatMap((node) => cannotServe(node) ?? [])[0];
   if (cause === undefined) return undefined;
   if (servesReads) return `the repair of ${name} waits for ${cause}`;
   return `the rebuild of ${name} waits for ${cause}; if several disks are lost, read "If most disks are lost" in docs/backup.md`;
@@ -56,8 +58,8 @@ function cannotStore(node: ObservedNode): string | undefined {
 }
 
 function cannotServe({ name, liveness, servesReads }: ObservedNode): string | undefined {
-  if (liveness !== 'up') return `${name}, which is down: start it, or remove it from the ring`;
-  return servesReads ? undefined : `the rebuild of ${name}`;
+  if (liveness === 'down') return `${name}, which is down: start it, or remove it from the ring`;
+  return liveness === 'up' && !servesReads ? `the rebuild of ${name}` : undefined;
 }
 
 /** A node with more free space than this has not raised its space alarm. */

@@ -10,10 +10,11 @@ const ampleBytes = 16 * 2 ** 30;
 export function lowDiskWarning(node: string, disk: NodeHealth['disk']): string | undefined {
   if (disk === undefined) return undefined;
   const { freeBytes, isNearQuota, sizeBytes } = disk;
-  if (isNearQuota) return `${node} is at its disk quota: raise the quota, or delete keys`;
+  const cleanup = 'delete keys and run `quorate compact`';
+  if (isNearQuota) return `${node} is at its disk quota: raise the quota, or ${cleanup}`;
   if (freeBytes >= Math.min(freeShareMin * sizeBytes, ampleBytes)) return undefined;
   const percent = Math.floor((100 * freeBytes) / sizeBytes);
-  return `the disk of ${node} has ${percent}% free space: expand it, or delete keys and run \`quorate compact\``;
+  return `the disk of ${node} has ${percent}% free space: expand it, or ${cleanup}`;
 }
 
 /** Whether a node rejects writes for lack of space. */

@@ -271,8 +271,10 @@ function healing({ node, nodes, damagedKeys }: ObservedCluster): HealthSummary |
 function allWell(cluster: ObservedCluster): HealthSummary {
   const spare = spareNodes(cluster);
   const zones = zoneTolerance(cluster);
-  const warnings = (cluster.warnings?.length ?? 0) + Number(zones?.isTolerant === false);
-  const state = warnings === 0 ? 'All is well' : `Serving, with ${count(warnings, 'warning')}`;
+  const { warnings = [], warningKinds = [] } = cluster;
+  // Scripts wait for "All is well", also in clusters that run without users by choice.
+  const isWell = warnings.length === 0 || warningKinds.join() === 'open-access';
+  const state = isWell ? 'All is well' : `Serving, with ${count(warnings.length, 'warning')}`;
   if (cluster.nodes.length === 1)
     return { tone: 'good', state, effect: 'one node holds the only copy' };
   if (spare === 0) return { tone: 'good', state, effect: 'QUORUM needs every node' };

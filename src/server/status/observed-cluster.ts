@@ -34,6 +34,7 @@ export interface ObservedCluster {
   readonly tokenRanges: readonly HeldRange[];
   readonly nodes: readonly ObservedNode[];
   readonly warnings?: readonly string[];
+  readonly warningKinds?: readonly string[];
 }
 
 interface ObservedRebuild {

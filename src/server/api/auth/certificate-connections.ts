@@ -55,7 +55,10 @@ export class CertificateConnections {
 
   constructor(components: Components) {
     this.#components = components;
-    this.expiring = new ExpiringCertificates(components.clock);
+    this.expiring = new ExpiringCertificates(
+      components.clock,
+      (certificate) => components.users?.current.recognizes(certificate) === true,
+    );
   }
 
   /** Registers a call on a connection. */
@@ -111,7 +114,7 @@ export class CertificateConnections {
     const drainAtMs = this.#components.clock.realtimeMs() < earlyMs ? earlyMs : proof.validUntilMs;
     const connection = { peer, wasValid: this.#isValid(proof), drainAtMs, hasWatches: false };
     this.#open.set(proof, connection);
-    if (!this.#components.users?.current.revocations.includes(proof)) this.expiring.note(proof);
+    this.expiring.note(proof);
     return connection;
   }
 

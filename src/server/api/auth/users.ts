@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { formatHex } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
-import { hasExpired, type Proof } from '../../../tls/proof.ts';
+import { hasExpired, type Proof, type VerifiedCertificate } from '../../../tls/proof.ts';
 import { hashOf } from '../../../tls/secret.ts';
 import { Revocations } from '../../config/revocations.ts';
 import type { User } from '../../config/users-file.ts';
@@ -73,6 +73,13 @@ export class Users {
     if (known === undefined) throw unauthenticated('invalid API token (secret)');
     this.#byHeader.set(authorization, known);
     return known;
+  }
+
+  /** Whether a certificate gives access, or would if it had not expired. */
+  recognizes(certificate: VerifiedCertificate): boolean {
+    const { kind, name, cluster } = certificate.name;
+    const isUser = kind === 'user' && cluster === this.#cluster && this.#byName.has(name);
+    return isUser && !this.revocations.includes(certificate);
   }
 
   #findByToken(authorization: string): User | undefined {

@@ -8,7 +8,8 @@ const dayMs = 86_400_000;
 function setUp() {
   const time = new SimulatedTime();
   const clock = new SimulatedHost(time);
-  const expiring = new ExpiringCertificates(clock);
+  const denied = new Set<string>();
+  const expiring = new ExpiringCertificates(clock, ({ name }) => !denied.has(name.name));
   const use = (name: string, daysLeft: number, lifeDays = 365): void => {
     const validUntilMs = clock.realtimeMs() + daysLeft * dayMs;
     const validFromMs = validUntilMs - lifeDays * dayMs;
@@ -19,7 +20,7 @@ function setUp() {
       validUntilMs,
     });
   };
-  return { time, use, warnings: () => expiring.warnings().join('\n') };
+  return { denied, time, use, warnings: () => expiring.warnings().join('\n') };
 }
 
 it('warns of a client certificate for an hour after its last use', async () => {
@@ -39,6 +40,16 @@ it('stops warning once only the renewed certificate is in use', async () => {
   use('shop', 365);
   assert.match(warnings(), /user shop/);
   await time.advance(3_000);
+  assert.equal(warnings(), '');
+});
+
+it('does not warn of a certificate that gives no access', () => {
+  const { denied, use, warnings } = setUp();
+  denied.add('stranger');
+  use('stranger', 5);
+  use('shop', 5);
+  assert.match(warnings(), /^a client of user shop [^\n]*$/);
+  denied.add('shop');
   assert.equal(warnings(), '');
 });
 
