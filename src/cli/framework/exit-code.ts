@@ -58,7 +58,7 @@ function nextStep(error: QuorateError): string {
   if (error.mayHaveApplied) {
     return 'the write may have been applied; read the key before you write it again.';
   }
-  if (/certificate of .* has (expired|been revoked)/.test(error.message))
+  if (error.details['cause'] === 'UNAUTHENTICATED')
     return 'replace the certificate, then run the command again.';
   if (error.code === 'CONNECTION_FAILED' || error.details['missing'] === 'connection') {
     return 'is a cluster running there? `quorate cluster` starts one; -s names other nodes.';

@@ -178,7 +178,7 @@ export class Authorizer {
       if (proof?.name === undefined || !this.#certificates.hasLapsed(proof)) throw error;
       if (!this.#certificates.isDraining(proof)) this.#sweepEarly();
       // Clients treat UNAUTHENTICATED as final, but retry this error on a new connection.
-      const details = { mayHaveApplied: false, reason: error.message };
+      const details = { mayHaveApplied: false, reason: error.message, cause: error.code };
       throw new QuorateError('CONNECTION_FAILED', details, error.message);
     }
   }
