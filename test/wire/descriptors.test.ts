@@ -7,7 +7,7 @@ describe('the .proto files', () => {
     const files = fileDescriptors().map((file) => file.toString('latin1'));
     const told = files.filter((file) => /\/[\w/]+;\w+/.test(file)).map(fileName);
     const wanted = files.map(fileName).filter((name) => /^(quorate\/v1|google\/rpc)\//.test(name));
-    assert.equal(wanted.length, 5);
+    assert.equal(wanted.length, 6);
     assert.deepEqual(
       wanted.filter((name) => !told.includes(name)),
       [],

@@ -123,6 +123,7 @@ describe('LinkSet', () => {
       data: dataOf('1-a'),
       release: ownRelease,
       versionBaseline: 0n,
+      hasUsers: false,
     };
     const [sent] = dialerTo('c').stream.channel.sent;
     assert.equal(sent?.kind, 'hello');
