@@ -46,7 +46,7 @@ interface DirectoryComponents extends Omit<DiskComponents, 'files'> {
  *     data.mdb, data.mdb-lock   records, proposals, hints and metadata
  *     journal                   changes since the last checkpoint
  *     state, ring               see DiskStateFile
- *     ballast                   see Ballast
+ *     quota-ballast             see Ballast
  *     change-log                only after a graceful stop; see change-log-file.ts
  *     lock/                     see DirectoryLock
  *     discarded-<time>/         files moved aside by --rebuild

@@ -24,7 +24,7 @@ const ownFiles = [
 export const partFileName = 'data.mdb.part';
 /** Entries that may exist in a directory that is considered empty. */
 const harmless =
-  /^(lock|ballast|change-log|lease-timers|lost\+found|discarded-.*|creating\.new|\.DS_Store)$/;
+  /^(lock|quota-ballast|change-log|lease-timers|lost\+found|discarded-.*|creating\.new|\.DS_Store)$/;
 
 /** Whether the directory contains any of a node's files, intact or not. */
 export function hasOwnFiles(files: FileAccess, directory: string): boolean {

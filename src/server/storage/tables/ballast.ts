@@ -10,7 +10,8 @@ import type { Clock } from '../../../runtime/clock.ts';
 import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
 import type { FileAccess } from './file-access.ts';
 
-export const ballastFileName = 'ballast';
+/** Operators may keep a file named `ballast` of their own, which must not be deleted. */
+export const ballastFileName = 'quota-ballast';
 
 interface BallastComponents {
   readonly clock: Pick<Clock, 'monotonicMs'>;

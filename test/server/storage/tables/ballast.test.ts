@@ -10,7 +10,7 @@ import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts
 
 const mebibyte = 2 ** 20;
 const dataPath = '/data/data.mdb';
-const ballastPath = '/data/ballast';
+const ballastPath = '/data/quota-ballast';
 /** As Node.js reports EDQUOT. */
 const quotaError = Object.assign(new Error('Unknown system error -122'), {
   code: 'UNKNOWN',
