@@ -51,6 +51,9 @@ export function isQuorateErrorCode(text: string): text is QuorateErrorCode {
 /**
  * Quorate's only error class. `code` and `details` are the API; the message is for humans, and no
  * code branches on it. Callers decide how to proceed from `retryable` and `mayHaveApplied`.
+ *
+ * `instanceof QuorateError` also recognizes errors from other copies of this library, such as those
+ * in the separate bundles of a Next.js application.
  */
 export class QuorateError extends Error {
   override readonly name = 'QuorateError';
@@ -112,6 +115,23 @@ export class QuorateError extends Error {
     const reason = thrown instanceof Error ? thrown.message : String(thrown);
     return new QuorateError('INTERNAL', { reason }, undefined, { cause: thrown });
   }
+}
+
+// Defined outside the class, so that TypeScript still narrows `instanceof` by the prototype.
+Object.defineProperty(QuorateError, Symbol.hasInstance, {
+  value(this: unknown, value: unknown): boolean {
+    if (Function.prototype[Symbol.hasInstance].call(this, value)) return true;
+    // Subclasses inherit this method and keep the standard check.
+    return this === QuorateError && isFromAnotherCopy(value);
+  },
+});
+
+/** Checks the shape, because the errors of earlier releases carry no brand. */
+function isFromAnotherCopy(value: unknown): boolean {
+  // Unlike `instanceof Error`, the tag also matches errors of other realms.
+  if (Object.prototype.toString.call(value) !== '[object Error]') return false;
+  const error = value as Error;
+  return error.name === 'QuorateError' && 'details' in error && 'mayHaveApplied' in error;
 }
 
 function describe(code: QuorateErrorCode, details: QuorateErrorDetails): string {

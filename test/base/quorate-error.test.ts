@@ -38,6 +38,27 @@ describe('QuorateError', () => {
     assert.equal(QuorateError.from('words').details['reason'], 'words');
   });
 
+  it('recognizes the errors of another copy of the library', async () => {
+    const url = import.meta.resolve('../../src/base/quorate-error.js');
+    const other: { QuorateError: typeof QuorateError } = await import(`${url}?copy`);
+    assert.notEqual(other.QuorateError, QuorateError);
+    const error = new other.QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true });
+    assert.ok(error instanceof QuorateError);
+    assert.ok(new QuorateError('INTERNAL') instanceof other.QuorateError);
+    assert.equal(QuorateError.from(error), error);
+  });
+
+  it('does not recognize lookalikes, or the base class as a subclass', () => {
+    const error = new QuorateError('INTERNAL');
+    const named = Object.assign(new Error(), { name: 'QuorateError' });
+    const plain = { ...error, mayHaveApplied: false };
+    const values: unknown[] = [undefined, null, 'text', named, plain, structuredClone(error)];
+    for (const value of values) assert.equal(value instanceof QuorateError, false);
+    class Special extends QuorateError {}
+    assert.equal(error instanceof Special, false);
+    assert.ok(new Special('INTERNAL') instanceof Special);
+  });
+
   it('is retryable unless the same request can never succeed', () => {
     assert.equal(new QuorateError('NOT_ENOUGH_REPLICAS').retryable, true);
     assert.equal(new QuorateError('LEVEL_UNREACHABLE').retryable, false);
