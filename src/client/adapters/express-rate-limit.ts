@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto';
 import { keyBytesMax } from '../../base/limits.ts';
 import { dateAt } from '../../runtime/format-time.ts';
 import type { QuorateClient } from '../quorate-client.ts';
-import { ttlOf } from './lifetime.ts';
+import { warnOfIgnoredOptions, warnOfNonTextPrefix } from './ignored-options.ts';
+import { configuredTtlOf } from './lifetime.ts';
 import { type OptionalView, prefixView } from './prefix-view.ts';
 
 /**
@@ -28,6 +29,9 @@ export function rateLimitStore(
   client: Pick<QuorateClient, 'increment' | 'delete'> & OptionalView,
   prefix = 'limit:',
 ) {
+  warnOfNonTextPrefix('rateLimitStore()', prefix);
+  // biome-ignore lint/complexity/noArguments: the signature must not offer options
+  warnOfIgnoredOptions('rateLimitStore()', arguments[2], [], 'pass options to rateLimit');
   let ttlMs: number | undefined = 60_000;
   const add = async (key: string, by: number): Promise<Hits> =>
     hitsOf(await client.increment(counterKey(prefix, key), by, { ttlMs, consistency }));
@@ -38,7 +42,7 @@ export function rateLimitStore(
   return {
     prefix,
     init: ({ windowMs }: { readonly windowMs: number }): void => {
-      ttlMs = ttlOf(Math.max(windowMs, 1));
+      ttlMs = configuredTtlOf("express-rate-limit's windowMs", Math.max(windowMs, 1));
     },
     get,
     increment: (key: string): Promise<Hits> => add(key, 1),

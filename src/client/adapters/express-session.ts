@@ -1,4 +1,6 @@
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { warnOfIgnoredOptions, warnOfNonTextPrefix } from './ignored-options.ts';
+import { configuredTtlOf } from './lifetime.ts';
 import { type OptionalView, prefixView } from './prefix-view.ts';
 import { type SessionClient, SessionRecords, type WebSession } from './session-records.ts';
 
@@ -23,9 +25,14 @@ type Done<Result = unknown> = (error?: unknown, result?: Result) => void;
 export function sessionStore<Store extends object>(
   host: { readonly Store: abstract new () => Store },
   client: SessionClient & OptionalView,
-  { prefix = 'session:', ttlMs = 86_400_000 }: SessionStoreOptions = {},
+  options: SessionStoreOptions = {},
 ) {
-  const records = new SessionRecords(client, new SystemClock(), ttlMs);
+  const { prefix = 'session:', ttlMs = 86_400_000 } = options;
+  const hint = 'its options are prefix and ttlMs, in milliseconds';
+  warnOfIgnoredOptions('sessionStore()', options, ['prefix', 'ttlMs'], hint);
+  warnOfNonTextPrefix('sessionStore()', prefix);
+  const ttlMsDefault = configuredTtlOf("sessionStore()'s ttlMs", ttlMs);
+  const records = new SessionRecords(client, new SystemClock(), ttlMsDefault);
   /** The IDs of session objects that were loaded or saved. Saving one again never recreates it. */
   const storedAs = new WeakMap<object, string | undefined>();
   const get = async (id: string): Promise<unknown> => {

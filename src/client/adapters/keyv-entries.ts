@@ -3,7 +3,7 @@ import { type AnyValue, text } from '../keys/codec.ts';
 import { mapInBatches } from '../keys/many-keys.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { KeyvNamespaces, keyvLayout } from './keyv-namespaces.ts';
-import { ttlOf } from './lifetime.ts';
+import { configuredTtlOf } from './lifetime.ts';
 import type { WithView } from './prefix-view.ts';
 
 /** The client methods that a Keyv store calls. */
@@ -42,7 +42,7 @@ export class KeyvEntries {
   }
 
   async set(key: string, value: AnyValue, lifetimeMs: number | undefined): Promise<void> {
-    const ttlMs = ttlOf(lifetimeMs || undefined);
+    const ttlMs = Number(lifetimeMs) === 0 ? undefined : configuredTtlOf("Keyv's ttl", lifetimeMs);
     const put = (stored: string): Promise<unknown> => this.#client.put(stored, value, { ttlMs });
     if (ttlMs === 0) await this.delete(key);
     else if (this.namespaces.isPrefixed(key)) await put(key);

@@ -1,5 +1,6 @@
 /** Entry point of `quorate/keyv`: a store for Keyv. */
 import type { AnyValue } from '../keys/codec.ts';
+import { warnOfIgnoredOptions } from './ignored-options.ts';
 import { type KeyvClient, KeyvEntries } from './keyv-entries.ts';
 
 /**
@@ -8,6 +9,8 @@ import { type KeyvClient, KeyvEntries } from './keyv-entries.ts';
  *     const cache = new Keyv({ store: keyvStore(client), namespace: 'cache' });
  */
 export function keyvStore(client: KeyvClient) {
+  // biome-ignore lint/complexity/noArguments: the signature must not offer options
+  warnOfIgnoredOptions('keyvStore()', arguments[1], [], 'pass options to Keyv');
   const entries = new KeyvEntries(client);
   const { namespaces } = entries;
   return {

@@ -1,9 +1,11 @@
 import type { QuorateClient } from '../quorate-client.ts';
+import { warnOfIgnoredOptions } from './ignored-options.ts';
+import { ttlOf } from './lifetime.ts';
 
 /** Entry point of `quorate/node-cron`: runs each scheduled job in only one process. */
 
-/** How long a run is remembered. Far exceeds any clock skew between the processes. */
-const ttlMs = 86_400_000;
+/** The minimum time for which a run is remembered. Far exceeds any clock skew between processes. */
+const ttlMsMin = 86_400_000;
 
 /**
  * Creates a node-cron run coordinator, which selects one process for each scheduled run.
@@ -12,8 +14,11 @@ const ttlMs = 86_400_000;
  *     cron.schedule('0 3 * * *', cleanUp, { name: 'clean-up', distributed: true });
  */
 export function runCoordinator(client: Pick<QuorateClient, 'runOnce'>) {
+  // biome-ignore lint/complexity/noArguments: the signature must not offer options
+  warnOfIgnoredOptions('runCoordinator()', arguments[1], [], 'pass options to cron.schedule');
   return {
-    shouldRun: async (key: string): Promise<boolean> => {
+    shouldRun: async (key: string, leaseMs?: number): Promise<boolean> => {
+      const ttlMs = Math.max(ttlOf(Number(leaseMs)) ?? 0, ttlMsMin);
       const { ran } = await client.runOnce(`cron:${key}`, { ttlMs }, () => undefined);
       return ran;
     },

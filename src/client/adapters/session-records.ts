@@ -24,9 +24,9 @@ const endingTtlMsMax = 10;
 export class SessionRecords {
   readonly #client: SessionClient;
   readonly #clock: Clock;
-  readonly #ttlMsDefault: number;
+  readonly #ttlMsDefault: number | undefined;
 
-  constructor(client: SessionClient, clock: Clock, ttlMsDefault: number) {
+  constructor(client: SessionClient, clock: Clock, ttlMsDefault: number | undefined) {
     this.#client = client;
     this.#clock = clock;
     this.#ttlMsDefault = ttlMsDefault;
@@ -104,7 +104,7 @@ export class SessionRecords {
     return (
       ttlOf(expiryOf(session) - this.#clock.realtimeMs()) ??
       ttlOf(session.cookie?.originalMaxAge) ??
-      ttlOf(this.#ttlMsDefault)
+      this.#ttlMsDefault
     );
   }
 }

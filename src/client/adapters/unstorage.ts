@@ -2,7 +2,8 @@ import { types } from 'node:util';
 import { dateAt } from '../../runtime/format-time.ts';
 import { type AnyValue, text } from '../keys/codec.ts';
 import type { QuorateClient } from '../quorate-client.ts';
-import { ttlOf } from './lifetime.ts';
+import { warnOfIgnoredOptions, warnOfNonTextPrefix } from './ignored-options.ts';
+import { configuredTtlOf } from './lifetime.ts';
 import type { WithView } from './prefix-view.ts';
 import { type OnChange, watchStorage } from './unstorage-watch.ts';
 
@@ -26,14 +27,18 @@ export function unstorageDriver(
     WithView,
   prefix = 'storage:',
 ) {
+  warnOfNonTextPrefix('unstorageDriver()', prefix);
+  // biome-ignore lint/complexity/noArguments: the signature must not offer options
+  warnOfIgnoredOptions('unstorageDriver()', arguments[2], [], 'pass ttl to each setItem');
   const get = async (key: string) => (await client.get<string>(prefix + key)) ?? null;
   const set = async (key: string, value: AnyValue, { ttl }: WriteOptions = {}) => {
-    const ttlMs = ttl ? ttlOf(ttl * 1_000) : undefined;
+    const ttlMs =
+      Number(ttl ?? 0) === 0 ? undefined : configuredTtlOf("unstorage's ttl", Number(ttl) * 1_000);
     if (ttlMs === 0) await client.delete(prefix + key);
     else await client.put(prefix + key, toStorable(value), { ttlMs });
   };
   const under = (base: string) => client.view(text, { prefix: prefix + base });
-  return {
+  return withOptionWarnings({
     name: 'quorate',
     hasItem: async (key: string) => (await client.get(prefix + key)) !== undefined,
     getItem: get,
@@ -64,7 +69,24 @@ export function unstorageDriver(
     },
     watch: (onChange: OnChange): Promise<() => Promise<void>> =>
       watchStorage(client, prefix, onChange),
-  };
+  });
+}
+
+/** `ttl`, and the options that unstorage applies itself but also passes on. */
+const callOptions = ['ttl', 'maxDepth', 'nativeOnly', 'removeMeta', 'removeMata'];
+
+/** Makes each method warn of ignored options. They follow the key and, in a write, the value. */
+function withOptionWarnings<Driver extends object>(driver: Driver): Driver {
+  for (const [name, method] of Object.entries(driver)) {
+    if (typeof method !== 'function') continue;
+    const position = name.startsWith('set') ? 2 : 1;
+    Reflect.set(driver, name, (...args: unknown[]): unknown => {
+      const hint = 'its only option is ttl, in seconds';
+      warnOfIgnoredOptions("Quorate's unstorage driver", args[position], callOptions, hint);
+      return method(...args);
+    });
+  }
+  return driver;
 }
 
 /** Binary data of any kind is stored as bytes and read back as a Buffer. */

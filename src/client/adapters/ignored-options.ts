@@ -1,0 +1,45 @@
+/**
+ * Process warnings for settings that an adapter cannot apply. Unlike the client, adapters do not
+ * reject such settings, because programs written against earlier releases pass them.
+ */
+
+const warned = new Set<string>();
+/** Option names come from the caller, so the number of distinct messages needs a bound. */
+const warningsMax = 100;
+
+/** Emits each distinct warning once. Messages omit option values, which may be secrets. */
+export function warnOnce(code: `QUORATE_${'OPTION' | 'TTL'}_IGNORED`, message: string): void {
+  if (warned.has(message) || warned.size === warningsMax) return;
+  warned.add(message);
+  process.emitWarning(message, { code });
+}
+
+/**
+ * Warns of each option that is set but not `known`, and of an argument that is not an object.
+ *
+ * @param hint tells the user what is supported.
+ */
+export function warnOfIgnoredOptions(
+  subject: string,
+  options: unknown,
+  known: readonly string[],
+  hint: string,
+): void {
+  const warn = (ignored: string): void =>
+    warnOnce('QUORATE_OPTION_IGNORED', `${subject} ignores ${ignored}: ${hint}`);
+  if (options === undefined || options === null) return;
+  if (typeof options !== 'object') return warn(`a ${typeof options} in place of options`);
+  for (const [name, value] of Object.entries(options)) {
+    if (value !== undefined && !known.includes(name)) warn(`the option "${name}"`);
+  }
+}
+
+/**
+ * Warns of a prefix that is not text, such as an options object. Its string form stays in use,
+ * because existing keys are stored under it.
+ */
+export function warnOfNonTextPrefix(subject: string, prefix: unknown): void {
+  if (typeof prefix === 'string') return;
+  const message = `${subject} expects a string as its prefix: it ignores any options in that argument and prefixes keys with the argument's string form`;
+  warnOnce('QUORATE_OPTION_IGNORED', message);
+}
