@@ -36,6 +36,7 @@ export type { Claimed, ClaimOptions } from './recipes/claim.ts';
 export type { LeadOptions } from './recipes/lead.ts';
 export type { HeldLock } from './recipes/lease.ts';
 export type { LockOptions } from './recipes/lock.ts';
+export type { RegisterOptions, Registration } from './recipes/registration.ts';
 export type { Run, RunOnceOptions } from './recipes/run-once.ts';
 export type {
   AttemptErrorEvent,

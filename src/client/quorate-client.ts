@@ -8,7 +8,6 @@ import { parseConnectionString } from './connection-string.ts';
 import {
   checkCodec,
   checkOptions,
-  checkWork,
   connectOptions,
   viewOptions,
   type WorkArguments,
@@ -45,12 +44,14 @@ import type {
   WatchRange,
 } from './keys/range-options.ts';
 import { type Claimed, type ClaimOptions, claim } from './recipes/claim.ts';
-import { type LeadOptions, lead } from './recipes/lead.ts';
+import { type LeaderWork, type LeadOptions, lead } from './recipes/lead.ts';
 import type { HeldLock } from './recipes/lease.ts';
 import { type LockOptions, lock } from './recipes/lock.ts';
-import { claimOptions, lockOptions, runOnceOptions } from './recipes/options.ts';
+import { claimOptions, lockOptions, registerOptions, runOnceOptions } from './recipes/options.ts';
 import { type LimitedContext, withLimiter } from './recipes/recipe-limiter.ts';
+import { type RegisterOptions, type Registration, register } from './recipes/registration.ts';
 import { type Run, type RunOnceOptions, runOnce } from './recipes/run-once.ts';
+import { runRecipe } from './recipes/run-recipe.ts';
 import { Calls } from './routing/calls.ts';
 import { openSeeds } from './routing/seeds.ts';
 import { credentialsOf } from './transport/credentials.ts';
@@ -380,14 +381,12 @@ export class QuorateClient implements AsyncDisposable {
     name: string,
     ...args: WorkArguments<RunOnceOptions, () => Promise<T> | T>
   ): Promise<Run<T>> {
-    return this.#recipes.openWork.add(
-      runOnce(this.#recipes, name, ...checkWork(name, args, runOnceOptions)),
-    );
+    return runRecipe(this.#recipes, runOnce, name, args, runOnceOptions);
   }
 
   /**
    * Acquires a distributed lock, runs the callback, and releases the lock. Waiters are served
-   * roughly in arrival order.
+   * roughly in arrival order. Locks are not re-entrant: a nested call waits for its own caller.
    *
    *     await client.lock('report', async ({ token, signal }) => { … });
    *
@@ -404,9 +403,7 @@ export class QuorateClient implements AsyncDisposable {
     name: string,
     ...args: WorkArguments<LockOptions, (lock: HeldLock) => Promise<T> | T>
   ): Promise<T> {
-    return this.#recipes.openWork.add(
-      lock(this.#recipes, name, ...checkWork(name, args, lockOptions)),
-    );
+    return runRecipe(this.#recipes, lock, name, args, lockOptions);
   }
 
   /**
@@ -420,16 +417,8 @@ export class QuorateClient implements AsyncDisposable {
    * closes.
    * @throws any error that the callback throws before its signal is aborted.
    */
-  async lead(
-    name: string,
-    ...args: WorkArguments<
-      LeadOptions,
-      (signal: AbortSignal, token: string) => Promise<void> | void
-    >
-  ): Promise<void> {
-    return this.#recipes.openWork.add(
-      lead(this.#recipes, name, ...checkWork(name, args, lockOptions)),
-    );
+  async lead(name: string, ...args: WorkArguments<LeadOptions, LeaderWork>): Promise<void> {
+    return runRecipe(this.#recipes, lead, name, args, lockOptions);
   }
 
   /**
@@ -452,9 +441,20 @@ export class QuorateClient implements AsyncDisposable {
     name: string,
     ...args: WorkArguments<ClaimOptions, (claim: HeldLock) => Promise<T> | T>
   ): Promise<Claimed<T>> {
-    return this.#recipes.openWork.add(
-      claim(this.#recipes, name, ...checkWork(name, args, claimOptions)),
-    );
+    return runRecipe(this.#recipes, claim, name, args, claimOptions);
+  }
+
+  /**
+   * Stores a key and renews its TTL until the registration or the client is closed, which deletes
+   * it. If the key expires during an outage or a pause, the client stores it again. Use it for
+   * service discovery, with one key per process and a {@link mirror} as the reader.
+   *
+   * @throws QuorateError if the first write fails. The client then does not renew the key.
+   */
+  async register(key: string, value: AnyValue, options?: RegisterOptions): Promise<Registration> {
+    const context = { ...this.#recipes, keys: this.view(anyKind, { consistency: 'QUORUM' }) };
+    const checked = checkOptions(options ?? {}, registerOptions, '{ ttlMs: 10_000 }');
+    return context.openWork.add(register(context, key, value, checked));
   }
 
   /**
@@ -463,7 +463,7 @@ export class QuorateClient implements AsyncDisposable {
    * Running callbacks of {@link lock}, {@link lead}, {@link claim} and {@link runOnce} first get up
    * to 5 s to finish and release their leases. Their signals, if any, are aborted at once, and they
    * can use the client during that time. Calls of these methods and of {@link update} that are still
-   * queued are cancelled.
+   * queued are cancelled. The keys of {@link register} are deleted.
    */
   close(): Promise<void> {
     this.#closed ??= this.#shutDown();

@@ -25,6 +25,8 @@ export interface HeldValue {
 export const leaseMsMin = 2_000;
 export const lockTtlMsDefault = 30_000;
 export const leaderTtlMsDefault = 10_000;
+/** Limit of the label that starts a holder ID. */
+export const labelBytesMax = 256;
 /** Maximum skew between the clocks of the nodes that enforce expiry. */
 const clockSkewMsMax = 500;
 

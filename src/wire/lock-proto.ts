@@ -10,7 +10,7 @@ import {
 import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
 import { isKeyLength } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
-import { leaderTtlMsDefault, leaseMsMin, lockTtlMsDefault } from '../locks/grant.ts';
+import { labelBytesMax, leaderTtlMsDefault, leaseMsMin, lockTtlMsDefault } from '../locks/grant.ts';
 import { isLeaseKey, leaseMsMax } from '../model/lease.ts';
 import type { AcquireQuery, AcquireResult, LeaseHandle, Validity } from '../model/lock-request.ts';
 import { waitersSuffix } from '../model/queue-state.ts';
@@ -21,7 +21,6 @@ import { durationToMs, durationToWire } from './version-proto.ts';
 
 /** Leaves space in the key for the prefix and the queue's suffix. */
 const nameBytesMax = 1_000;
-const labelBytesMax = 256;
 const waiterIdBytesMax = 64;
 
 /** @throws QuorateError naming the invalid field. */

@@ -9,12 +9,13 @@ import { SimulatedHost } from './simulated-time.ts';
 export async function connectClient(
   cluster: SimulatedCluster,
   options: Pick<ConnectOptions, 'coordinator' | 'timeoutMs'> = {},
+  host = new SimulatedHost(cluster.time),
 ): Promise<QuorateClient> {
   const { coordinator } = options;
   const seeds = coordinator === undefined ? cluster.names : [coordinator];
   const calls = new Calls(
     {
-      clock: new SimulatedHost(cluster.time),
+      clock: host,
       random: cluster.random,
       seeds: { list: async () => seeds.map((name) => ({ address: `${name}:1` })) },
       open: (address) => new SimulatedConnection(cluster, address.split(':')[0] ?? ''),

@@ -11,7 +11,15 @@ export interface LeadOptions {
   readonly ttlMs?: number | undefined;
   /** Aborting withdraws from the election and, on the leader, aborts the callback's signal. */
   readonly signal?: AbortSignal | undefined;
+  /**
+   * Identifies the leader to observers and operators, for example by its address. At most 256 bytes.
+   * Defaults to `hostname:pid`. The key `lead:NAME` holds `{ holder: 'LABEL:RANDOM' }`.
+   */
+  readonly label?: string | undefined;
 }
+
+/** The leader's callback. `token` is the fencing token of its term. */
+export type LeaderWork = (signal: AbortSignal, token: string) => Promise<void> | void;
 
 const refusedBackoffMs = 100;
 
@@ -19,12 +27,12 @@ const refusedBackoffMs = 100;
 export async function lead(
   context: LimitedContext,
   name: string,
-  { ttlMs = leaderTtlMsDefault, signal }: LeadOptions,
-  work: (signal: AbortSignal, token: string) => Promise<void> | void,
+  { ttlMs = leaderTtlMsDefault, signal, label }: LeadOptions,
+  work: LeaderWork,
 ): Promise<void> {
   // Retry indefinitely, since no other candidate can lead while the cluster is down. Candidates do
   // not queue: a dead one would delay failover.
-  const options = { ttlMs, signal, retryForMs: Number.POSITIVE_INFINITY, isFair: false };
+  const options = { ttlMs, signal, label, retryForMs: Number.POSITIVE_INFINITY, isFair: false };
   const isStopped = () => signal?.aborted || context.openWork.signal.aborted;
   while (!isStopped()) {
     let termSignal: AbortSignal | undefined;

@@ -11,6 +11,8 @@ export interface LockOptions {
   readonly ttlMs?: number | undefined;
   /** Aborting cancels the wait for the lock, which rejects with CANCELLED. */
   readonly signal?: AbortSignal | undefined;
+  /** Identifies the holder to operators. At most 256 bytes. Defaults to `hostname:pid`. */
+  readonly label?: string | undefined;
 }
 
 /** How long to retry while the cluster is unavailable. */
@@ -20,10 +22,10 @@ const retryForMs = 10_000;
 export async function lock<T>(
   context: LimitedContext,
   name: string,
-  { ttlMs = lockTtlMsDefault, signal }: LockOptions,
+  { ttlMs = lockTtlMsDefault, signal, label }: LockOptions,
   work: (lock: HeldLock) => Promise<T> | T,
 ): Promise<T> {
-  const options = { ttlMs, signal, retryForMs, isFair: true };
+  const options = { ttlMs, signal, label, retryForMs, isFair: true };
   const lease = await Lease.acquire(context, `lock:${name}`, options);
   return lease.hold(work);
 }

@@ -1,11 +1,12 @@
 /** Validation rules for the options of the recipes. */
 
 import { timerMsMax } from '../../base/limits.ts';
-import { leaseMsMin } from '../../locks/grant.ts';
+import { labelBytesMax, leaseMsMin } from '../../locks/grant.ts';
 import { type Rule, type Rules, signal, ttlMs } from '../keys/checked-arguments.ts';
 import type { ClaimOptions } from './claim.ts';
 import type { LeadOptions } from './lead.ts';
 import type { LockOptions } from './lock.ts';
+import type { RegisterOptions } from './registration.ts';
 import type { RunOnceOptions } from './run-once.ts';
 
 const leaseTtlMs: Rule = {
@@ -14,6 +15,16 @@ const leaseTtlMs: Rule = {
   code: 'INVALID_TTL',
 };
 
-export const lockOptions: Rules<LockOptions & LeadOptions> = { ttlMs: leaseTtlMs, signal };
+const label: Rule = {
+  holds: (value) =>
+    typeof value === 'string' &&
+    value !== '' &&
+    value.isWellFormed() &&
+    Buffer.byteLength(value) <= labelBytesMax,
+  form: `text of 1 to ${labelBytesMax} bytes`,
+};
+
+export const lockOptions: Rules<LockOptions & LeadOptions> = { ttlMs: leaseTtlMs, signal, label };
 export const claimOptions: Rules<ClaimOptions> = { ttlMs: leaseTtlMs, keepMs: ttlMs };
+export const registerOptions: Rules<RegisterOptions> = { ttlMs: leaseTtlMs };
 export const runOnceOptions: Rules<RunOnceOptions> = { ttlMs };
