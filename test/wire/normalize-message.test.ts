@@ -37,16 +37,26 @@ describe('a JSON value with no kind', () => {
     'at the top': withJson(noKind),
     'with only an unknown field': withJson(field(7)),
     'with a kind of the wrong wire type': withJson(field(1)),
-    'in a list': withJson(list(nullValue, noKind)),
+    'in a list, with an unknown field': withJson(list(nullValue, field(7))),
     'in a struct': withJson(struct(noKind)),
     'as a member without a value': withJson(field(5, field(1, name))),
-    'deeply nested': withJson(struct(list(struct(list(noKind))))),
-    'after merging': withJson(list(noKind), list(nullValue)),
+    'deeply nested': withJson(struct(list(list(struct(noKind))))),
+    'after merging': withJson(list(struct(noKind)), list(nullValue)),
   };
   for (const [route, decode] of Object.entries(routes)) {
     it(`is rejected by ${route}`, () => {
       for (const [place, message] of Object.entries(messages)) {
         assert.throws(() => decode(message), { code: 'INVALID_VALUE', message: /no kind/ }, place);
+      }
+    });
+
+    it(`is null in a list sent to ${route}, as a 0.2.0 client encodes undefined`, () => {
+      for (const place of [
+        (item: Buffer) => withJson(list(item, nullValue, item)),
+        (item: Buffer) => withJson(struct(list(list(item)))),
+        (item: Buffer) => withJson(list(item), list(nullValue)),
+      ]) {
+        assert.deepEqual(decode(place(noKind)), decode(place(nullValue)));
       }
     });
   }
