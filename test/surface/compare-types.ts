@@ -3,7 +3,8 @@
  * moved files and renamed internal types make no difference.
  *
  * Every export and member must still exist. A type that programs construct must accept every
- * released value. Every other type, function and class must be usable as the released one.
+ * released value. Every other type, function and class must be usable as the released one. The
+ * result of a function or method must not gain required methods, which wrappers and fakes lack.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -25,9 +26,15 @@ type ChangedMembers<Old, New> = {
   [K in keyof Old & keyof New]: [New[K]] extends [Old[K]] ? never : K;
 }[Exclude<keyof Old & keyof New, 'prototype'>];
 type Changed<Old, New> = [New] extends [Old] ? never
-  : [ChangedMembers<Old, New>] extends [never] ? 'itself' : ChangedMembers<Old, New>;`;
+  : [ChangedMembers<Old, New>] extends [never] ? 'itself' : ChangedMembers<Old, New>;
+type Result<F> = F extends (...args: any) => infer R ? NonNullable<Awaited<R>> : {};
+type Methods<T, K extends keyof T = keyof T> = K extends unknown ? (T[K] extends Function ? K : never) : never;
+type Gained<Old, New> = Exclude<Methods<Result<New>>, keyof Result<Old>> & string;
+type Extended<Old, New> = Gained<Old, New> | {
+  [K in keyof Old & keyof New & string]: \`\${K}.\${Gained<Old[K], New[K]>}\`;
+}[keyof Old & keyof New & string];`;
 
-type Check = 'Removed' | 'Narrowed' | 'Changed' | 'ChangedMembers';
+type Check = 'Removed' | 'Narrowed' | 'Changed' | 'ChangedMembers' | 'Extended';
 
 function checksOf(
   subpath: string,
@@ -37,9 +44,9 @@ function checksOf(
   if (!isValue && constructedByPrograms.test(name)) return ['Removed', 'Narrowed'];
   // Generated stubs follow the protocol, whose field types `buf breaking` checks.
   if (subpath === './grpc') return ['Removed'];
-  if (implementedByPrograms.test(name)) return ['Removed', 'Narrowed', 'Changed'];
+  if (implementedByPrograms.test(name)) return ['Removed', 'Narrowed', 'Changed', 'Extended'];
   // A private constructor makes a class unassignable as a whole.
-  return ['Removed', isValue && keyword === 'class' ? 'ChangedMembers' : 'Changed'];
+  return ['Removed', isValue && keyword === 'class' ? 'ChangedMembers' : 'Changed', 'Extended'];
 }
 
 function statementsFor(released: Declarations, current: Declarations) {
@@ -78,7 +85,7 @@ export async function compareTypes(
   return errors.flatMap((error) => {
     const statement = statements[Number(/^check\.ts\((\d+)/.exec(error)?.[1]) - 1];
     assert.ok(statement, error);
-    const members = /Type '(".+")' does not satisfy/.exec(error)?.[1]?.match(/\w+/g) ?? [error];
+    const members = /Type '(".+")' does not satisfy/.exec(error)?.[1]?.match(/[\w.]+/g) ?? [error];
     return members.map((member) => `${statement.label} ${member}`);
   });
 }

@@ -20,6 +20,7 @@ const conflicts: readonly Exception[] = [
   conflict(
     'An implementation of KeyView needs more than the original four methods.',
     /^type \.\/client KeyView narrowed (itself|clear|delete|getMany|list|put|update|watch)$/,
+    /^type \.\/client QuorateClient extended view\.(clear|getMany|list|update|watch)$/,
   ),
   conflict('import -o raw has an additional second column.'),
   conflict(
@@ -32,6 +33,25 @@ const conflicts: readonly Exception[] = [
 
 export const exceptions: readonly Exception[] = [
   ...conflicts,
+  {
+    releases: ['6d6c023', 'f59b9b3', 'fbc268d'],
+    reason: 'QuorateClient has private fields, so no program can implement it.',
+    matches: [/^type \S+ (QuorateClient|TestCluster) extended connect\.\w+$/],
+  },
+  {
+    releases: ['6d6c023', 'f59b9b3', 'fbc268d'],
+    reason: 'Programs for 0.3.0 rely on view returning ExpiringKeyView; see docs/upgrading.md.',
+    matches: [/^type \S+ QuorateClient extended view\.(exists|expire|ttl)$/],
+  },
+  {
+    releases: ['f59b9b3'],
+    reason: 'Programs for 0.2.0 rely on these methods of the adapters.',
+    matches: [
+      /^type \S+ sessionStore extended (all|clear|length)$/,
+      /^type \S+ rateLimitStore extended (get|resetAll)$/,
+      /^type \S+ keyvStore extended on$/,
+    ],
+  },
   {
     releases: ['6d6c023'],
     reason: 'Field numbers that were reserved for request_id now hold it.',

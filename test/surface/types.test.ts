@@ -7,6 +7,11 @@ import { compareTypes } from './compare-types.ts';
 import { type Declarations, readDeclarations } from './declarations.ts';
 import { assertCompatible, recordedPath, releases } from './releases.ts';
 
+const declare = (...lines: string[]): Declarations => ({
+  entries: { '.': 'index.d.ts' },
+  files: { 'index.d.ts': lines.map((line) => `export ${line}`).join('\n') },
+});
+
 describe('exported types', () => {
   for (const release of releases) {
     it(`are compatible with ${release}`, async () => {
@@ -19,10 +24,6 @@ describe('exported types', () => {
   }
 
   it('differ by removals, narrowed inputs and widened results, but not by additions', async () => {
-    const declare = (...lines: string[]): Declarations => ({
-      entries: { '.': 'index.d.ts' },
-      files: { 'index.d.ts': lines.map((line) => `export ${line}`).join('\n') },
-    });
     const differences = await compareTypes(
       declare(
         'interface PutOptions { ttlMs?: number }',
@@ -48,5 +49,20 @@ describe('exported types', () => {
       assert.match(report, expected);
     }
     assert.doesNotMatch(report, /Entry|close/);
+  });
+
+  it('differ if a result gains a required method, which a fake or wrapper would lack', async () => {
+    const returning = (result: string) =>
+      declare(
+        'interface View<T> { get(): T }',
+        'interface Expiring<T> extends View<T> { expire(): void; touch?(): void; size: number }',
+        `declare class Client { view<T>(value: T): ${result}<T>; open(): Promise<${result}<1>> }`,
+        `declare function wrap(): ${result}<string> | undefined;`,
+      );
+    assert.deepEqual((await compareTypes(returning('View'), returning('Expiring'))).toSorted(), [
+      'type . Client extended open.expire',
+      'type . Client extended view.expire',
+      'type . wrap extended expire',
+    ]);
   });
 });
