@@ -3,8 +3,8 @@ import { ttlMsMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { quote } from '../../../base/quote.ts';
 import { parseDuration } from '../../../model/duration.ts';
-import { parseZonedTime } from '../../../runtime/format-time.ts';
 import type { ReadContext } from './import-item.ts';
+import { parseInstant } from './instant.ts';
 
 /** The unit that each TTL field implies. */
 const ttlUnits: Readonly<Record<string, string>> = { ttl: '', ttlms: 'ms', ttlseconds: 's' };
@@ -21,17 +21,35 @@ export function normalizeName(name: string): string {
   return name.toLowerCase().replace(/[\s_()-]/g, '');
 }
 
+/** How databases print an expiry that is not set. */
+const unset = /^(|null|\\N|infinity)$/i;
+/** Digits in groups of three, where the separator cannot be a decimal mark. */
+const groupedNumber = /^[1-9]\d{0,2}(([\s'’]\d{3})+|(,\d{3}){2,}|(\.\d{3}){2,})$/;
+/** A number whose only separator may be a decimal mark or group thousands. */
+const ambiguousNumber = /^[1-9]\d{0,2}[.,]\d{3}(?![\d.,])/;
+
 /** The expiry time in milliseconds, `undefined` if there is none, or the reason why it is invalid. */
 export function readExpiry(
   fieldOf: (name: string) => string | undefined,
   { nowMs, warn }: ReadContext,
 ): number | undefined | string {
-  const [name, other] = expiryFields.filter((each) => fieldOf(each)?.trim());
+  const [name, other] = expiryFields.filter((each) => !unset.test(fieldOf(each)?.trim() ?? ''));
   if (name === undefined) return undefined;
   if (other !== undefined) warn(`${other} is ignored in records that also have ${name}`);
   const text = fieldOf(name)?.trim() ?? '';
   const unit = ttlUnits[name];
-  return unit === undefined ? readTime(text) : readTtl(`${text}${unit}`, nowMs);
+  if (unit === undefined) return readTime(text);
+  if (ambiguousNumber.test(text)) {
+    const advice = 'write thousands without a separator, and fractions with a point';
+    if (text.includes(',')) return `the comma in its TTL ${quote(text)} is ambiguous (${advice})`;
+    warn(
+      `the point in TTLs such as ${quote(text)} is read as a decimal point (${advice})`,
+      'point',
+    );
+  }
+  const amount = groupedNumber.test(text) ? text.replace(/\D/g, '') : text;
+  // A unit in the text overrides that of the field, or `5m` under ttl_seconds would become `5ms`.
+  return readTtl(/\d$/.test(amount) ? `${amount}${unit}` : amount, nowMs);
 }
 
 function readTtl(text: string, nowMs: number): number | string {
@@ -45,7 +63,7 @@ function readTtl(text: string, nowMs: number): number | string {
 }
 
 function readTime(text: string): number | string {
-  const timeMs = parseZonedTime(text);
-  if (timeMs !== undefined) return timeMs;
-  return `its expiry ${quote(text)} is not a time with a zone, such as 2030-01-31T12:00:00Z`;
+  const timeMs = parseInstant(text);
+  if (typeof timeMs === 'number') return timeMs;
+  return `its expiry ${quote(text)} ${timeMs} (write a time such as 2030-01-31T12:00:00Z)`;
 }

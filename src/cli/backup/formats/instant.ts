@@ -1,0 +1,109 @@
+/**
+ * Parses times as databases and languages print them. `Date.parse` alone would guess: it reads a
+ * time without a zone as local time, and 01/02/2030 as January.
+ */
+import { parseZonedTime } from '../../../runtime/format-time.ts';
+
+const months = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
+
+/** Hours east of UTC. CST, IST and BST are absent because each names several zones. */
+const zoneHours: ReadonlyMap<string, number> = new Map(
+  Object.entries({
+    ...{ Z: 0, UT: 0, UTC: 0, GMT: 0, WET: 0, WEST: 1, CET: 1, CEST: 2, EET: 2, EEST: 3 },
+    ...{ EST: -5, EDT: -4, CDT: -5, MST: -7, MDT: -6, PST: -8, PDT: -7 },
+    ...{ JST: 9, KST: 9, AEST: 10, AEDT: 11, NZST: 12, NZDT: 13 },
+  }),
+);
+
+const weekday = '(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?';
+const year = String.raw`(?<year>\d{4})`;
+const month = '(?<month>[a-z]{3})[a-z]*';
+const day = String.raw`(?<day>\d\d?)`;
+const fraction = String.raw`(?:[.,](?<fraction>\d+))?`;
+const time = String.raw`(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)${fraction})?(?: ?(?<half>[ap]m)\b)?`;
+const zone = ' ?(?<zone>.*)';
+
+const layouts = [
+  // ISO 8601, SQL databases, Python, Go and Ruby.
+  String.raw`${year}[-/](?<month>\d\d)[-/]${day}(?:[T ]${time}${zone})?`,
+  String.raw`${year}(?<month>\d\d)(?<day>\d\d)T(?<hour>\d\d)(?<minute>\d\d)(?<second>\d\d)${fraction}${zone}`,
+  // HTTP, email and cookies.
+  `${weekday}${day}[ -]${month}[ -]${year},? ${time}${zone}`,
+  // JavaScript.
+  `${weekday}${month} ${day},? ${year},? ${time}${zone}`,
+  // Git and C, then Java and date(1).
+  `${weekday}${month} ${day} ${time} ${year}${zone}`,
+  String.raw`${weekday}${month} ${day} ${time} (?<zone>\S+) ${year}`,
+].map((layout) => new RegExp(`^${layout}$`, 'i'));
+
+/** An offset, and the zone name or monotonic reading that Java, JavaScript and Go append to it. */
+const offset =
+  /^(?:Z|(?:GMT|UTC)?([+-])(\d\d|\d(?!\d)):?([0-5]\d)?)(?:\[.+\]| \(.+\)| [A-Z]{3,5}| [+-]\d+)?(?: m=\S+)?$/i;
+/** Seconds, milliseconds, microseconds or nanoseconds: from 2001 to 2286, their lengths differ. */
+const unixTime = /^([1-9]\d{9})(?:(\d{3})(?:\d{3}){0,2}(?:\.\d+)?|\.(\d+))?$/;
+const hourMs = 3_600_000;
+const textLengthMax = 128;
+
+/** Milliseconds since 1970, or the reason why the text names no instant. */
+export function parseInstant(text: string): number | string {
+  const [, seconds, milliseconds, decimals] = unixTime.exec(text) ?? [];
+  if (seconds !== undefined) return Number(seconds + threeDigits(milliseconds ?? decimals));
+  const spaced = text.length > textLengthMax ? '' : text.replace(/\s+/g, ' ');
+  const fields = layouts.find((layout) => layout.test(spaced))?.exec(spaced)?.groups;
+  if (fields === undefined) return 'is not in a known format';
+  if (!fields['zone']) return 'has no time zone';
+  const localMs = parseZonedTime(isoText(fields));
+  return localMs === undefined ? 'is not a valid time' : inZone(localMs, fields['zone']);
+}
+
+/** The date and time in ISO 8601, as if they were in UTC. */
+function isoText(fields: Readonly<Record<string, string | undefined>>): string {
+  const { year, month = '', day = '', hour, minute, second = '00', fraction, half } = fields;
+  const monthNumber = Number(month) || months.indexOf(month.toLowerCase()) + 1;
+  const hours = half ? (Number(hour) % 12) + (/p/i.test(half) ? 12 : 0) : Number(hour);
+  const pad = (part: number | string): string => String(part).padStart(2, '0');
+  return `${year}-${pad(monthNumber)}-${pad(day)}T${pad(hours)}:${minute}:${second}.${threeDigits(fraction)}Z`;
+}
+
+function threeDigits(fraction = ''): string {
+  return fraction.padEnd(3, '0').slice(0, 3);
+}
+
+function inZone(localMs: number, zone: string): number | string {
+  const offsetMs = parseOffset(zone);
+  if (offsetMs !== undefined) return localMs - offsetMs;
+  const offsetAt = regionOffsets(zone);
+  if (offsetAt === undefined) return 'has an unknown or ambiguous time zone';
+  // A clock change within a day of the time gives two candidates.
+  const offsets = new Set([-24, 24].map((hours) => offsetAt(localMs + hours * hourMs)));
+  const [only, rival] = [...offsets].filter((each) => offsetAt(localMs - each) === each);
+  if (only !== undefined && rival === undefined) return localMs - only;
+  return 'is skipped or repeated by a clock change';
+}
+
+function parseOffset(zone: string): number | undefined {
+  const named = zoneHours.get(zone.toUpperCase());
+  if (named !== undefined) return named * hourMs;
+  const [match, sign, hours = 0, minutes = 0] = offset.exec(zone) ?? [];
+  if (match === undefined || Number(hours) > 23) return undefined;
+  return (sign === '-' ? -1 : 1) * (Number(hours) * hourMs + Number(minutes) * 60_000);
+}
+
+/** Creating a formatter is slow, and a file normally has one region. */
+let lastRegion: { readonly name: string; readonly format: Intl.DateTimeFormat } | undefined;
+
+/** The offset of a region such as Europe/Paris at any time; `undefined` if it is unknown. */
+function regionOffsets(name: string): ((timeMs: number) => number) | undefined {
+  // Intl would also accept ambiguous abbreviations.
+  if (!name.includes('/')) return undefined;
+  try {
+    if (lastRegion?.name !== name) {
+      const options = { timeZone: name, timeZoneName: 'longOffset' } as const;
+      lastRegion = { name, format: new Intl.DateTimeFormat('en', options) };
+    }
+  } catch {
+    return undefined;
+  }
+  const { format } = lastRegion;
+  return (timeMs) => parseOffset(format.format(timeMs).replace(/.* /, '')) ?? Number.NaN;
+}
