@@ -109,6 +109,7 @@ export const packageHomes: Record<string, readonly string[]> = {
   yargs: ['cli/framework/command-parser'],
   'csv-parse': ['cli/backup/formats/csv'],
   dotenv: ['cli/backup/formats/env'],
+  'properties-file': ['cli/backup/formats/properties'],
   'cli-table3': ['cli/framework/table'],
 };
 

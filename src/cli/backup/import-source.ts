@@ -5,7 +5,7 @@ import type { Chunked } from './formats/chunked.ts';
 import { readCsv } from './formats/csv.ts';
 import { type CsvDialect, detectDialect } from './formats/csv-dialect.ts';
 import { type ColumnOptions, chooseLayout } from './formats/csv-layout.ts';
-import { detectFormat } from './formats/detect-format.ts';
+import { detectFormat, isDelimitedName } from './formats/detect-format.ts';
 import { readEnv } from './formats/env.ts';
 import { ExportTotals } from './formats/export-format.ts';
 import type { ImportFormat } from './formats/import-flags.ts';
@@ -20,6 +20,7 @@ import { readConsul, readEtcd, readJson } from './formats/json-document.ts';
 import { readJsonLines } from './formats/json-lines.ts';
 import type { LegacyOptions } from './formats/legacy-export.ts';
 import { readListOutput } from './formats/list-output.ts';
+import { readProperties } from './formats/properties.ts';
 import type { ImportReport } from './import-report.ts';
 
 /** How to read an input; see `import-flags.ts`. */
@@ -40,6 +41,7 @@ const wholeFormats: ReadonlySet<ImportFormat | undefined> = new Set([
   'etcd',
   'consul',
   'env',
+  'properties',
 ] as const);
 const documentMebibytesMax = 256;
 const envMebibytesMax = 4;
@@ -111,7 +113,8 @@ export class ImportSource {
 
   async #read(): Promise<Chunked<ImportItem> | [Iterable<ImportItem>]> {
     const [input, options, context] = [this.#input, this.#options, this.#context];
-    const format: ImportFormat = options.format ?? detectFormat(input.head, input.name, options);
+    const format: ImportFormat =
+      options.format ?? detectFormat(input.head, input.name, options, context.warn);
     this.format = format;
     switch (format) {
       case 'jsonl':
@@ -124,6 +127,8 @@ export class ImportSource {
         return [readConsul(await input.readAll(documentMebibytesMax), context)];
       case 'env':
         return [readEnv(await input.readAll(envMebibytesMax), !options.format, context)];
+      case 'properties':
+        return [readProperties(await input.readAll(envMebibytesMax), context)];
       case 'list':
         return readListOutput(input.chunks(), context);
       case 'csv':
@@ -137,10 +142,11 @@ export class ImportSource {
 
   /** @param dialect `undefined` to detect it. */
   async #readDelimited(dialect: CsvDialect | undefined): Promise<Chunked<ImportItem>> {
-    const input = this.#input;
-    const layout = chooseLayout(input.head, this.#options, this.#options.format);
-    const chosen = dialect ?? (await detectDialect(input, layout));
-    return readCsv(input.chunks(), layout, chosen, this.#context);
+    const [input, options, context] = [this.#input, this.#options, this.#context];
+    const isNamed = isDelimitedName(input.name);
+    const layout = chooseLayout(input.head, options, options.format, context);
+    const chosen = dialect ?? (await detectDialect(input, layout, isNamed, context));
+    return readCsv(input.chunks(), layout, chosen, context);
   }
 
   #isSelected(item: ImportItem): boolean {

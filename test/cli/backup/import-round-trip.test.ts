@@ -1,4 +1,5 @@
-/** Whatever Quorate or a common tool prints is imported unchanged, or refused. */
+/** Whatever Quorate or a common tool prints is imported unchanged, or refused, or draws a warning
+ * that names the flag for the other reading. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -130,7 +131,7 @@ const runs = 40;
 const folder = temporaryFolder();
 after(() => folder.remove());
 
-describe('an import either round-trips or rejects its input', () => {
+describe('an import round-trips, rejects its input or warns', () => {
   for (const [name, { print, options, unwritable }] of Object.entries(writers)) {
     it(name, async () => {
       const pair = fc.tuple(keys, values).filter((each) => !unwritable?.test(each.join('\0')));
@@ -141,11 +142,13 @@ describe('an import either round-trips or rejects its input', () => {
         const expected = Object.fromEntries(pairs);
         const path = join(folder.path, 'input');
         const detected = await readImport(path, text);
-        if (detected.code === 0) accepted++;
+        const isDoubtful = /warning: .*--(format|delimiter)/.test(detected.messages);
+        const isAccepted = detected.code === 0 && !isDoubtful;
+        if (isAccepted) accepted++;
         // A refusal may keep other rows, but none of them may be altered.
-        const stored = detected.code === 0 ? detected.values : { ...expected, ...detected.values };
-        assert.deepEqual(stored, expected, text);
-        if (detected.code === 0 || options === undefined) return;
+        const stored = isAccepted ? detected.values : { ...expected, ...detected.values };
+        if (!isDoubtful) assert.deepEqual(stored, expected, text);
+        if (isAccepted || options === undefined) return;
         const named = await readImport(path, text, options);
         assert.deepEqual([named.values, named.code], [expected, 0], text + named.messages);
       });

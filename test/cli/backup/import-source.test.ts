@@ -123,15 +123,11 @@ describe('import formats', () => {
   const ambiguous: readonly (readonly [string, Partial<SourceOptions>, object])[] = [
     [strayQuotes, { format: 'unquoted' }, { a: '"open', b: 'plain', c: '24"' }],
     ['a|"open\nb|24"\n', { format: 'unquoted' }, { a: '"open', b: '24"' }],
-    ['key\tvalue\na\t"x, ""y"""\n', { format: 'tsv' }, { a: 'x, "y"' }],
-    ['key\tvalue\na\tx\\ny\\\\\n', { format: 'escaped' }, { a: 'x\ny\\' }],
-    ['a,b;c\n', { delimiter: ',' }, { a: 'b;c' }],
+    ['db,Host=a;Port=1\n', { delimiter: ',' }, { db: 'Host=a;Port=1' }],
+    ['a|Hi, you\n', { delimiter: '|' }, { a: 'Hi, you' }],
+    ['A=1\t# note\n', { format: 'env' }, { A: '1' }],
     ['YQ==,1\n', { format: 'csv' }, { 'YQ==': '1' }],
     [`${'a=b'.padEnd(24)}  c\n`, { format: 'list' }, { 'a=b': 'c' }],
-    ['key,abc\n', { format: 'csv' }, { key: 'abc' }],
-    ['A="x\\"y"\n', { format: 'env' }, { A: 'x\\"y' }],
-    ['{"key":"a","value":"1","id":"2"}', { format: 'json' }, { key: 'a', value: '1', id: '2' }],
-    ['{\n "key":"a",\n "value":"1",\n "id":"2"\n}', { format: 'jsonl' }, { a: '1' }],
     [encoded.repeat(2), { format: 'etcd' }, { a: '1' }],
     [encoded.replace('create_revision', 'index').repeat(2), { format: 'consul' }, { 'YQ==': '1' }],
   ];
@@ -139,7 +135,7 @@ describe('import formats', () => {
     it(`reads ${JSON.stringify(text).slice(0, 50)} only with ${Object.values(options)}`, async () => {
       const refused = await read(text);
       assert.deepEqual([refused.entries, refused.code], [[], 4]);
-      assert.match(refused.messages, /--format/);
+      assert.match(refused.messages, /--format|--delimiter/);
       const chosen = await read(text, options);
       assert.deepEqual([chosen.values, chosen.code], [values, 0], chosen.messages);
     });
@@ -159,8 +155,10 @@ describe('import formats', () => {
     }
   });
 
-  it('stores nothing from a TSV file whose first ambiguous row is beyond the sample', async () => {
-    const { entries, messages } = await read(`${`k\t${'v'.repeat(99)}\n`.repeat(700)}a\t"x"\n`);
+  it('stores nothing from a TSV file whose stray quotes are beyond the sample', async () => {
+    const { entries, messages } = await read(
+      `${`k\t${'v'.repeat(99)}\n`.repeat(700)}a\t"x\nb\ty"\n`,
+    );
     assert.deepEqual(entries, []);
     assert.match(messages, /line 701: a quote may enclose a cell/);
   });
@@ -191,10 +189,11 @@ describe('import formats', () => {
     ['key,value,ttl\na,1,soon\n', /line 2 .* TTL is invalid/],
     [`${'a'.padEnd(24)}  1\r`.repeat(2), /line 1 .* several rows/],
     [`${'key'.padEnd(20)}  token  version  expires  value\n`, /use entries -o json/],
+    ['Option,Value\na,1\n', /"Option,Value" looks like a header/],
+    ['config_key,value\na,1\n', /looks like a header/],
     ['key,ttl\na,1h\n', /"key,ttl" looks like a header/],
     ['Name;Expires at\na;2030-01-31T12:00:00Z\n', /"Name;Expires at" looks like a header/],
     [' key | value\n-----+------\n a   | 1\n', /table with padded cells/],
-    ['{"key":"a","ttl":"1h"}', /one record without a value/],
     ['{"key":"a","version":"01a2831266d10000-replica0"}', /line 1 .* has no value/],
     ['{"key":"a","value":"1","ttl":{"hours":1}}', /"ttl" is neither text nor a number/],
     ['{"key":"a","tombstone":false,"kind":"text","value":"1","ttl":"1h"}', /cannot have "ttl"/],

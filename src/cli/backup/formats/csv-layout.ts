@@ -3,7 +3,7 @@ import { type Options, parse } from 'csv-parse/sync';
 import { quote } from '../../../base/quote.ts';
 import { expiryFields, normalizeName } from './expiry.ts';
 import type { ImportFormat } from './import-flags.ts';
-import { UnreadableInput } from './import-item.ts';
+import { type ReadContext, UnreadableInput } from './import-item.ts';
 
 export interface ColumnOptions {
   readonly delimiter?: string | undefined;
@@ -39,10 +39,13 @@ export const csvOptions = {
   relaxQuotes: true,
 } satisfies Options;
 
+/** In order of preference. Changing the order changes how existing files are read. */
 const delimiters = ['\t', ';', ',', '|'];
 const sampledRows = 30;
 const keyNames = ['key', 'keys', 'name', 'id', 'setting', 'property', 'variable', 'parameter'];
 const valueNames = ['value', 'values', 'val'];
+/** Endings of normalized names that may head a key column. */
+const keyHeading = new RegExp(`(${keyNames.join('|')}|option|config|field|item|attribute|param)$`);
 const columnAdvice = 'name their headers with --key-column and --value-column';
 
 /** Whether common tools also write this delimiter without the quoting of RFC 4180. */
@@ -54,12 +57,13 @@ export function isQuotingOptional(delimiter: string): boolean {
  * The layout of an input that is known to be delimited text.
  *
  * @param format the format that the user named, if any.
- * @throws UnreadableInput unless exactly one layout fits.
+ * @throws UnreadableInput if no layout fits, or the preferred one is probably wrong.
  */
 export function chooseLayout(
   head: string,
   options: ColumnOptions,
   format: ImportFormat | undefined,
+  { warn }: ReadContext,
 ): CsvLayout {
   const { delimiter = format === 'tsv' || format === 'escaped' ? '\t' : undefined } = options;
   const [layout, rival] = findLayouts(head, { ...options, delimiter }, format === 'unquoted');
@@ -68,19 +72,11 @@ export function chooseLayout(
   }
   if (rival !== undefined) {
     const [first, second] = [layout, rival].map((each) => JSON.stringify(each.delimiter));
-    throw new UnreadableInput(
-      `its delimiter may be ${first} or ${second}; name it with --delimiter, or use --format tsv for tabs`,
-    );
+    const doubt = `its delimiter may be ${first} or ${second}`;
+    if (splitsValue(layout, rival)) throw new UnreadableInput(`${doubt}; name it with --delimiter`);
+    warn(`${doubt}; using ${first} (--delimiter names another)`);
   }
-  const [left = '', right = ''] = layout.firstPair?.map(normalizeName) ?? [];
-  const isColumnName = ['key', ...valueNames, ...expiryFields].includes(right);
-  if (isColumnName || (left === 'key' && format === undefined)) {
-    const row = quote(layout.firstPair?.slice(0, 2).join(layout.delimiter) ?? '');
-    const remedy = isColumnName ? 'add a header with key and value' : 'name the --format';
-    throw new UnreadableInput(
-      `${row} looks like a header, but lacks the key or the value column; ${columnAdvice}, or ${remedy} if this row is data`,
-    );
-  }
+  checkFirstRow(layout, warn);
   if (layout.delimiter === '|' && /^[|+ :]*-{3}[-|+ :]*$/m.test(head) && format === undefined) {
     throw new UnreadableInput(
       'it looks like a table with padded cells; save it as CSV, or use --format unquoted to keep the padding',
@@ -89,7 +85,33 @@ export function chooseLayout(
   return layout;
 }
 
-/** The layouts that fit best: one with a known header, or those that give exactly two columns. */
+/** Whether a layout seems to cut the rival's value in two, as in `db,Host=a;Port=1` or `a|Hi, you`. */
+function splitsValue({ delimiter, firstPair = [] }: Candidate, rival: Candidate): boolean {
+  const [key = '', value = ''] = firstPair;
+  if (delimiter === '\t' || !key.includes(rival.delimiter)) return false;
+  // Keys may have the comma of `Doe, Jane` or `1,5`.
+  return rival.delimiter === ',' ? !/, |\d,\d/.test(key) : value.startsWith(' ');
+}
+
+/** Without a known header the first row is data, unless both of its cells read as headings. */
+function checkFirstRow({ delimiter, firstPair = [] }: Candidate, warn: ReadContext['warn']): void {
+  const [left = '', right = ''] = firstPair.map(normalizeName);
+  const isColumnName = ['key', ...valueNames, ...expiryFields].includes(right);
+  if (!isColumnName && left !== 'key') return;
+  const row = quote(firstPair.slice(0, 2).join(delimiter));
+  const isHeading = keyHeading.test(left) || /^\p{Lu}\p{Ll}/u.test(firstPair[1] ?? '');
+  if (isColumnName && isHeading && /^\p{L}+$/u.test(left)) {
+    throw new UnreadableInput(
+      `${row} looks like a header, but lacks the key or the value column; ${columnAdvice}, or add a header with key and value if this row is data`,
+    );
+  }
+  warn(`${row} may be a header, but is imported as data`);
+}
+
+/**
+ * The layouts that fit best: one with a known header, or those that give exactly two columns, the
+ * preferred delimiter first.
+ */
 export function findLayouts(
   head: string,
   options: ColumnOptions,

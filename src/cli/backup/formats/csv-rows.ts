@@ -78,8 +78,16 @@ export async function* rowsOf(
   yield* drain(await new Promise((resolve) => parser.end(resolve)));
 }
 
-/** Whether a cell spans several lines. */
-export function hasLineBreak(cell: string): boolean {
+/** Whether a cell of several lines may result from a stray quote. */
+export function mayHideRows({ cells }: Row, { delimiter, keyIndex }: CsvLayout): boolean {
+  return cells.some((cell = '') => {
+    if (!hasLineBreak(cell)) return false;
+    const [, ...later] = cell.split(/[\r\n]+/);
+    return later.every((line) => line.includes(delimiter) && line.split(delimiter)[keyIndex]);
+  });
+}
+
+function hasLineBreak(cell: string): boolean {
   return cell.includes('\n') || cell.includes('\r');
 }
 

@@ -4,7 +4,7 @@ import type { ImportedEntry } from '../../../client/transport/responses.ts';
 import { type Chunked, mapChunks } from './chunked.ts';
 import { type CsvDialect, escapedNull, unescapeCell } from './csv-dialect.ts';
 import type { CsvLayout } from './csv-layout.ts';
-import { columnProblem, hasLineBreak, type Row, rowsOf } from './csv-rows.ts';
+import { columnProblem, mayHideRows, type Row, rowsOf } from './csv-rows.ts';
 import { expiryFields, readExpiry } from './expiry.ts';
 import { type ImportItem, itemOf, newEntry, notUtf8, type ReadContext } from './import-item.ts';
 
@@ -29,7 +29,7 @@ function* readRows(
   for (const row of rows) {
     if (row.role === 'title') context.warn('the lines above the header row are ignored');
     if (row.role !== 'data') continue;
-    if (row.cells.some((cell = '') => mayHideRows(cell, layout.delimiter))) {
+    if (mayHideRows(row, layout)) {
       context.warn(
         `a quoted value spans lines that look like rows, the first on line ${row.line} (--format unquoted reads quotes as text)`,
         'spanned rows',
@@ -57,13 +57,6 @@ function warnOfColumns(
     if (index !== keyIndex && index !== valueIndex && !isExpiry && name !== '')
       warn(`the column ${quote(header?.[index] ?? name)} is ignored`);
   }
-}
-
-/** Whether a cell of several lines may result from a stray quote. */
-function mayHideRows(cell: string, delimiter: string): boolean {
-  if (!hasLineBreak(cell)) return false;
-  const [, ...later] = cell.split(/[\r\n]+/);
-  return later.every((line) => line.includes(delimiter));
 }
 
 function unescapeRow(row: Row, { valueIndex }: CsvLayout): Row | string {

@@ -1,18 +1,42 @@
-/** Detects the format of an input from its first 64 KiB; the file extension only breaks ties. */
+/**
+ * Detects the format of an input from its first 64 KiB and its file extension. If several formats
+ * fit, a fixed preference decides, with a warning. Scripts rely on that preference.
+ */
 
-import { parseBase64 } from '../../framework/entry-line.ts';
 import { type ColumnOptions, findLayouts } from './csv-layout.ts';
+import { checkEncodedValues } from './encoded-values.ts';
 import { assignment } from './env.ts';
 import type { ImportFormat } from './import-flags.ts';
-import { UnreadableInput } from './import-item.ts';
-import { firstRecordOf, isJsonArray, parseRecord } from './json-record.ts';
+import { type ReadContext, UnreadableInput } from './import-item.ts';
+import { isJsonArray, parseRecord } from './json-record.ts';
 import { isLoneRecord } from './json-shape.ts';
 import { tableRow } from './list-output.ts';
+import { propertiesFormat } from './properties.ts';
 
 const sampledLines = 20;
 
-/** @throws UnreadableInput if the input is in no known format, or may be in several. */
-export function detectFormat(head: string, name: string, columns: ColumnOptions): ImportFormat {
+/** Lines that fit a format, but more likely belong to a rival. */
+const unlikelyLines: Partial<Record<ImportFormat, RegExp>> = {
+  // A padded key of a list table, or a base64 key in CSV.
+  env: /^\S+ {3,}[^\s#=]|^\w+=+[,;|]./,
+  // An assignment that is aligned with tabs.
+  tsv: /\t[#=]/,
+};
+
+type Warn = ReadContext['warn'];
+
+/** Whether the extension of a file says that it is delimited text. */
+export function isDelimitedName(name: string): boolean {
+  return /\.[ct]sv(\.gz)?$/i.test(name);
+}
+
+/** @throws UnreadableInput if no format fits, or the preferred one is probably wrong. */
+export function detectFormat(
+  head: string,
+  name: string,
+  columns: ColumnOptions,
+  warn: Warn,
+): ImportFormat {
   if (head.startsWith('PK\u0003\u0004')) {
     throw new UnreadableInput('it is a ZIP archive or a workbook; extract it, or save it as CSV');
   }
@@ -23,7 +47,9 @@ export function detectFormat(head: string, name: string, columns: ColumnOptions)
     .split(/[\r\n]+/)
     .filter((line) => !/^\s*(#|$)/.test(line))
     .slice(0, sampledLines);
-  const format = detectJson(head.trimStart(), lines) ?? detectText(head, lines, name, columns);
+  const json = detectJson(head.trimStart(), lines, warn);
+  if (json === 'json' || json === 'jsonl') checkEncodedValues(head, name, warn);
+  const format = json ?? detectText(head, lines, name, columns, warn);
   if (format !== undefined) return format;
   // JSON below a comment or a title: its reader names the line.
   if (/^[[{]\s*$/m.test(head)) return 'json';
@@ -32,9 +58,9 @@ export function detectFormat(head: string, name: string, columns: ColumnOptions)
   );
 }
 
-function detectJson(text: string, lines: readonly string[]): ImportFormat | undefined {
+function detectJson(text: string, lines: readonly string[], warn: Warn): ImportFormat | undefined {
   if (/^\[\s*([[\]{"\d-]|$)/.test(text)) return detectArrays(text, lines);
-  if (/^\{\s*(["'}/]|\w+\s*:|$)/.test(text)) return detectObjects(text, lines);
+  if (/^\{\s*(["'}/]|\w+\s*:|$)/.test(text)) return detectObjects(text, lines, warn);
   return lines.some(isRecord) ? 'jsonl' : undefined;
 }
 
@@ -49,37 +75,25 @@ function detectArrays(text: string, [first = '', second]: readonly string[]): Im
   return /^\[\s*\{([^{}"]|"([^"\\]|\\.)*")*?"[Ff]lags"\s*:\s*"?\d/.test(text) ? 'consul' : 'json';
 }
 
-function detectObjects(text: string, [first = '', second]: readonly string[]): ImportFormat {
+function detectObjects(
+  text: string,
+  [first = '', second]: readonly string[],
+  warn: Warn,
+): ImportFormat {
   if (
     /"header"\s*:\s*\{[^{}]*"raft_term"/.test(text) ||
     /"kvs"\s*:\s*\[\s*\{[^{}]*"create_revision"/.test(text)
   )
     return 'etcd';
-  rejectEncodedRecord(text);
   if (isIndentedSequence(text)) return 'jsonl';
   const bytes = Buffer.from(first);
   if (typeof parseRecord(bytes) !== 'string') {
-    return second !== undefined || isLoneRecord({ bytes, line: 1 }) ? 'jsonl' : 'json';
+    return second !== undefined || isLoneRecord({ bytes, line: 1 }, warn) ? 'jsonl' : 'json';
   }
   // The first record is corrupt, or longer than the sample.
   return /^\{ ?"(key|value)"/.test(first) || (second?.startsWith('{') && isRecord(second))
     ? 'jsonl'
     : 'json';
-}
-
-/** Taken out of its dump, a record of etcd or Consul looks like one with a literal value. */
-function rejectEncodedRecord(text: string): void {
-  const fields = firstRecordOf(text);
-  if (typeof fields === 'string') return;
-  const { key = fields['Key'], value = fields['Value'], flags = fields['Flags'] } = fields;
-  const source =
-    'create_revision' in fields
-      ? 'etcd'
-      : typeof flags === 'number' && value !== undefined && 'consul';
-  if (!source || key === undefined || parseBase64(value ?? '') === undefined) return;
-  throw new UnreadableInput(
-    `its records may be encoded in base64 (--format ${source}) or literal (--format jsonl)`,
-  );
 }
 
 function isRecord(line: string): boolean {
@@ -96,20 +110,44 @@ function detectText(
   lines: readonly string[],
   name: string,
   columns: ColumnOptions,
+  warn: Warn,
 ): ImportFormat | undefined {
   if (head.includes('\0')) return undefined;
   if (/\.env(\.gz)?$|(^|[\\/])\.env\.[\w.]+$/i.test(name)) return 'env';
+  if (/\.properties(\.gz)?$/i.test(name) && !columns.delimiter)
+    return propertiesFormat(lines, warn);
   const [layout] = findLayouts(head, columns);
   const csv = layout?.delimiter === '\t' ? 'tsv' : 'csv';
-  if (columns.delimiter || /\.[ct]sv(\.gz)?$/i.test(name) || /^"?sep=/i.test(head)) return csv;
+  if (columns.delimiter || isDelimitedName(name) || /^"?sep=/i.test(head)) return csv;
+  const [format, rival] = textFormats(
+    head,
+    lines,
+    layout?.isExact ? csv : undefined,
+    !!layout?.header,
+  );
+  if (format === undefined || rival === undefined) return format ?? (layout && csv);
+  const advice = `choose --format ${format} or --format ${rival}`;
+  if (lines.every((line) => unlikelyLines[format]?.test(line))) {
+    throw new UnreadableInput(`its format is ambiguous; ${advice}`);
+  }
+  warn(`its format is ambiguous, and is read as ${format} (${advice})`);
+  return format;
+}
+
+/** The text formats that fit, the preferred one first. */
+function textFormats(
+  head: string,
+  lines: readonly string[],
+  delimited: 'csv' | 'tsv' | undefined,
+  hasHeader: boolean,
+): readonly ImportFormat[] {
   // Below a header, one assignment proves nothing: it may be a title.
-  const isEnv = (layout?.header ? lines : lines.slice(0, 1)).every((line) => assignment.test(line));
+  const isEnv = (hasHeader ? lines : lines.slice(0, 1)).every((line) => assignment.test(line));
   const rows = head.split(/[\r\n]+/, sampledLines).filter((line) => line.trim() !== '');
   const isList = rows.every((line) => tableRow.test(line) && !line.includes('\t'));
-  const readings = [layout?.isExact && csv, isEnv && 'env', isList && 'list'] as const;
-  const [format, rival] = readings.filter((reading) => typeof reading === 'string');
-  if (rival === undefined) return format ?? (layout && csv);
-  throw new UnreadableInput(
-    `its format is ambiguous; choose --format ${format} or --format ${rival}`,
-  );
+  const prefersDelimited =
+    hasHeader || delimited === 'tsv' || (!isEnv && lines.some((line) => /^\S*[,;]/.test(line)));
+  const others = [isEnv && 'env', isList && 'list'] as const;
+  const formats = prefersDelimited ? [delimited, ...others] : [...others, delimited];
+  return formats.filter((format) => typeof format === 'string');
 }

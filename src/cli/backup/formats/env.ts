@@ -16,8 +16,11 @@ const lineTail = /[ \t]*(?:#.*)?$/.source;
 const quotedValue = new RegExp(`^(?:${quoted})${lineTail}`);
 /** An assignment with a quoted value, which may span lines, or else any single line. */
 const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`, 'gm');
+/** A value with an escape of shells and Compose in double quotes, or of Java without quotes. */
+const keptEscape =
+  /^".*\\(["\\$`t]|u[\da-fA-F]{4})|^(?!["'`]).*\\([\\:=#! tnrf]|u[\da-fA-F]{4}|$)/s;
 
-/** @param isDetected whether to reject escapes that dotenv keeps, but shells and Compose decode. */
+/** @param isDetected whether to warn of escapes that dotenv keeps, but other programs decode. */
 export function* readEnv(
   bytes: Buffer,
   isDetected: boolean,
@@ -30,10 +33,16 @@ export function* readEnv(
     const line = nextLine;
     nextLine += raw.split('\n').length;
     if (/^[ \t]*(#|$)/.test(raw)) continue;
-    const entry = readAssignment(decodeText(Buffer.from(raw, 'latin1')), isDetected);
+    const entry = readAssignment(decodeText(Buffer.from(raw, 'latin1')));
     if (typeof entry === 'string') {
       yield { line, problem: entry };
       continue;
+    }
+    if (isDetected && keptEscape.test(raw.replace(assignment, ''))) {
+      warn(
+        `line ${line} may have escapes, which are not decoded (use --format properties for a Java file, or --format env to keep backslashes)`,
+        'escapes',
+      );
     }
     if (raw.includes('${'))
       warn(`variables are not expanded, the first on line ${line}`, 'variables');
@@ -44,17 +53,13 @@ export function* readEnv(
   yield* records.values();
 }
 
-function readAssignment(text: string | undefined, isDetected: boolean): ImportedEntry | string {
+function readAssignment(text: string | undefined): ImportedEntry | string {
   if (text === undefined) return notUtf8;
   const [start = '', name] = assignment.exec(text) ?? [];
   if (name === undefined) return 'it is not NAME=value';
   const value = text.slice(start.length);
   if (/^["'`]/.test(value)) {
     if (!quotedValue.test(value)) return 'its quote is not closed, or is followed by more text';
-    const [inQuotes = ''] = new RegExp(quoted).exec(value) ?? [];
-    if (isDetected && /^".*\\(["\\$`t]|u[\da-f]{4})/s.test(inQuotes)) {
-      return 'its backslash may be an escape or part of the value (use single quotes, or --format env to keep it)';
-    }
   } else if (/^[^#]*[^#\s]#/.test(text) || /^#\S/.test(value)) {
     return 'its # may be a comment or part of the value (quote the value)';
   }

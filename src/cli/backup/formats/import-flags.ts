@@ -15,6 +15,7 @@ const formats = [
   'unquoted',
   'escaped',
   'env',
+  'properties',
   'etcd',
   'consul',
   'list',

@@ -24,7 +24,8 @@ export function* readJson(
   const read: RecordReader = (fields, source) => readRecord(fields, source, context);
   findMembers(document, []);
   const isObject = firstCharacter(document) === '{';
-  if (isObject && isDetected && isLoneRecord(document)) return yield* readRecords([document], read);
+  if (isObject && isDetected && isLoneRecord(document, context.warn))
+    return yield* readRecords([document], read);
   for (const member of membersOf(document)) {
     if (isObject) yield itemOf(member.line, pairEntry(member.name, member.bytes));
     else if (firstCharacter(member) === '[') yield itemOf(member.line, readTuple(member));

@@ -186,7 +186,8 @@ function readMembers(
     if (pairFields.includes(normalized)) members.set(normalized, bytes);
     else if (!isNull && !expected.includes(name))
       context.warn(`the field ${quote(name)} is ignored`);
-    if (expiryFields.includes(normalized) && !isNull && scalarText(bytes) === undefined) {
+    const isUnset = isNull || fields[name] === false;
+    if (expiryFields.includes(normalized) && !isUnset && scalarText(bytes) === undefined) {
       return `its ${quote(name)} is neither text nor a number`;
     }
   }

@@ -2,14 +2,14 @@
 import { quote } from '../../../base/quote.ts';
 import { parseVersion } from '../../../model/version.ts';
 import { expiryFields, normalizeName } from './expiry.ts';
-import { UnreadableInput } from './import-item.ts';
+import type { ReadContext } from './import-item.ts';
 import { type JsonText, membersOf } from './json-members.ts';
 import { isValueKind, pairFields, quorateFields, scalarText } from './json-record.ts';
 
 const recordFields = new Set([...quorateFields.map(normalizeName), ...pairFields]);
 
-/** @throws UnreadableInput if the object may be either, or is not valid JSON. */
-export function isLoneRecord(object: JsonText): boolean {
+/** Warns if the object may be either. @throws UnreadableInput if it is not valid JSON. */
+export function isLoneRecord(object: JsonText, warn: ReadContext['warn']): boolean {
   const { fields, otherName } = splitMembers(object);
   const has = (name: string): boolean => fields.has(name);
   const isFlag = (name: string): boolean => /^(true|false)$/.test(String(fields.get(name)));
@@ -18,13 +18,19 @@ export function isLoneRecord(object: JsonText): boolean {
   const hasVersion = parseVersion(scalarText(fields.get('version')) ?? '') !== undefined;
   if (hasVersion || isFlag('found') || isFlag('tombstone')) return true;
   if (!has('value')) {
-    if (otherName === undefined && expiryFields.some(has)) throw ambiguous('without a value');
+    if (otherName === undefined && expiryFields.some(has)) {
+      warn('the object may be one record without a value, but each member is imported as a key');
+    }
     return false;
   }
   const isTyped = isValueKind(scalarText(fields.get('kind')));
   const unused =
     otherName ?? [...fields.keys()].find((name) => !isTyped && !pairFields.includes(name));
-  if (unused !== undefined) throw ambiguous(`with the extra field ${quote(unused)}`);
+  if (unused !== undefined) {
+    warn(
+      `the object is imported as one record, without ${quote(unused)} (--format json imports each member as a key)`,
+    );
+  }
   return true;
 }
 
@@ -40,10 +46,4 @@ function splitMembers(object: JsonText): {
     else if (bytes.toString('latin1', 0, 4) !== 'null') otherName ??= name;
   }
   return { fields, otherName };
-}
-
-function ambiguous(detail: string): UnreadableInput {
-  return new UnreadableInput(
-    `it may be one record ${detail} (--format jsonl), or settings with a key for each member (--format json)`,
-  );
 }

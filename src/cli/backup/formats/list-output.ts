@@ -29,12 +29,13 @@ export function readListOutput(
   warn('every value is imported as text without expiry; list -o json preserves both');
   return mapChunks(linesOf(chunks), function* (lines) {
     for (const { bytes, number } of lines) {
-      if (!isBlank(bytes)) yield itemOf(number, bytes === undefined ? tooLong : readRow(bytes));
+      if (isBlank(bytes)) continue;
+      yield itemOf(number, bytes === undefined ? tooLong : readRow(bytes, number, warn));
     }
   });
 }
 
-function readRow(bytes: Buffer): ImportedEntry | string {
+function readRow(bytes: Buffer, line: number, warn: ReadContext['warn']): ImportedEntry | string {
   const row = decodeText(bytes)?.replace(/\r$/, '');
   if (row === undefined) return notUtf8;
   const raw = /^([^\t]+)\t([^\t]*)$/.exec(row);
@@ -45,7 +46,7 @@ function readRow(bytes: Buffer): ImportedEntry | string {
   const key = raw === null ? padded.trimEnd() : padded;
   // Only padding tells the separator from spaces in a long key or its value.
   if (raw === null && key === padded && /^ | {2}/.test(text)) {
-    return 'the boundary between its key and value is ambiguous (use list -o json)';
+    warn(`line ${line}: the key may extend past the first two spaces (use list -o json)`, 'gap');
   }
   if (raw === null && text === '(absent)') return 'it may be an absent key (use -o json)';
   if (!alteredValue.test(`${key}\t${text}`)) return newEntry(key, { kind: 'text', text });

@@ -1,0 +1,71 @@
+/** Reads a Java .properties file. The last assignment of a name wins, so the file is not streamed. */
+import { Properties } from 'properties-file/parser';
+import { decodeText } from '../../../base/bytes.ts';
+import { assignment } from './env.ts';
+import {
+  type ImportItem,
+  itemOf,
+  newEntry,
+  notUtf8,
+  type ReadContext,
+  UnreadableInput,
+} from './import-item.ts';
+
+/** `export`, a quoted value, a comment after a value, or a Windows path with single backslashes. */
+const shellSyntax = /^\s*export\s+\w+=|^[^=]*=\s*(["']).*\1\s*$|\s#\s|\b[A-Za-z]:\\\w/;
+/** An escape that only Java decodes, or a continued line. */
+const javaSyntax = /\\([:=#! ]|u[\da-fA-F]{4}|$)/;
+
+/** The format of a file named `.properties`, which may be written for a shell instead of Java. */
+export function propertiesFormat(
+  lines: readonly string[],
+  warn: ReadContext['warn'],
+): 'properties' | 'env' {
+  const fitsEnv = lines.every((line) => assignment.test(line) && !javaSyntax.test(line));
+  if (!fitsEnv || !lines.some((line) => shellSyntax.test(line))) return 'properties';
+  warn(
+    'it is read as .env, because it has the quotes, comments or backslashes of such a file (--format properties reads it as Java does)',
+  );
+  return 'env';
+}
+
+/** @throws UnreadableInput naming the line, if the file is not UTF-8 or has a malformed `\u`. */
+export function readProperties(bytes: Buffer, { warn }: ReadContext): Iterable<ImportItem> {
+  const lines = bytes
+    .toString('latin1')
+    .split(/\r\n|\r|\n/)
+    .map((raw, index, all) => (isComment(raw, all[index - 1]) ? '' : readLine(raw, index + 1)));
+  const records = new Map<string, ImportItem>();
+  for (const property of new Properties(lines.join('\n')).getProperties()) {
+    const { key, value, separatorChar, rawLines, startingLineNumber: line } = property;
+    if (separatorChar === undefined) {
+      warn(`line ${line} has no = or :, so its first word is the key`, 'separators');
+    }
+    if (rawLines.some((raw) => shellSyntax.test(raw))) {
+      warn(`line ${line}: as in Java, quotes and # are text, and \\ starts an escape`, 'syntax');
+    }
+    if (value.includes('${')) {
+      warn(`variables are not expanded, the first on line ${line}`, 'variables');
+    }
+    if (records.delete(key)) warn(`line ${line} repeats a name; the last value wins`, 'names');
+    const entry = key === '' ? 'it has no key' : newEntry(key, { kind: 'text', text: value });
+    records.set(key, itemOf(line, entry));
+  }
+  return records.values();
+}
+
+/** Comments need no decoding. A line that follows a backslash may continue a value instead. */
+function isComment(line: string, previous = ''): boolean {
+  return /^[ \t\f]*[#!]/.test(line) && !previous.endsWith('\\');
+}
+
+function readLine(latin1: string, line: number): string {
+  const text = decodeText(Buffer.from(latin1, 'latin1'));
+  if (text === undefined) throw new UnreadableInput(`line ${line}: ${notUtf8}`);
+  if (/\\u(?![\da-fA-F]{4})/.test(text.replaceAll('\\\\', ''))) {
+    throw new UnreadableInput(
+      `line ${line}: \\u needs four hex digits (write a backslash as \\\\)`,
+    );
+  }
+  return text;
+}
