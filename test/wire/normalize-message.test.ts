@@ -56,7 +56,10 @@ describe('a JSON value with no kind', () => {
         (item: Buffer) => withJson(struct(list(list(item)))),
         (item: Buffer) => withJson(list(item), list(nullValue)),
       ]) {
-        assert.deepEqual(decode(place(noKind)), decode(place(nullValue)));
+        assert.equal(
+          JSON.stringify(decode(place(noKind))),
+          JSON.stringify(decode(place(nullValue))),
+        );
       }
     });
   }
