@@ -62,6 +62,11 @@ const samples: readonly Sample[] = [
     { 'a b': '1,2', c: 'x#y' },
     silent,
   ],
+  ['in.properties', 'a=\\\\host\\share\n', { a: '\\\\host\\share' }, /read as .env/],
+  ['in.properties', 'a=\\\\host\\\\share\n', { a: '\\host\\share' }, silent],
+  ['in.properties', 'user:1=Ada\n', { 'user:1': 'Ada' }, /read as .env/],
+  ['in.properties', 'a=1 \n', { a: '1' }, /read as .env/],
+  ['in', '{"a":{"flags":1,"value":"aGk="}}', { a: '{"flags":1,"value":"aGk="}' }, /base64/],
   ['in.properties', 'a=1\na=2\n', { a: '2' }, /line 2 repeats a name/],
   ['in.properties', 'a=1\nMy settings\n', { a: '1', My: 'settings' }, /line 2 has no = or :/],
   ['in.properties', 'a="x"\nb=C:\\temp\n', { a: 'x', b: 'C:\\temp' }, /read as .env/],
@@ -80,7 +85,7 @@ describe('an import with two readings', () => {
   it('names the line of a properties file that it cannot read', async () => {
     for (const [text, message] of [
       ['# \xfc\na=\xfc\n', /line 2: it is not UTF-8/],
-      ['a=\\\\user\nb=\\user\n', /line 2: \\u needs four hex digits/],
+      ['a: \\\\user\nb=\\user\n', /line 2: \\u needs four hex digits/],
       ['a=1\\\n  #\xfc\n', /line 2: it is not UTF-8/],
       ['a=1\\\n  #\\u12\n', /line 2: \\u needs four hex digits/],
       ['a=1\n=2\n', /line 2 .* no key/],

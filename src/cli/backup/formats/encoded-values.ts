@@ -5,6 +5,7 @@
 import { decodeText } from '../../../base/bytes.ts';
 import { parseBase64 } from '../../framework/entry-line.ts';
 import { type ReadContext, UnreadableInput } from './import-item.ts';
+import { firstRecordOf } from './json-record.ts';
 
 /**
  * Warns if all values at the start of a JSON input seem to be base64.
@@ -21,13 +22,20 @@ export function checkEncodedValues(head: string, name: string, warn: ReadContext
   const decoded = values.flatMap((value) => parseBase64(value) ?? []);
   if (values.length === 0 || decoded.length < values.length) return;
   const hasText = decoded.some((bytes) => /^[\P{C}\s]+$/u.test(decodeText(bytes) ?? ''));
-  const field = /"(create_revision|[Ff]lags)"\s*:\s*"?\d/.exec(head)?.[1];
-  if (!hasText && !field && !values.some((value) => value.endsWith('='))) return;
+  const source = sourceOf(head);
+  if (!hasText && !source && !values.some((value) => value.endsWith('='))) return;
   const isArray = head.trimStart().startsWith('[');
-  const source = field === 'create_revision' ? 'etcd' : 'consul';
-  const doubt = `its values may be encoded in base64 (--format ${source}) or literal (--format ${isArray ? 'json' : 'jsonl'})`;
-  if (hasText && field && !isArray && !/\.(jsonl|ndjson)(\.gz)?$/i.test(name)) {
+  const doubt = `its values may be encoded in base64 (--format ${source ?? 'consul'}) or literal (--format ${isArray ? 'json' : 'jsonl'})`;
+  if (hasText && source && !/\.(jsonl|ndjson)(\.gz)?$/i.test(name)) {
     throw new UnreadableInput(doubt);
   }
   warn(`${doubt}; they are not decoded`);
+}
+
+/** The system whose fields the first record of a sequence has, if any. */
+function sourceOf(head: string): 'etcd' | 'consul' | undefined {
+  const fields = firstRecordOf(head);
+  if (typeof fields === 'string' || !('key' in fields || 'Key' in fields)) return undefined;
+  if ('create_revision' in fields) return 'etcd';
+  return typeof (fields['flags'] ?? fields['Flags']) === 'number' ? 'consul' : undefined;
 }

@@ -11,20 +11,31 @@ import {
   UnreadableInput,
 } from './import-item.ts';
 
-/** `export`, a quoted value, a comment after a value, or a Windows path with single backslashes. */
-const shellSyntax = /^\s*export\s+\w+=|^[^=]*=\s*(["']).*\1\s*$|\s#\s|\b[A-Za-z]:\\\w/;
+/** Syntax that Java reads differently from dotenv, and probably not as the author meant. */
+const shellSyntax = new RegExp(
+  [
+    /^\s*export\s+\w+=/,
+    // A name with a colon, a quoted value, and a comment or spaces after a value.
+    /^\s*[\w./-]+:[\w.:/-]+\s*=/,
+    /^[^=]*=\s*(["'`]).*\1\s*$/,
+    /\s#\s|[^\s=:][ \t]+$/,
+    // A Windows path, or a backslash that Java would drop.
+    /\b[A-Za-z]:\\\w/,
+    /(?<!\\)(?:\\\\)*\\(?:[^\\tnrfu:=#! ]|u(?![\da-fA-F]{4}))/,
+  ]
+    .map(({ source }) => source)
+    .join('|'),
+);
 /** An escape that only Java decodes, or a continued line. */
 const javaSyntax = /\\([:=#! ]|u[\da-fA-F]{4}|$)/;
 
 /** The format of a file named `.properties`, which may be written for a shell instead of Java. */
-export function propertiesFormat(
-  lines: readonly string[],
-  warn: ReadContext['warn'],
-): 'properties' | 'env' {
+export function propertiesFormat(head: string, warn: ReadContext['warn']): 'properties' | 'env' {
+  const lines = head.split(/[\r\n]+/).filter((line) => !/^\s*(#|$)/.test(line));
   const fitsEnv = lines.every((line) => assignment.test(line) && !javaSyntax.test(line));
   if (!fitsEnv || !lines.some((line) => shellSyntax.test(line))) return 'properties';
   warn(
-    'it is read as .env, because it has the quotes, comments or backslashes of such a file (--format properties reads it as Java does)',
+    'it is read as .env, because Java would treat its quotes, comments, spaces, colons or backslashes differently (--format properties reads it as Java does)',
   );
   return 'env';
 }
@@ -42,7 +53,10 @@ export function readProperties(bytes: Buffer, { warn }: ReadContext): Iterable<I
       warn(`line ${line} has no = or :, so its first word is the key`, 'separators');
     }
     if (rawLines.some((raw) => shellSyntax.test(raw))) {
-      warn(`line ${line}: as in Java, quotes and # are text, and \\ starts an escape`, 'syntax');
+      warn(
+        `line ${line}: as in Java, quotes, # and trailing spaces are text, a colon ends a name, and \\ starts an escape`,
+        'syntax',
+      );
     }
     if (value.includes('${')) {
       warn(`variables are not expanded, the first on line ${line}`, 'variables');
