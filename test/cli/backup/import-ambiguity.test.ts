@@ -65,6 +65,10 @@ const samples: readonly Sample[] = [
   ['in.properties', 'a=\\\\host\\share\n', { a: '\\\\host\\share' }, /read as .env/],
   ['in.properties', 'a=\\\\host\\\\share\n', { a: '\\host\\share' }, silent],
   ['in.properties', 'user:1=Ada\n', { 'user:1': 'Ada' }, /read as .env/],
+  ['in.properties', 'a="x\ny"\nb=1\n', { a: 'x\ny', b: '1' }, /read as .env/],
+  ['in.properties', 'a=.\\temp\\new\n', { a: '.\\temp\\new' }, /read as .env/],
+  ['in.properties', 'key,value\na,1\n', { a: '1' }, silent],
+  ['in.properties', 'a: 1,2\n', { a: '1,2' }, silent],
   ['in.properties', 'a=1 \n', { a: '1' }, /read as .env/],
   ['in', '{"a":{"flags":1,"value":"aGk="}}', { a: '{"flags":1,"value":"aGk="}' }, /base64/],
   ['in.properties', 'a=1\na=2\n', { a: '2' }, /line 2 repeats a name/],
@@ -81,6 +85,12 @@ describe('an import with two readings', () => {
       assert.match(result.messages, messages);
     });
   }
+
+  it('keeps the shell syntax of a properties file that is longer than the sample', async () => {
+    const lines = Array.from({ length: 3_000 }, (_, index) => `${'name'.repeat(9)}${index}="v"\n`);
+    const { values } = await readImport(join(folder.path, 'in.properties'), lines.join(''));
+    assert.deepEqual(Object.values(values), Array(3_000).fill('v'));
+  });
 
   it('names the line of a properties file that it cannot read', async () => {
     for (const [text, message] of [

@@ -114,7 +114,9 @@ function detectText(
 ): ImportFormat | undefined {
   if (head.includes('\0')) return undefined;
   if (/\.env(\.gz)?$|(^|[\\/])\.env\.[\w.]+$/i.test(name)) return 'env';
-  if (/\.properties(\.gz)?$/i.test(name) && !columns.delimiter) return propertiesFormat(head, warn);
+  const isProperties = /\.properties(\.gz)?$/i.test(name) && !columns.delimiter;
+  const named = isProperties ? propertiesFormat(head, warn) : undefined;
+  if (named !== undefined) return named;
   const [layout] = findLayouts(head, columns);
   const csv = layout?.delimiter === '\t' ? 'tsv' : 'csv';
   if (columns.delimiter || isDelimitedName(name) || /^"?sep=/i.test(head)) return csv;

@@ -15,7 +15,7 @@ const quoted = /"[^"\\]*(?:\\[\s\S][^"\\]*)*"|'[^']*'|`[^`]*`/.source;
 const lineTail = /[ \t]*(?:#.*)?$/.source;
 const quotedValue = new RegExp(`^(?:${quoted})${lineTail}`);
 /** An assignment with a quoted value, which may span lines, or else any single line. */
-const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`, 'gm');
+export const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`, 'gm');
 /** A value with an escape of shells and Compose in double quotes, or of Java without quotes. */
 const keptEscape =
   /^".*\\(["\\$`t]|u[\da-fA-F]{4})|^(?!["'`]).*\\([\\:=#! tnrf]|u[\da-fA-F]{4}|$)/s;

@@ -1,7 +1,7 @@
 /** Reads a Java .properties file. The last assignment of a name wins, so the file is not streamed. */
 import { Properties } from 'properties-file/parser';
 import { decodeText } from '../../../base/bytes.ts';
-import { assignment } from './env.ts';
+import { assignment, statement } from './env.ts';
 import {
   type ImportItem,
   itemOf,
@@ -17,21 +17,33 @@ const shellSyntax = new RegExp(
     /^\s*export\s+\w+=/,
     // A name with a colon, a quoted value, and a comment or spaces after a value.
     /^\s*[\w./-]+:[\w.:/-]+\s*=/,
-    /^[^=]*=\s*(["'`]).*\1\s*$/,
+    /^[^=]*=\s*(["'`])[\s\S]*\1\s*$/,
     /\s#\s|[^\s=:][ \t]+$/,
     // A Windows path, or a backslash that Java would drop.
-    /\b[A-Za-z]:\\\w/,
+    /(\b[A-Za-z]:|=\s*\.\.?)\\\w/,
     /(?<!\\)(?:\\\\)*\\(?:[^\\tnrfu:=#! ]|u(?![\da-fA-F]{4}))/,
   ]
     .map(({ source }) => source)
     .join('|'),
 );
+/** Well below the length of the head, which may end inside a statement. */
+const sampledCharacters = 16_384;
 /** An escape that only Java decodes, or a continued line. */
 const javaSyntax = /\\([:=#! ]|u[\da-fA-F]{4}|$)/;
 
-/** The format of a file named `.properties`, which may be written for a shell instead of Java. */
-export function propertiesFormat(head: string, warn: ReadContext['warn']): 'properties' | 'env' {
-  const lines = head.split(/[\r\n]+/).filter((line) => !/^\s*(#|$)/.test(line));
+/**
+ * The format of a file named `.properties`, which may be written for a shell instead of Java.
+ *
+ * @returns `undefined` if the file starts with a delimited row.
+ */
+export function propertiesFormat(
+  head: string,
+  warn: ReadContext['warn'],
+): 'properties' | 'env' | undefined {
+  const lines = [...head.replace(/\r\n?/g, '\n').matchAll(statement)]
+    .filter(({ 0: line, index }) => index < sampledCharacters && !/^\s*(#|$)/.test(line))
+    .map(([line]) => line);
+  if (/^[^!=]*[,;|]/.test(lines[0] ?? '') && !/^[^,;|]*:\s/.test(lines[0] ?? '')) return undefined;
   const fitsEnv = lines.every((line) => assignment.test(line) && !javaSyntax.test(line));
   if (!fitsEnv || !lines.some((line) => shellSyntax.test(line))) return 'properties';
   warn(
