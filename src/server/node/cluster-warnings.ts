@@ -34,7 +34,7 @@ export class ClusterWarnings {
   /** This node's report for its peers. */
   report(): OperatorReport {
     const { users } = this.#components;
-    const own = this.#own().slice(0, warningsPerNodeMax);
+    const own = this.#own(this.#peers()).slice(0, warningsPerNodeMax);
     return {
       warnings: own.map(({ message }) => printable(message)),
       warningKinds: own.map(({ kind }) => kind),
@@ -45,16 +45,16 @@ export class ClusterWarnings {
 
   /** The warnings of this node and its live peers, with duplicates. */
   all(): readonly Warning[] {
-    const reported = this.#peers().flatMap(({ report }) =>
+    const peers = this.#peers();
+    const reported = peers.flatMap(({ report }) =>
       (report?.warnings ?? [])
         .slice(0, warningsPerNodeMax)
         .map((message, index) => ({ kind: report?.warningKinds[index] ?? 'access', message })),
     );
-    return [...this.#own(), ...reported];
+    return [...this.#own(peers), ...reported];
   }
 
-  #own(): readonly Warning[] {
-    const peers = this.#peers();
+  #own(peers: readonly Peer[]): readonly Warning[] {
     const access = [
       ...this.#missingUsers(peers),
       ...this.#ignoredRevocations(peers),

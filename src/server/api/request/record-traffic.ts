@@ -1,4 +1,5 @@
 import { keyBytesMax } from '../../../base/limits.ts';
+import { keyBytes } from '../../../model/key-bytes.ts';
 import { coveringPrefix, isOneKey, type KeyRange } from '../../../model/key-range.ts';
 import type { CallContext } from '../../../model/request.ts';
 import type { Access } from '../../../model/traffic.ts';
@@ -60,7 +61,7 @@ export function recordTraffic(
     importEntries: counted(handlers.importEntries, ({ entries, dryRun }, caller) => {
       for (const { keyForm } of entries) {
         // The handler has not validated the length yet.
-        const key = Buffer.from(plainKeyFromWire(keyForm)).subarray(0, keyBytesMax);
+        const key = keyBytes(plainKeyFromWire(keyForm)).subarray(0, keyBytesMax);
         (dryRun ? read : write)({ key }, caller);
       }
     }),
