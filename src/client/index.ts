@@ -5,6 +5,7 @@ export {
   type QuorateErrorDetails,
 } from '../base/quorate-error.ts';
 export type { ConsistencyLevel } from '../model/consistency-level.ts';
+export { BulkWriteError, type KeyFailure } from './keys/bulk-write-error.ts';
 export { type AnyValue, bytes, type Codec, json, type StoredValue, text } from './keys/codec.ts';
 export type {
   BasicKeyView,
@@ -31,6 +32,7 @@ export type {
   WatchOptions,
   WatchRange,
 } from './keys/range-options.ts';
+export type { PutManyOptions } from './keys/write-many.ts';
 export { QuorateClient } from './quorate-client.ts';
 export type { Claimed, ClaimOptions } from './recipes/claim.ts';
 export type { LeadOptions } from './recipes/lead.ts';

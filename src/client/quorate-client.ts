@@ -2,13 +2,10 @@ import { hostname } from 'node:os';
 import { timeoutMsDefault } from '../base/limits.ts';
 import { defaultConsistencyLevel } from '../model/consistency-level.ts';
 import { OpenWork } from '../runtime/open-work.ts';
-import { SystemClock } from '../runtime/system-clock.ts';
-import { SystemRandom } from '../runtime/system-random.ts';
-import { parseConnectionString } from './connection-string.ts';
+import { connectCalls } from './connect-calls.ts';
 import {
   checkCodec,
   checkOptions,
-  connectOptions,
   viewOptions,
   type WorkArguments,
 } from './keys/checked-arguments.ts';
@@ -43,6 +40,7 @@ import type {
   WatchOptions,
   WatchRange,
 } from './keys/range-options.ts';
+import { deleteMany, type Items, type PutManyOptions, putMany } from './keys/write-many.ts';
 import { type Claimed, type ClaimOptions, claim } from './recipes/claim.ts';
 import { type LeaderWork, type LeadOptions, lead } from './recipes/lead.ts';
 import type { HeldLock } from './recipes/lease.ts';
@@ -52,16 +50,9 @@ import { type LimitedContext, withLimiter } from './recipes/recipe-limiter.ts';
 import { type RegisterOptions, type Registration, register } from './recipes/registration.ts';
 import { type Run, type RunOnceOptions, runOnce } from './recipes/run-once.ts';
 import { runRecipe } from './recipes/run-recipe.ts';
-import { Calls } from './routing/calls.ts';
-import { openSeeds } from './routing/seeds.ts';
-import { credentialsOf } from './transport/credentials.ts';
-import { NodeClient } from './transport/node-client.ts';
-import { resolveAddress } from './transport/resolve-address.ts';
+import type { Calls } from './routing/calls.ts';
+import { withCreateFailover } from './routing/create-failover.ts';
 import type { KeyEntry, Sum, WriteOutcome, Written } from './transport/responses.ts';
-
-const connectTimeoutMsDefault = 5_000;
-/** Timeout of the DescribeCluster calls that verify a connection and refresh the topology. */
-const describeMsMax = 2_000;
 
 /**
  * A client for a Quorate cluster. It routes each call to a replica of the key, batches concurrent
@@ -75,6 +66,8 @@ export class QuorateClient implements AsyncDisposable {
   readonly #options: Omit<ClientKeyViewInit<unknown>, 'codec' | 'prefix'>;
   readonly #values: ClientKeyView<unknown>;
   readonly #recipes: LimitedContext;
+  /** Puts of recipes that may outlive them, and then need a cleanup. */
+  readonly #creates = new OpenWork();
   /** Set by the first call to `close`. */
   #closed: Promise<void> | undefined;
 
@@ -86,11 +79,13 @@ export class QuorateClient implements AsyncDisposable {
       numberKeys: options.numberKeys,
     };
     this.#values = this.#view(anyKind, {});
+    const openWork = new OpenWork();
+    const quorum = { ...this.#options, codec: anyKind, prefix: '', consistency: 'QUORUM' } as const;
     this.#recipes = withLimiter({
       clock: calls.clock,
       random: calls.random,
-      keys: this.view(anyKind, { consistency: 'QUORUM' }),
-      openWork: new OpenWork(),
+      keys: new ClientKeyView(withCreateFailover(calls, this.#creates), quorum),
+      openWork,
       process: `${hostname()}:${process.pid}`,
     });
   }
@@ -106,37 +101,7 @@ export class QuorateClient implements AsyncDisposable {
    * `connectTimeoutMs`: UNAUTHENTICATED if one rejected its credentials, otherwise NO_COORDINATOR.
    */
   static async connect(target: string, options: ConnectOptions = {}): Promise<QuorateClient> {
-    const parsed = parseConnectionString(target);
-    const all = {
-      ...checkOptions(parsed.options, connectOptions),
-      ...omitUndefined(checkOptions(options, connectOptions)),
-    };
-    warnOfIgnoredTtl('connect', options);
-    const machine = { clock: new SystemClock(), random: new SystemRandom() };
-    const seeds = await openSeeds(machine, parsed.seeds);
-    const nodeOptions = { timeoutMs: describeMsMax, isSingleUse: true, ...credentialsOf(all) };
-    const open = (address: string) => new NodeClient(address, nodeOptions);
-    const calls = new Calls(
-      { ...machine, seeds, open },
-      {
-        coordinator: all.coordinator,
-        clusterId: all.clusterId,
-        isPipelining: all.pipelining ?? true,
-        isHedging: all.hedging ?? true,
-      },
-    );
-    if (all.connectTimeoutMs === undefined && parsed.seeds.kind === 'nodes') {
-      const lookups = parsed.seeds.addresses.map((address) => resolveAddress(address));
-      // The links retry failed lookups and report their cause.
-      await Promise.any(lookups).catch(() => undefined);
-    }
-    try {
-      await calls.connect(all.connectTimeoutMs ?? connectTimeoutMsDefault);
-    } catch (error: unknown) {
-      await calls.close();
-      throw error;
-    }
-    return new QuorateClient(calls, all);
+    return new QuorateClient(...(await connectCalls(target, options)));
   }
 
   /**
@@ -322,6 +287,30 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
+   * Stores any number of `[key, value]` entries, reading them only as fast as the cluster writes.
+   * It is not atomic. Entries with the same key are written in order.
+   *
+   *     await client.putMany(Object.entries(prices), { ttlMs: 60_000 });
+   *
+   * @param options `timeoutMs` applies to each entry, and defaults to at least 10,000.
+   * @returns the number of entries.
+   * @throws BulkWriteError with each key that failed. The call stops after about 1,000 failures.
+   */
+  putMany(entries: Items<readonly [Key, AnyValue]>, options: PutManyOptions = {}): Promise<number> {
+    return putMany(this.#calls, this.#options, entries, options);
+  }
+
+  /**
+   * Deletes any number of keys, in the same way as {@link putMany}.
+   *
+   * @returns the number of keys, including those that were absent.
+   * @throws BulkWriteError with each key that failed.
+   */
+  deleteMany(keys: Items<Key>, options: CallOptions = {}): Promise<number> {
+    return deleteMany(this.#calls, this.#options, keys, options);
+  }
+
+  /**
    * Always rejects with INVALID_ARGUMENT. It exists so that the client is a `KeyView<string>`.
    *
    * @deprecated Clear a view with a prefix.
@@ -475,15 +464,12 @@ export class QuorateClient implements AsyncDisposable {
     const stopped = openWork.end(clock);
     // With no recipe running, skip the await so that new calls are rejected immediately.
     if (stopped !== undefined) await stopped;
+    const created = this.#creates.end(clock, this.#options.timeoutMs);
+    if (created !== undefined) await created;
     await this.#calls.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
-}
-
-/** Drops `undefined` options so that they do not override the connection string. */
-function omitUndefined(options: ConnectOptions): ConnectOptions {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }

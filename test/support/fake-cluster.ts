@@ -121,12 +121,14 @@ export class FakeNode {
   /** When false, the node's streams signal backpressure. */
   takesMore = true;
   connections = 0;
+  unaryCalls = 0;
   /** What each connection to the node reports as received. */
   receivedBytes = 0;
   /** Delays the node's cluster description until this promise settles. */
   describing: Promise<void> | undefined;
   #isDead = false;
-  #isFrozen = false;
+  /** Set while the node is frozen. */
+  #frozen: { readonly until: Promise<void>; readonly end: () => void } | undefined;
 
   constructor(name: string, cluster: FakeCluster) {
     this.name = name;
@@ -148,7 +150,23 @@ export class FakeNode {
   /** Simulates SIGSTOP: the node neither reads nor responds. */
   freeze(): void {
     this.habit = 'silence';
-    this.#isFrozen = true;
+    let end = (): void => undefined;
+    const until = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    this.#frozen = { until, end };
+  }
+
+  /** Ends a freeze. The calls that arrived during it stay unanswered. */
+  thaw(): void {
+    this.habit = 'answer';
+    this.#frozen?.end();
+    this.#frozen = undefined;
+  }
+
+  /** Delays the calls that arrive within this time until its end. */
+  stall(ms: number): void {
+    this.#busyUntilMs = this.#cluster.time.nowMs + ms;
   }
 
   restart(): void {
@@ -180,7 +198,7 @@ export class FakeNode {
         if (this.#isDead) throw new QuorateError('CONNECTION_FAILED', { reason: 'refused' });
       },
       describeCluster: async () => {
-        if (this.#isFrozen) await new Promise(() => undefined);
+        if (this.#frozen !== undefined) await this.#frozen.until;
         await this.describing;
         return this.#cluster.describe(this);
       },
@@ -190,7 +208,7 @@ export class FakeNode {
         streams.push(stream);
         return stream;
       },
-      call: () => this.#unary(),
+      call: (_, timeoutMs) => this.#unary(timeoutMs),
       list: (request, signal) => kept(this.lists, new FakeResponses(request, signal)),
       watch: (request, signal) => kept(this.watches, new FakeResponses(request, signal)),
       close: () => {
@@ -199,10 +217,21 @@ export class FakeNode {
     };
   }
 
-  async #unary(): Promise<GetResult> {
+  async #unary(timeoutMs: number): Promise<GetResult & { applied: true }> {
     const plan = this.plans.shift() ?? this.habit;
+    const { time } = this.#cluster;
+    this.unaryCalls++;
+    if (plan === 'silence') {
+      await time.sleep(timeoutMs);
+      throw new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true });
+    }
+    if (this.workMs > 0) {
+      this.#busyUntilMs = Math.max(this.#busyUntilMs, time.nowMs) + this.workMs;
+      await time.sleep(this.#busyUntilMs - time.nowMs);
+    }
     if (plan instanceof QuorateError) throw plan;
     return {
+      applied: true,
       value: undefined,
       version: 'v',
       writeTimeMs: 0,

@@ -101,6 +101,8 @@ const writeOptions: Rules<WriteOptions> = {
     code: 'INVALID_TTL',
   },
 };
+const { explain: _, ...unexplainedWriteOptions } = writeOptions;
+export const putManyOptions: OptionRules = unexplainedWriteOptions;
 export const updateOptions: OptionRules = withSharedOptions<UpdateOptions>({
   ...writeOptions,
   keepTtl: flag,

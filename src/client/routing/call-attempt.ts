@@ -28,10 +28,14 @@ export interface CallAttempt {
   /** When the link queued the attempt, by the monotonic clock. */
   queuedAtMs: number;
   sentAtMs: number;
+  /** The pacer that holds this write back or counts it as in flight. */
+  pacer?: { release(attempt: CallAttempt, respondedAtMs?: number): void } | undefined;
+  /** The pacer's response count when it let the write go; `undefined` until then. */
+  responsesBefore?: number | undefined;
   /** The response is valid only during this callback. */
   onResponse(response: CallResponse): void;
   onFailure(failure: Failure): void;
-  /** The failure detector considers the attempt's node unresponsive. */
+  /** The attempt was sent to a node that is now frozen, and another node is responsive. */
   onFrozen(): void;
 }
 
@@ -71,6 +75,8 @@ export interface Sender {
   flush(): void;
   /** Attempts that were sent and await a response. */
   readonly pendingAttempts: Iterable<CallAttempt>;
+  /** Removes and returns the attempts that have not been sent. */
+  takeQueued(): readonly CallAttempt[];
   /** Abandons an attempt. Its response will be ignored. */
   forget(attempt: CallAttempt): void;
   /** Fails all attempts that are left. */

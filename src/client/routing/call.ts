@@ -4,6 +4,7 @@ import type { Deadline, Deadlines } from '../../runtime/deadlines.ts';
 import { onAbort } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
+import { stoppedResponding } from './attempt-failures.ts';
 import type { CallAttempt, CallResponse, Failure, OpenCall } from './call-attempt.ts';
 import type { CallTrace } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
@@ -31,12 +32,21 @@ export interface SharedCallState {
   readonly onOver: () => void;
 }
 
+/** Callbacks for a caller that can itself recover a write that the client cannot resend. */
+export interface WriteRecovery {
+  /** Called repeatedly while the write waits for a frozen node and another node is responsive. */
+  onStuck(): void;
+  /** The node has responded after the call failed. */
+  onLateResponse(response: CallResponse): void;
+}
+
 /** A request with its deadline and completion callbacks. */
 export interface CallInit<Result> {
   readonly outgoing: OutgoingRequest;
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
   readonly trace?: CallTrace | undefined;
+  readonly recovery?: WriteRecovery | undefined;
   /** Extracts the result from the response. */
   readonly take: (response: CallResponse) => Result;
   readonly resolve: (result: Result) => void;
@@ -58,6 +68,8 @@ export class Call<Result> implements CallAttempt, OpenCall {
   id = 0;
   queuedAtMs = 0;
   sentAtMs = 0;
+  pacer: CallAttempt['pacer'];
+  responsesBefore: number | undefined;
   readonly #init: CallInit<Result>;
   readonly #context: SharedCallState;
   #isOver = false;
@@ -123,7 +135,10 @@ export class Call<Result> implements CallAttempt, OpenCall {
         this.#hedge = undefined;
         this.#onFailure(link, failure);
       },
-      onFrozen: () => undefined,
+      onFrozen: () => {
+        if (!this.#abandon(link, hedge)) return;
+        hedge.onFailure({ fate: 'lost', error: stoppedResponding(false) });
+      },
     };
     this.#hedge = hedge;
     link.send(hedge, nowMs);
@@ -136,30 +151,37 @@ export class Call<Result> implements CallAttempt, OpenCall {
   }
 
   onResponse(response: CallResponse): void {
-    this.#succeed(response, this.sentAtMs);
+    this.pacer?.release(this, response.atMs);
+    if (this.#isOver) this.#init.recovery?.onLateResponse(response);
+    else this.#succeed(response, this.sentAtMs);
   }
 
   onFailure(failure: Failure): void {
     const link = this.#link;
     this.#link = undefined;
+    this.pacer?.release(this);
     if (link !== undefined) this.#onFailure(link, failure);
   }
 
-  /** Fails over a write that is safe to resend. Hedging already covers reads. */
+  /** Fails over a read, or a write that is safe to resend. */
   onFrozen(): void {
-    const { budget, clock, links } = this.#context;
     const link = this.#link;
-    const details = { mayHaveApplied: true, reason: 'the node stopped responding' };
-    const failure = {
-      fate: 'lost',
-      error: new QuorateError('CONNECTION_FAILED', details),
-    } as const;
-    if (link === undefined || idempotentRetry(this.outgoing, failure) === undefined) return;
+    if (link === undefined || this.#isOver) return;
+    const failure = { fate: 'lost', error: stoppedResponding(this.#isWrite) } as const;
+    if (this.#isWrite && idempotentRetry(this.outgoing, failure) === undefined) {
+      return this.#init.recovery?.onStuck();
+    }
+    if (this.#abandon(link, this)) this.onFailure(failure);
+  }
+
+  /** Abandons an attempt on a frozen node, unless no other node could take the call now. */
+  #abandon(link: NodeLink, attempt: CallAttempt): boolean {
+    const { clock, links } = this.#context;
     const nowMs = clock.monotonicMs();
-    if (links.choose(this, [...this.#failed, link], nowMs) === undefined) return;
-    if (!budget.withdraw(nowMs)) return;
-    link.forget(this);
-    this.onFailure(failure);
+    const other = links.choose(this, [link], nowMs);
+    if (other === undefined || other.isTooBusyFor(this.deadlineMs - nowMs)) return false;
+    link.forget(attempt);
+    return true;
   }
 
   get #isWrite(): boolean {
@@ -213,15 +235,9 @@ export class Call<Result> implements CallAttempt, OpenCall {
     if (this.#isOver) return;
     const { clock, links } = this.#context;
     const nowMs = clock.monotonicMs();
-    if (shouldPenalizeNode(failure, this.outgoing.level)) {
-      link.score.failed(nowMs);
-      if (failure.error.code !== 'OVERLOADED') {
-        link.suspect();
-        links.stalled.noteFailure(link.name, this.sentAtMs, nowMs);
-      }
-    }
-    this.#failed = [...this.#failed, link];
-    this.#lastError = failure.error;
+    // A frozen node is avoided anyway, and may only have stalled, as may those that the call left earlier.
+    if (link.isFrozen) this.#failed = [link];
+    else this.#noteFailure(link, failure, nowMs);
     // The other attempt may still succeed.
     if (this.#isInFlight) return;
     if (failure.error.mayHaveApplied) this.#uncertainError = failure.error;
@@ -234,6 +250,16 @@ export class Call<Result> implements CallAttempt, OpenCall {
     if (other !== undefined) this.#send(other, nowMs);
     else if (links.isAnyUp) this.#retryAfterBackoff(failure, nowMs);
     else this.#dispatch(nowMs);
+  }
+
+  #noteFailure(link: NodeLink, failure: Failure, nowMs: number): void {
+    this.#failed = [...this.#failed, link];
+    this.#lastError = failure.error;
+    if (!shouldPenalizeNode(failure, this.outgoing.level)) return;
+    link.score.failed(nowMs);
+    if (failure.error.code === 'OVERLOADED') return;
+    link.suspect();
+    this.#context.links.stalled.noteFailure(link.name, this.sentAtMs, nowMs);
   }
 
   #retryAfterBackoff(failure: Failure, nowMs: number): void {
@@ -275,11 +301,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
     if (!this.#isInFlight) {
       return new QuorateError('NO_COORDINATOR', { mayHaveApplied: false, reason: links.problem });
     }
-    const reason = isSent
-      ? 'timed out waiting for a response'
-      : 'timed out while queued behind other calls';
-    if (!this.#isWrite) return new QuorateError('READ_TIMEOUT', { reason });
-    return new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: isSent, reason });
+    return timedOut(this.#isWrite, isSent);
   }
 
   /** An earlier uncertain outcome takes precedence over an error that reports "not applied". */
@@ -303,10 +325,23 @@ export class Call<Result> implements CallAttempt, OpenCall {
     this.#stopListening?.();
     this.#timer?.cancel();
     if (waiting.size > 0) waiting.delete(this);
-    if (this.state !== 'over') this.#link?.forget(this);
+    const awaitsLateResponse = this.state === 'sent' && this.#init.recovery !== undefined;
+    if (this.state !== 'over' && !awaitsLateResponse) this.#link?.forget(this);
     if (this.#hedge?.state !== 'over') this.#hedge?.link.forget(this.#hedge);
     onOver();
   }
+}
+
+/** The default messages of these codes blame the replicas, of which the client knows nothing. */
+function timedOut(isWrite: boolean, isSent: boolean): QuorateError {
+  const reason = isSent
+    ? 'timed out waiting for a response'
+    : 'timed out while queued behind other calls';
+  const message = isSent
+    ? `the ${isWrite ? 'write' : 'read'} ${reason} from its coordinator`
+    : `the call was not sent: it ${reason} of this client. Make fewer calls at once, as putMany and getMany do, or raise timeoutMs`;
+  if (!isWrite) return new QuorateError('READ_TIMEOUT', { reason }, message);
+  return new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: isSent, reason }, message);
 }
 
 const noLinks: readonly NodeLink[] = [];

@@ -4,7 +4,7 @@ import { Deadlines } from '../../runtime/deadlines.ts';
 import { clientClosed } from '../../runtime/open-work.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
-import { Call, type SharedCallState } from './call.ts';
+import { Call, type SharedCallState, type WriteRecovery } from './call.ts';
 import type { CallResponse } from './call-attempt.ts';
 import { CallTrace } from './call-trace.ts';
 import { ClusterLinks, type ClusterLinksComponents } from './cluster-links.ts';
@@ -91,6 +91,7 @@ export class Calls {
     timeoutMs: number,
     signal: AbortSignal | undefined,
     take: (response: CallResponse) => Result,
+    recovery?: WriteRecovery,
   ): Promise<Result> {
     // Subscribers may handle the released operations exhaustively, so that set cannot grow.
     const operation = outgoing.kind === 'expire' ? 'put' : outgoing.kind;
@@ -100,7 +101,7 @@ export class Calls {
       if (this.#open >= openMax) return this.#refuse(reject, overloaded());
       const nowMs = this.clock.monotonicMs();
       const deadlineMs = nowMs + timeoutMs;
-      const init = { outgoing, deadlineMs, signal, trace, take, resolve, reject };
+      const init = { outgoing, deadlineMs, signal, trace, take, recovery, resolve, reject };
       const call = new Call(this.#context, init);
       this.#open++;
       call.start(nowMs);

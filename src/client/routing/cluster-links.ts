@@ -88,7 +88,8 @@ export class ClusterLinks {
   }
 
   /**
-   * Selects the lowest-cost replica of the key, or else the lowest-cost node.
+   * Selects the lowest-cost replica of the key, or else the lowest-cost node. A frozen node is
+   * selected only if all nodes are frozen.
    *
    * Conditional writes go to the key's first replica, which serializes them; on different
    * coordinators their Paxos rounds would preempt each other. They move to another replica only if
@@ -105,7 +106,10 @@ export class ClusterLinks {
   ): NodeLink | undefined {
     const withinMs = deadlineMs - nowMs;
     const replicas = this.#routes.replicasOf(outgoing.key);
-    const isEligible = (link: NodeLink) => this.#isUsable(link) && !avoided.includes(link);
+    const isEligible = (link: NodeLink) =>
+      this.#isUsable(link) &&
+      !avoided.includes(link) &&
+      !(link.isFrozen && this.#hasAlternative(link));
     const isFree = (link: NodeLink) =>
       isEligible(link) && !link.isFrozen && !link.isTooBusyFor(withinMs);
     const isHealthy = (link: NodeLink) => isFree(link) && !this.stalled.has(link.name, nowMs);
@@ -127,10 +131,11 @@ export class ClusterLinks {
    */
   any(avoided: readonly NodeLink[]): NodeLink | undefined {
     const usable = this.#links.filter((link) => this.#isUsable(link));
-    const others = usable.filter((link) => !avoided.includes(link) && !link.isFrozen);
+    const responsive = usable.filter((link) => !link.isFrozen);
+    const others = responsive.filter((link) => !avoided.includes(link));
     const nowMs = this.#components.clock.monotonicMs();
     const healthy = others.filter((link) => !this.stalled.has(link.name, nowMs));
-    return this.#pick([healthy, others].find(({ length }) => length > 0) ?? usable);
+    return this.#pick([healthy, others, responsive].find(({ length }) => length > 0) ?? usable);
   }
 
   close(): void {
@@ -148,6 +153,10 @@ export class ClusterLinks {
     const { coordinator } = this.#init;
     if (!link.isUp) return false;
     return coordinator === undefined || link.name === coordinator || link.address === coordinator;
+  }
+
+  #hasAlternative(link: NodeLink): boolean {
+    return this.#links.some((other) => other !== link && this.#isUsable(other) && !other.isFrozen);
   }
 
   async #addSeeds(timeoutMs: number): Promise<void> {
@@ -168,6 +177,7 @@ export class ClusterLinks {
       onUp: (up, cluster) => this.#onUp(up, cluster),
       onDown: (down) => this.#onDown(down),
       onStale: (stale) => this.#onStale(stale),
+      hasAlternative: (frozen) => this.#hasAlternative(frozen),
     });
     this.#links.push(link);
     link.start();

@@ -3,6 +3,7 @@ import { formatHostPort } from '../../model/node-address.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { DescribedCluster } from '../transport/responses.ts';
+import { connectionFailed, failUnsent, stoppedResponding } from './attempt-failures.ts';
 import { Backlog } from './backlog.ts';
 import type { CallAttempt, Connection, Sender } from './call-attempt.ts';
 import { FailureDetector } from './failure-detector.ts';
@@ -12,6 +13,7 @@ import { PipelineSender } from './pipeline-sender.ts';
 import { StreamPool } from './stream-pool.ts';
 import { UnarySender } from './unary-sender.ts';
 import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
+import { pacersByClass, type WritePacer, writeClassOf } from './write-pacer.ts';
 
 /** Dependencies of a `NodeLink`. */
 export interface NodeLinkComponents extends ConnectionComponents {
@@ -29,6 +31,8 @@ export interface NodeLinkInit {
   readonly onDown: (link: NodeLink) => void;
   /** A new connection to the same address may work better than the current one. */
   readonly onStale: (link: NodeLink) => void;
+  /** Whether another link can take calls and is not frozen. */
+  readonly hasAlternative: (link: NodeLink) => boolean;
 }
 
 /** How long a connection through a load balancer is kept although its node fails requests. */
@@ -51,6 +55,8 @@ export class NodeLink {
   #name: string | undefined;
   #connection: Connection | undefined;
   #sender: Sender | undefined;
+  /** By class of write. */
+  readonly #pacers: readonly WritePacer[];
   #streams: StreamPool | undefined;
   /** Infinite if the address is the node's own, so that reconnecting cannot reach another. */
   #rebalanceAtMs = Number.POSITIVE_INFINITY;
@@ -68,6 +74,11 @@ export class NodeLink {
     this.#init = init;
     this.address = init.address;
     this.#name = init.name;
+    this.#pacers = pacersByClass({
+      clock: components.clock,
+      roundTripMs: () => this.score.roundTripMs,
+      send: (attempt) => this.#sender?.send(attempt),
+    });
   }
 
   /** The name of the node, once it is known. */
@@ -127,13 +138,16 @@ export class NodeLink {
     }
     this.#failureDetector?.start();
     attempt.queuedAtMs = nowMs;
-    this.#sender?.send(attempt);
+    const writeClass = writeClassOf(attempt.outgoing);
+    if (writeClass === undefined) this.#sender?.send(attempt);
+    else this.#pacers[writeClass]?.add(attempt);
   }
 
   /** Abandons an attempt. */
   forget(attempt: CallAttempt): void {
     this.#sender?.forget(attempt);
     attempt.state = 'over';
+    attempt.pacer?.release(attempt);
     this.#backlog.givenUp(this.#components.clock.monotonicMs() - attempt.queuedAtMs);
   }
 
@@ -198,7 +212,13 @@ export class NodeLink {
 
   /** Number of calls without a response, including abandoned ones. */
   get #outstanding(): number {
-    return (this.#sender?.pending ?? 0) + (this.#sender?.givenUp ?? 0);
+    let count = (this.#sender?.pending ?? 0) + (this.#sender?.givenUp ?? 0);
+    for (const { held } of this.#pacers) count += held;
+    return count;
+  }
+
+  #takeHeld(): readonly CallAttempt[] {
+    return this.#pacers.flatMap((pacer) => pacer.takeHeld());
   }
 
   #endRevalidation(): void {
@@ -215,7 +235,13 @@ export class NodeLink {
     if (this.#isClosed) return;
     const isDirect = cluster.nodes.some((node) => formatHostPort(node) === this.address);
     this.#rebalanceAtMs = isDirect ? Number.POSITIVE_INFINITY : nowMs + rebalanceMs;
-    this.#streams = new StreamPool(this.#components, this.address);
+    this.#streams = new StreamPool(this.#components, {
+      address: this.address,
+      isDirect,
+      probeMsMax: () => this.score.probeMsMax,
+      hasAlternative: () => this.#init.hasAlternative(this),
+      onFrozen: () => this.#failureDetector?.probe(),
+    });
     this.#failures = 0;
     this.#problem = undefined;
     this.#name = cluster.node;
@@ -247,11 +273,19 @@ export class NodeLink {
       silentSinceMs: () => (this.#outstanding === 0 ? undefined : this.score.silentSinceMs),
       receivedBytes: () => connection.receivedBytes ?? 0,
       probe: () => this.describeCluster(),
-      onFrozen: () => {
-        for (const attempt of [...(this.#sender?.pendingAttempts ?? [])]) attempt.onFrozen();
-      },
+      onFrozen: () => this.#onFrozen(),
     });
     this.#init.onUp(this, cluster);
+  }
+
+  /** Reroutes the queued calls, and lets each sent call decide whether it is safe to repeat. */
+  #onFrozen(): void {
+    const sender = this.#sender;
+    this.suspect();
+    if (sender === undefined || !this.#init.hasAlternative(this)) return;
+    const unsent = [...sender.takeQueued(), ...this.#takeHeld()];
+    for (const attempt of [...sender.pendingAttempts]) attempt.onFrozen();
+    failUnsent(unsent, stoppedResponding(false));
   }
 
   #onFailed(error: QuorateError): void {
@@ -279,7 +313,9 @@ export class NodeLink {
     this.#connection = undefined;
     this.#streams?.close();
     this.#streams = undefined;
+    const held = this.#takeHeld();
     sender?.close(error);
     connection?.close();
+    failUnsent(held, connectionFailed(error, false));
   }
 }

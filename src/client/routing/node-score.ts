@@ -12,18 +12,22 @@
 export class NodeScore {
   #averageMs = 0;
   #sampledAtMs = 0;
+  /** The lowest latency seen, which approximates the network round trip. */
+  #roundTripMs = 0;
   /** When the node last responded, or received a call while idle. */
   #silentSinceMs = 0;
 
   /** Resets the average to the latency of a new connection's first call. */
   connected(latencyMs: number, nowMs: number): void {
     this.#averageMs = latencyMs;
+    this.#roundTripMs = latencyMs;
     this.#sampledAtMs = nowMs;
   }
 
   /** Records a latency sample. */
   noteResponse(latencyMs: number, nowMs: number): void {
     const averageMs = this.#decayedMs(nowMs);
+    this.#roundTripMs = Math.min(this.#roundTripMs, latencyMs);
     this.#averageMs = averageMs + weight * (latencyMs - averageMs);
     this.#sampledAtMs = nowMs;
     this.#silentSinceMs = nowMs;
@@ -41,13 +45,22 @@ export class NodeScore {
     this.#silentSinceMs = nowMs;
   }
 
+  get roundTripMs(): number {
+    return this.#roundTripMs;
+  }
+
   get silentSinceMs(): number {
     return this.#silentSinceMs;
   }
 
   /** How long a silence must last to be unusual for this node. */
   get silenceMsMax(): number {
-    return Math.max(silenceMsMin, this.#averageMs * silenceFactor);
+    return Math.min(Math.max(silenceMsMin, this.#averageMs * silenceFactor), this.probeMsMax);
+  }
+
+  /** How long a probe may take, however slow the node's calls are. */
+  get probeMsMax(): number {
+    return probeDelayMsMax + this.#roundTripMs;
   }
 
   /** @param outstanding number of calls without a response, including abandoned ones. */
@@ -71,4 +84,6 @@ const outstandingToDoubleCost = 64;
 const decayAfterMs = 500;
 const silenceMsMin = 50;
 const silenceFactor = 4;
+/** A verdict takes two such periods, which is a quarter of the default timeout. */
+const probeDelayMsMax = 250;
 const halfLifeMs = 1_000;

@@ -12,6 +12,7 @@ import {
   toWriteOutcome,
   toWritten,
 } from '../transport/responses.ts';
+import { connectionFailed, failUnsent } from './attempt-failures.ts';
 import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attempt.ts';
 import { InFlightWindow } from './in-flight-window.ts';
 import { UnarySender } from './unary-sender.ts';
@@ -70,6 +71,13 @@ export class PipelineSender implements Sender {
 
   get pendingAttempts(): Iterable<CallAttempt> {
     return this.#open.values();
+  }
+
+  takeQueued(): readonly CallAttempt[] {
+    const queued = this.#queue.slice(this.#next).filter(({ state }) => state === 'queued');
+    this.#queue = [];
+    this.#next = 0;
+    return queued;
   }
 
   send(attempt: CallAttempt): void {
@@ -206,10 +214,8 @@ export class PipelineSender implements Sender {
   #end(cause: QuorateError, fateOfSent: 'unsent' | 'lost'): void {
     this.#isOver = true;
     const sent = this.#open.values();
-    const unsent = this.#queue.slice(this.#next).filter(({ state }) => state === 'queued');
+    const unsent = this.takeQueued();
     this.#open.clear();
-    this.#queue = [];
-    this.#next = 0;
     this.#init.onEnd(cause);
     this.#fallback.close();
     for (const attempt of sent) {
@@ -217,16 +223,8 @@ export class PipelineSender implements Sender {
       const mayHaveApplied = fateOfSent === 'lost' && attempt.outgoing.kind !== 'get';
       attempt.onFailure({ fate: fateOfSent, error: connectionFailed(cause, mayHaveApplied) });
     }
-    for (const attempt of unsent) {
-      attempt.state = 'over';
-      attempt.onFailure({ fate: 'unsent', error: connectionFailed(cause, false) });
-    }
+    failUnsent(unsent, connectionFailed(cause, false));
   }
-}
-
-function connectionFailed(cause: QuorateError, mayHaveApplied: boolean): QuorateError {
-  const reason = String(cause.details['reason'] ?? cause.message);
-  return new QuorateError('CONNECTION_FAILED', { mayHaveApplied, reason }, undefined, { cause });
 }
 
 /** A view of the reader's current response. */

@@ -30,13 +30,15 @@ export function verdictOf({ fate, error }: Failure, isWrite: boolean): Verdict {
   return nodeSpecificCodes.includes(error.code) ? 'elsewhere' : 'later';
 }
 
-/** These levels need every replica, so any of them can be the problem. */
-const allReplicaLevels: readonly ConsistencyLevel[] = ['THREE', 'ALL'];
+/** Whether a call at this level waits for every replica, so that any of them can be the problem. */
+export function needsAllReplicas(level: ConsistencyLevel): boolean {
+  return level === 'ALL' || level === 'THREE';
+}
 
 /** Whether the node's next calls are likely to fail too. */
 export function shouldPenalizeNode({ fate, error }: Failure, level: ConsistencyLevel): boolean {
   if (fate !== 'refused' || !error.retryable) return false;
-  return nodeSpecificCodes.includes(error.code) || !allReplicaLevels.includes(level);
+  return nodeSpecificCodes.includes(error.code) || !needsAllReplicas(level);
 }
 
 const backoffMsMin = 20;

@@ -1,7 +1,9 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { abortWith, onAbort } from '../../runtime/on-abort.ts';
+import { stoppedResponding } from './attempt-failures.ts';
 import type { Connection } from './call-attempt.ts';
 import { progressBytesMin } from './failure-detector.ts';
+import { StreamMonitor } from './stream-monitor.ts';
 import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
 
 /** Below the concurrent stream limits of nodes (256) and nginx (128). */
@@ -12,10 +14,26 @@ const lifetimeStreamsMax = 500;
 const connectionAgeMsMin = 1_000;
 /** How long streams count as receiving after they were last seen to make progress. */
 const progressMsMax = 10_000;
+/** A running watch is usually idle, so its node is probed only at this interval. */
+const watchIdleMs = 2_000;
+
+/** The link that a `StreamPool` belongs to. */
+export interface StreamPoolInit {
+  readonly address: string;
+  /** Whether the address is the node's own, so that a new connection cannot reach another node. */
+  readonly isDirect: boolean;
+  readonly probeMsMax: () => number;
+  /** Whether another link could take the streams. */
+  readonly hasAlternative: () => boolean;
+  /** A connection has stopped responding. */
+  readonly onFrozen: () => void;
+}
 
 interface PooledConnection {
   readonly connection: Connection;
   readonly verified: Promise<unknown>;
+  readonly monitor: StreamMonitor;
+  isVerified: boolean;
   readonly openedAtMs: number;
   activeStreams: number;
   lifetimeStreams: number;
@@ -33,22 +51,22 @@ interface PooledConnection {
  */
 export class StreamPool {
   readonly #components: ConnectionComponents;
-  readonly #address: string;
+  readonly #init: StreamPoolInit;
   /** Connections that are not retired. */
   readonly #available = new Set<PooledConnection>();
   readonly #closing = new AbortController();
   #progressAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(components: ConnectionComponents, address: string) {
+  constructor(components: ConnectionComponents, init: StreamPoolInit) {
     this.#components = components;
-    this.#address = address;
+    this.#init = init;
   }
 
   readonly list: Connection['list'] = (request, signal) =>
-    this.#stream((connection, ending) => connection.list(request, ending), signal);
+    this.#stream((connection, ending) => connection.list(request, ending), 0, signal);
 
   readonly watch: Connection['watch'] = (request, signal) =>
-    this.#stream((connection, ending) => connection.watch(request, ending), signal);
+    this.#stream((connection, ending) => connection.watch(request, ending), watchIdleMs, signal);
 
   /** Whether a list or watch is receiving data, even if no complete message has arrived yet. */
   isReceiving(): boolean {
@@ -65,36 +83,53 @@ export class StreamPool {
   /** Cancels all streams and closes the connections. */
   close(): void {
     this.#closing.abort();
-    for (const { connection } of this.#available) connection.close();
+    for (const pooled of this.#available) closePooled(pooled);
     this.#available.clear();
   }
 
+  /** @param idleMs how long a silence is normal after the first response. */
   async *#stream<Response>(
     start: (connection: Connection, signal: AbortSignal) => AsyncIterable<Response>,
+    idleMs: number,
     signal: AbortSignal | undefined,
   ): AsyncIterable<Response> {
     if (this.#closing.signal.aborted || signal?.aborted) throw cancelled();
     const pooled = this.#acquire();
     const ending = new AbortController();
     const stopListening = abortWith(ending, [signal, this.#closing.signal]);
+    let frozen: QuorateError | undefined;
+    const leave = (): void => {
+      frozen = stoppedResponding(false);
+      ending.abort();
+    };
     try {
+      pooled.monitor.expect(leave, 0);
       await new Promise((resolve, reject) => {
         onAbort(ending.signal, () => reject(cancelled()));
         pooled.verified.then(resolve, reject);
       });
-      yield* start(pooled.connection, ending.signal);
-    } catch (thrown: unknown) {
-      const { code, retryable } = QuorateError.from(thrown);
-      const ageMs = this.#components.clock.monotonicMs() - pooled.openedAtMs;
-      // Behind a load balancer, a new connection may reach a healthier node.
-      if (code === 'CONNECTION_FAILED' || (retryable && ageMs >= connectionAgeMsMin)) {
-        this.#available.delete(pooled);
+      for await (const response of start(pooled.connection, ending.signal)) {
+        pooled.monitor.heard(leave);
+        yield response;
+        pooled.monitor.expect(leave, idleMs);
       }
-      throw thrown;
+    } catch (thrown: unknown) {
+      // A connection that is only slow to open must be allowed to finish.
+      if (pooled.isVerified) this.#retireAfter(frozen ?? QuorateError.from(thrown), pooled);
+      throw frozen ?? thrown;
     } finally {
       stopListening();
+      pooled.monitor.forget(leave);
       pooled.activeStreams--;
-      if (pooled.activeStreams === 0 && !this.#available.has(pooled)) pooled.connection.close();
+      if (pooled.activeStreams === 0 && !this.#available.has(pooled)) closePooled(pooled);
+    }
+  }
+
+  /** Behind a load balancer, a new connection may reach a healthier node. */
+  #retireAfter({ code, retryable }: QuorateError, pooled: PooledConnection): void {
+    const ageMs = this.#components.clock.monotonicMs() - pooled.openedAtMs;
+    if (code === 'CONNECTION_FAILED' || (retryable && ageMs >= connectionAgeMsMin)) {
+      this.#available.delete(pooled);
     }
   }
 
@@ -109,11 +144,26 @@ export class StreamPool {
   }
 
   #open(): PooledConnection {
-    const connection = this.#components.open(this.#address);
+    const { address, isDirect, probeMsMax, hasAlternative, onFrozen } = this.#init;
+    const { clock, open } = this.#components;
+    const connection = open(address);
+    const verified = verifyConnection(this.#components, connection).then(() => {
+      pooled.isVerified = true;
+    });
+    const monitor = new StreamMonitor({
+      clock,
+      silenceMsMax: probeMsMax,
+      receivedBytes: () => connection.receivedBytes ?? 0,
+      probe: () => (pooled.isVerified ? connection.describeCluster() : verified),
+      onFrozen,
+      mayLeave: () => hasAlternative() || (!isDirect && pooled.isVerified),
+    });
     const pooled: PooledConnection = {
       connection,
-      verified: verifyConnection(this.#components, connection),
-      openedAtMs: this.#components.clock.monotonicMs(),
+      verified,
+      monitor,
+      isVerified: false,
+      openedAtMs: clock.monotonicMs(),
       activeStreams: 0,
       lifetimeStreams: 0,
       progressBytes: 0,
@@ -121,10 +171,15 @@ export class StreamPool {
     this.#available.add(pooled);
     pooled.verified.catch(() => {
       this.#available.delete(pooled);
-      connection.close();
+      closePooled(pooled);
     });
     return pooled;
   }
+}
+
+function closePooled({ monitor, connection }: PooledConnection): void {
+  monitor.stop();
+  connection.close();
 }
 
 function cancelled(): QuorateError {

@@ -154,6 +154,8 @@ class RetryState {
 
   /** Rethrows the error if it is not retryable or the retry period has run out. */
   throwIfFinal(link: NodeLink | undefined, error: QuorateError): void {
+    // The stream could have waited for its node, so leaving must not shorten the retry period.
+    if (error.details['isFrozen'] && link !== undefined && !this.#links.includes(link)) return;
     const nowMs = this.#context.clock.monotonicMs();
     this.#sinceMs ??= nowMs;
     const mayBeRenewed = link === undefined && nowMs - this.#sinceMs < rejectedMsMax;

@@ -6,6 +6,7 @@ import type {
   WriteOutcome,
   Written,
 } from '../transport/responses.ts';
+import { failUnsent } from './attempt-failures.ts';
 import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attempt.ts';
 
 /** A node sheds uploads once 64 MiB from all its clients are incomplete; stay well below that. */
@@ -14,7 +15,8 @@ const inFlightBytesMax = 8 * 1024 * 1024;
 /** Sends each call as a unary RPC, for proxies that cannot stream. Much slower than pipelining. */
 export class UnarySender implements Sender {
   readonly #init: SenderInit;
-  readonly #open = new Set<CallAttempt>();
+  /** The latest RPC of each attempt in flight. */
+  readonly #open = new Map<CallAttempt, Promise<unknown>>();
   /** Calls that wait for earlier uploads or for `mayTransmit`, in arrival order. */
   readonly #queued = new Set<CallAttempt>();
   #inFlightBytes = 0;
@@ -34,7 +36,13 @@ export class UnarySender implements Sender {
   }
 
   get pendingAttempts(): Iterable<CallAttempt> {
-    return this.#open;
+    return this.#open.keys();
+  }
+
+  takeQueued(): readonly CallAttempt[] {
+    const queued = [...this.#queued];
+    this.#queued.clear();
+    return queued;
   }
 
   send(attempt: CallAttempt): void {
@@ -61,51 +69,51 @@ export class UnarySender implements Sender {
     const nowMs = clock.monotonicMs();
     attempt.state = 'sent';
     attempt.sentAtMs = nowMs;
-    this.#open.add(attempt);
     const bytes = valueBytes(attempt);
     this.#inFlightBytes += bytes;
     const response = connection.call(attempt.outgoing, attempt.deadlineMs - nowMs);
+    this.#open.set(attempt, response);
     response
       .finally(() => this.#onUploadEnd(bytes))
       .then(
         (result) => {
-          if (!this.#complete(attempt)) return this.#onAbandonedResponse();
+          if (!this.#complete(attempt, response)) return onResponses(1, undefined);
           const atMs = clock.monotonicMs();
           onLatency(atMs - nowMs);
-          onResponses(1, atMs - nowMs);
+          onResponses(1, atMs - attempt.queuedAtMs);
           attempt.onResponse(toCallResponse(result, atMs));
         },
         (thrown: unknown) => {
-          if (this.#complete(attempt)) this.#onError(attempt, QuorateError.from(thrown));
-          else this.#onAbandonedResponse();
+          const error = QuorateError.from(thrown);
+          const isOpen = this.#complete(attempt, response);
+          if (isResponse(error)) onResponses(1, undefined);
+          if (isOpen) this.#onError(attempt, error);
         },
       );
   }
 
   forget(attempt: CallAttempt): void {
     this.#queued.delete(attempt);
-    if (this.#complete(attempt)) this.#abandoned++;
+    if (this.#open.delete(attempt)) this.#abandoned++;
+    attempt.state = 'over';
   }
 
   /** Fails the queued calls. Calls in flight fail when the connection closes. */
   close(): void {
     this.#isOver = true;
-    for (const attempt of this.#queued) {
-      this.forget(attempt);
-      const details = { mayHaveApplied: false, reason: 'connection closed' };
-      attempt.onFailure({ fate: 'unsent', error: new QuorateError('CONNECTION_FAILED', details) });
-    }
+    const details = { mayHaveApplied: false, reason: 'connection closed' };
+    failUnsent(this.takeQueued(), new QuorateError('CONNECTION_FAILED', details));
   }
 
-  /** Marks an attempt as finished. @returns false if it had already been abandoned. */
-  #complete(attempt: CallAttempt): boolean {
+  /** Records the end of an RPC. @returns false if it had been abandoned. */
+  #complete(attempt: CallAttempt, rpc: Promise<unknown>): boolean {
+    // The call may have moved to another node since, or back to this one.
+    if (this.#open.get(attempt) !== rpc) {
+      this.#abandoned--;
+      return false;
+    }
     attempt.state = 'over';
     return this.#open.delete(attempt);
-  }
-
-  #onAbandonedResponse(): void {
-    this.#abandoned--;
-    this.#init.onResponses(1, undefined);
   }
 
   #onError(attempt: CallAttempt, error: QuorateError): void {
@@ -115,10 +123,14 @@ export class UnarySender implements Sender {
       this.#isOver = true;
       this.#init.onEnd(error);
     }
-    if (!isLost) this.#init.onResponses(1, undefined);
     const fate = error.details['mayHaveApplied'] === false ? 'unsent' : 'lost';
     attempt.onFailure({ fate: isLost ? fate : 'refused', error });
   }
+}
+
+/** A timeout is no sign of life, because gRPC also reports one when the node is silent. */
+function isResponse({ code }: QuorateError): boolean {
+  return !['READ_TIMEOUT', 'WRITE_TIMEOUT', 'CONNECTION_FAILED', 'CANCELLED'].includes(code);
 }
 
 function valueBytes({ outgoing: { value } }: CallAttempt): number {

@@ -186,6 +186,27 @@ describe('a burst that cannot finish before the deadline', () => {
     const sent = cluster.node('a').calls.length;
     assert.ok(sent - tally.doneAtMs.length < 0.1 * 8_000, `${sent} sent`);
   });
+
+  for (const isPipelining of [true, false]) {
+    it(`leaves few outcomes unknown on a node that has become slow, pipelining ${isPipelining}`, async () => {
+      for (const workMs of [1, 2, 5]) {
+        const cluster = new FakeCluster(['a']);
+        const client = await cluster.connect({ isPipelining });
+        const burst = () => Array.from({ length: 3_000 }, (_, key) => client.put(key, 'x'));
+        await cluster.time.settle(Promise.all(burst()));
+        await cluster.time.advance(5_000);
+        cluster.node('a').workMs = workMs;
+        const outcomes = await cluster.time.settle(Promise.allSettled(burst()));
+        const errors = outcomes.flatMap((each) =>
+          'reason' in each ? [QuorateError.from(each.reason)] : [],
+        );
+        const unknown = errors.filter(({ mayHaveApplied }) => mayHaveApplied).length;
+        assert.ok(unknown < 100, `${unknown} unknown at ${workMs} ms per call`);
+        assert.ok(3_000 - errors.length > 1_500 / workMs, `${errors.length} failed`);
+        assert.match(errors.at(-1)?.message ?? '', /^the call was not sent/);
+      }
+    });
+  }
 });
 
 describe('an overload rejection', () => {

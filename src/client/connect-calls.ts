@@ -1,0 +1,58 @@
+import { SystemClock } from '../runtime/system-clock.ts';
+import { SystemRandom } from '../runtime/system-random.ts';
+import { parseConnectionString } from './connection-string.ts';
+import { checkOptions, connectOptions } from './keys/checked-arguments.ts';
+import { warnOfIgnoredTtl } from './keys/deprecated.ts';
+import type { ConnectOptions } from './keys/key-view.ts';
+import { Calls } from './routing/calls.ts';
+import { openSeeds } from './routing/seeds.ts';
+import { credentialsOf } from './transport/credentials.ts';
+import { NodeClient } from './transport/node-client.ts';
+import { resolveAddress } from './transport/resolve-address.ts';
+
+const connectTimeoutMsDefault = 5_000;
+/** Timeout of the DescribeCluster calls that verify a connection and refresh the topology. */
+const describeMsMax = 2_000;
+
+/** Implements `QuorateClient.connect`. @returns the connected calls and the merged options. */
+export async function connectCalls(
+  target: string,
+  options: ConnectOptions,
+): Promise<readonly [Calls, ConnectOptions]> {
+  const parsed = parseConnectionString(target);
+  const all = {
+    ...checkOptions(parsed.options, connectOptions),
+    ...omitUndefined(checkOptions(options, connectOptions)),
+  };
+  warnOfIgnoredTtl('connect', options);
+  const machine = { clock: new SystemClock(), random: new SystemRandom() };
+  const seeds = await openSeeds(machine, parsed.seeds);
+  const nodeOptions = { timeoutMs: describeMsMax, isSingleUse: true, ...credentialsOf(all) };
+  const open = (address: string) => new NodeClient(address, nodeOptions);
+  const calls = new Calls(
+    { ...machine, seeds, open },
+    {
+      coordinator: all.coordinator,
+      clusterId: all.clusterId,
+      isPipelining: all.pipelining ?? true,
+      isHedging: all.hedging ?? true,
+    },
+  );
+  if (all.connectTimeoutMs === undefined && parsed.seeds.kind === 'nodes') {
+    const lookups = parsed.seeds.addresses.map((address) => resolveAddress(address));
+    // The links retry failed lookups and report their cause.
+    await Promise.any(lookups).catch(() => undefined);
+  }
+  try {
+    await calls.connect(all.connectTimeoutMs ?? connectTimeoutMsDefault);
+  } catch (error: unknown) {
+    await calls.close();
+    throw error;
+  }
+  return [calls, all];
+}
+
+/** Drops `undefined` options so that they do not override the connection string. */
+function omitUndefined(options: ConnectOptions): ConnectOptions {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+}

@@ -1,0 +1,144 @@
+/**
+ * Holds back the writes of a burst that one node could not finish before their deadlines.
+ *
+ * A write that times out in the client's queue was not applied. One that times out on the node has an
+ * unknown outcome. The first writes of a burst therefore measure the node's throughput, and a further
+ * write is sent only if the writes in flight would take at most half of its remaining time. The limit
+ * shrinks as the deadline approaches, but never to zero, so a node that recovers is noticed.
+ *
+ * Reads are not paced, because their timeouts leave nothing unknown. Each class of writes has its own
+ * pacer, so that a bulk job or writes waiting for a failed replica cannot delay the renewal of a lock.
+ */
+import type { Clock } from '../../runtime/clock.ts';
+import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
+import type { CallAttempt } from './call-attempt.ts';
+import { needsAllReplicas } from './retry-policy.ts';
+
+/** Dependencies of a `WritePacer`. */
+export interface WritePacerInit {
+  readonly clock: Clock;
+  readonly roundTripMs: () => number;
+  readonly send: (attempt: CallAttempt) => void;
+}
+
+/** The writes in flight that need no evidence of throughput. */
+const inFlightInitial = 256;
+/** A sample predicts little for more writes than this multiple of those that it covers. */
+const growthMax = 8;
+/** With a timeout of fewer round trips, measuring first would cost writes that can succeed. */
+const roundTripsMin = 4;
+/** After this time the node may have become slower. */
+const sampleAgeMsMax = 1_000;
+/** The queue is compacted once it retains more than this many sent writes. */
+const trimmedAfter = 4_096;
+
+/** @returns the index of the request's pacer, or `undefined` for a read. */
+export function writeClassOf({ kind, conditional, level }: OutgoingRequest): number | undefined {
+  if (kind === 'get') return undefined;
+  const condition = conditional === undefined ? 0 : conditional.version === undefined ? 1 : 2;
+  return condition + (needsAllReplicas(level) ? 3 : 0);
+}
+
+/** Creates the pacers of one node, in the order of {@link writeClassOf}. */
+export function pacersByClass(init: WritePacerInit): readonly WritePacer[] {
+  return Array.from({ length: 6 }, () => new WritePacer(init));
+}
+
+/** Paces one class of writes to one node. */
+export class WritePacer {
+  readonly #init: WritePacerInit;
+  /** Writes in arrival order. Those before `#next` have left, and abandoned ones are skipped. */
+  #queue: CallAttempt[] = [];
+  #next = 0;
+  #held = 0;
+  #inFlight = 0;
+  #responses = 0;
+  /** The responses that arrived while the latest write was in flight, and its latency. */
+  readonly #sample = { responses: 0, latencyMs: 0, atMs: Number.NEGATIVE_INFINITY };
+
+  constructor(init: WritePacerInit) {
+    this.#init = init;
+  }
+
+  /** The number of writes that are held back. */
+  get held(): number {
+    return this.#held;
+  }
+
+  /** Sends or holds a write. The caller must {@link release} it when the attempt ends. */
+  add(attempt: CallAttempt): void {
+    const nowMs = attempt.queuedAtMs;
+    attempt.pacer = this;
+    attempt.responsesBefore = undefined;
+    if (this.#held === 0 && this.#mayStart(attempt, nowMs)) return this.#start(attempt);
+    this.#queue.push(attempt);
+    this.#held++;
+    this.#sendHeld(nowMs);
+  }
+
+  /** @param respondedAtMs when the node reported success; `undefined` if it did not. */
+  release(attempt: CallAttempt, respondedAtMs?: number): void {
+    const { responsesBefore } = attempt;
+    attempt.pacer = undefined;
+    if (responsesBefore === undefined) this.#held--;
+    else this.#inFlight--;
+    if (responsesBefore !== undefined && respondedAtMs !== undefined) {
+      this.#sample.responses = ++this.#responses - responsesBefore;
+      this.#sample.latencyMs = respondedAtMs - attempt.sentAtMs;
+      this.#sample.atMs = respondedAtMs;
+    }
+    if (this.#queue.length > 0) this.#sendHeld(respondedAtMs ?? this.#init.clock.monotonicMs());
+  }
+
+  /** Removes and returns the writes that are held back. */
+  takeHeld(): readonly CallAttempt[] {
+    const held = this.#queue.slice(this.#next).filter(({ pacer }) => pacer === this);
+    for (const attempt of held) attempt.pacer = undefined;
+    this.#queue = [];
+    this.#next = 0;
+    this.#held = 0;
+    return held;
+  }
+
+  #sendHeld(nowMs: number): void {
+    while (this.#next < this.#queue.length && this.#leaves(this.#queue[this.#next], nowMs)) {
+      this.#next++;
+    }
+    // The oldest write may have too little time left, which must not stop newer ones.
+    while (this.#next < this.#queue.length && this.#inFlight < inFlightInitial) {
+      if (!this.#leaves(this.#queue.at(-1), nowMs)) break;
+      this.#queue.pop();
+    }
+    if (this.#next < this.#queue.length && this.#next <= trimmedAfter) return;
+    this.#queue = this.#queue.slice(this.#next);
+    this.#next = 0;
+  }
+
+  /** Sends a held write if it can finish. @returns whether it is no longer held. */
+  #leaves(attempt: CallAttempt | undefined, nowMs: number): boolean {
+    if (attempt?.pacer !== this) return true;
+    if (!this.#mayStart(attempt, nowMs)) return false;
+    this.#held--;
+    this.#start(attempt);
+    return true;
+  }
+
+  #mayStart({ deadlineMs, queuedAtMs }: CallAttempt, nowMs: number): boolean {
+    const timeoutMs = deadlineMs - queuedAtMs;
+    const leftMs = deadlineMs - nowMs;
+    if (leftMs <= 0) return false;
+    if (this.#inFlight < (inFlightInitial * leftMs) / timeoutMs) return true;
+    const roundTripMs = this.#init.roundTripMs();
+    if (timeoutMs < roundTripsMin * roundTripMs && nowMs === queuedAtMs) return true;
+    const { responses, latencyMs, atMs } = this.#sample;
+    if (nowMs - atMs > sampleAgeMsMax) return false;
+    const growth = (leftMs - roundTripMs) / 2 / Math.max(latencyMs - roundTripMs, 1);
+    return this.#inFlight < responses * Math.min(growth, growthMax);
+  }
+
+  #start(attempt: CallAttempt): void {
+    this.#inFlight++;
+    attempt.responsesBefore = this.#responses;
+    this.#init.send(attempt);
+  }
+}

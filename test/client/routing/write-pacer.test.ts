@@ -1,0 +1,96 @@
+/** Bursts of writes, in virtual time. `keys/overload.test.ts` covers those that cannot finish. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { FakeCluster } from '../../support/fake-cluster.ts';
+
+const times = <T>(length: number, make: (index: number) => T) =>
+  Array.from({ length }, (_, index) => make(index));
+
+for (const isPipelining of [true, false]) {
+  const start = async () => {
+    const cluster = new FakeCluster(['a']);
+    const client = await cluster.connect({ isPipelining });
+    const node = cluster.node('a');
+    const received = () => node.calls.length + node.unaryCalls;
+    return { time: cluster.time, node, client, received };
+  };
+
+  describe(`a burst of writes, pipelining ${isPipelining}`, () => {
+    for (const stallMs of [500, 950, 1_800]) {
+      it(`succeeds after a stall of ${stallMs} ms`, async () => {
+        const { time, node, client, received } = await start();
+        node.workMs = 0.01;
+        node.stall(stallMs);
+        await time.settle(Promise.all(times(3_000, (key) => client.put(key, 'x'))));
+        assert.equal(received(), 3_000);
+      });
+    }
+
+    it('delays no call of another class while it waits for a replica', async () => {
+      const { time, node, client, received } = await start();
+      node.habit = 'silence';
+      const options = { consistency: 'ALL', timeoutMs: 10_000 } as const;
+      void Promise.allSettled(times(1_000, (key) => client.put(key, 'x', options)));
+      void Promise.allSettled(times(1_000, (key) => client.put(key, 'x', { ifAbsent: true })));
+      await time.advance(5);
+      assert.equal(received(), 512);
+      node.habit = 'answer';
+      const startMs = time.nowMs;
+      const renewal = client.put(1, 'x', { ifVersion: 'v' });
+      await time.settle(Promise.all([renewal, client.get(1), client.put(1, 'x')]));
+      assert.ok(time.nowMs - startMs < 10);
+    });
+
+    it('does not hold a new write behind those that have no time left', async () => {
+      const { time, node, client, received } = await start();
+      node.habit = 'silence';
+      void Promise.allSettled(times(100, (key) => client.put(key, 'x', { timeoutMs: 10_000 })));
+      void Promise.allSettled(times(156, (key) => client.put(key, 'x', { timeoutMs: 1_500 })));
+      void Promise.allSettled(times(100, (key) => client.put(key, 'x')));
+      await time.advance(1_600);
+      node.habit = 'answer';
+      await time.settle(client.put(1, 'x', { timeoutMs: 100 }));
+      assert.equal(received(), 257);
+    });
+  });
+}
+
+describe('a burst on a slow link', () => {
+  for (const [roundTripMs, timeoutMs, count] of [
+    [80, 250, 2_000],
+    [80, 400, 2_000],
+    [300, 1_000, 4_000],
+    [300, 2_000, 6_000],
+    [600, 2_000, 2_000],
+  ] as const) {
+    it(`of ${roundTripMs} ms finishes ${count} calls within ${timeoutMs} ms`, async () => {
+      for (const isWrite of [true, false]) {
+        const cluster = new FakeCluster(['a']);
+        const node = cluster.node('a');
+        node.latencyMs = roundTripMs;
+        node.describing = cluster.time.sleep(roundTripMs);
+        const client = await cluster.connect();
+        const call = (key: number): Promise<unknown> =>
+          isWrite ? client.put(key, 'x', { timeoutMs }) : client.get(key, { timeoutMs });
+        await cluster.time.settle(Promise.all(times(count, call)));
+        assert.equal(node.calls.length, count);
+      }
+    });
+  }
+});
+
+describe('writes that are held back', () => {
+  for (const fault of ['kill', 'freeze'] as const) {
+    it(`move to another node after a ${fault}`, async () => {
+      const cluster = new FakeCluster(['a', 'b']);
+      const client = await cluster.connect();
+      const node = cluster.node('a');
+      node.habit = 'silence';
+      const puts = Promise.allSettled(times(2_000, (key) => client.put(key, 'x')));
+      await cluster.time.advance(5);
+      node[fault]();
+      const failed = (await cluster.time.settle(puts)).filter((each) => 'reason' in each);
+      assert.deepEqual([failed.length, cluster.writes.length], [256, 2_000 - 256]);
+    });
+  }
+});
