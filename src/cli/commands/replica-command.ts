@@ -5,7 +5,7 @@ import type { Logger } from '../../runtime/logger.ts';
 import { isOutOfSpace } from '../../runtime/out-of-space.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { hasStoredAddress } from '../../server/node/nodes-on-disk.ts';
-import { limitHeapGrowth } from '../../server/process/heap-growth.ts';
+import { limitHeapGrowth, limitYoungGeneration } from '../../server/process/heap-growth.ts';
 import { openFilesMax } from '../../server/process/open-files.ts';
 import { defineCommand } from '../framework/command.ts';
 import { directoryOf } from '../framework/data-flags.ts';
@@ -39,6 +39,7 @@ async function runReplica(args: ReplicaArgs): Promise<ExitCode> {
   const { name, port = '' } = args;
   requireOpenFiles();
   limitHeapGrowth();
+  limitYoungGeneration();
   const directory = directoryOf(args, args.name, args);
   process.title = `replica ${name} ${port}`.trim();
   // Loaded here, like the node below, so that client commands start faster without them.

@@ -7,6 +7,7 @@ import { Socket } from 'node:net';
 import { type Logger, silentLogger } from '../../runtime/logger.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { decodeIdentity, type TlsIdentity } from '../../tls/tls-identity.ts';
+import { limitYoungGeneration } from '../process/heap-growth.ts';
 import { openFilesMax } from '../process/open-files.ts';
 import type { OverloadCause } from '../status/recent-refusals.ts';
 import { ClientListener } from './client-listener.ts';
@@ -28,6 +29,7 @@ import {
 /** File descriptors reserved for the worker itself. */
 const reservedFiles = 32;
 
+limitYoungGeneration();
 const clock = new SystemClock();
 const sendToEngine = (message: FromWorker) => process.send?.(message);
 const warn: Logger['warn'] = (event, data) => sendToEngine({ kind: 'warning', event, data });

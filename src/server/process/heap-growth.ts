@@ -1,10 +1,37 @@
-import { setFlagsFromString } from 'node:v8';
+/** V8 settings that bound a node's memory. A flag given to `node` takes precedence over each. */
+import { PerformanceObserver } from 'node:perf_hooks';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+
+/** Semi-spaces double in size, so this stops them at 16 MiB, the maximum up to Node.js 22. */
+const growingSemiSpaceBytesMax = 12 * 1024 * 1024;
 
 /**
  * Starts a full garbage collection once the heap is 1.4 times its live size. On a machine with ample
- * memory V8 would wait until it is four times that size. A flag given to `node` takes precedence.
+ * memory V8 would wait until it is four times that size.
  */
 export function limitHeapGrowth(): void {
-  if (process.execArgv.some((flag) => /^--heap[-_]growing[-_]percent/.test(flag))) return;
-  setFlagsFromString('--heap-growing-percent=40');
+  if (!hasFlag(/--heap[-_]growing[-_]percent/)) setFlagsFromString('--heap-growing-percent=40');
+}
+
+/**
+ * Keeps the young generation at 32 MiB, which Node.js 24 would let grow to 128 MiB under load.
+ * `--max-semi-space-size` has no effect after startup, but V8 reads the growth factor at each resize.
+ */
+export function limitYoungGeneration(): void {
+  if (hasFlag(/semi[-_]space[-_]/)) return;
+  let factor = 2;
+  new PerformanceObserver(() => {
+    const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
+    const bytes = (space?.space_used_size ?? 0) + (space?.space_available_size ?? 0);
+    const wanted = bytes > growingSemiSpaceBytesMax ? 1 : 2;
+    if (wanted === factor) return;
+    factor = wanted;
+    setFlagsFromString(`--semi-space-growth-factor=${factor}`);
+  }).observe({ type: 'gc' });
+}
+
+function hasFlag(pattern: RegExp): boolean {
+  return [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].some((text) =>
+    pattern.test(text),
+  );
 }
