@@ -13,7 +13,7 @@ import { asBuffer } from '../base/bytes.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import { contracts } from './contract-registry.ts';
 import { decodeAroundValues, encodeAroundValues } from './json-values.ts';
-import { isWritePath, type Method } from './methods.ts';
+import { type Method, methodAt } from './methods.ts';
 
 /**
  * A method with ProtoJSON requests and responses, as in grpcurl, derived from descriptors. Requests
@@ -60,7 +60,7 @@ function jsonMethod(registry: Registry, { parent, name, input, output, methodKin
   return {
     name: fullName,
     path: `/${fullName}`,
-    isWrite: isWritePath(`/${fullName}`),
+    isWrite: methodAt(`/${fullName}`)?.isWrite ?? false,
     responseStream: methodKind === 'server_streaming',
     requestSerialize: (request: unknown) => {
       try {

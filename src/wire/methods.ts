@@ -2,6 +2,7 @@ import { ClusterServiceService as cluster } from '../../generated/quorate/v1/clu
 import { KeyValueServiceService as keyValue } from '../../generated/quorate/v1/key_value.ts';
 import { LockServiceService as locks } from '../../generated/quorate/v1/lock.ts';
 import { TrafficServiceService as traffic } from '../../generated/quorate/v1/traffic.ts';
+import type { RequestKind } from '../model/node-health.ts';
 import { decodeImport } from './entry-proto.ts';
 import { encodeListed } from './listed-codec.ts';
 import { decodeAcquire, decodeLeaseRequest, encodeAcquired, encodeRenewed } from './lock-proto.ts';
@@ -34,82 +35,155 @@ export type Verb = 'read' | 'write' | 'status' | 'admin' | 'each';
 
 interface Definition {
   readonly requestDeserialize: (bytes: Buffer) => unknown;
+  readonly responseSerialize: (response: never) => Buffer;
 }
 
-const read = { isWrite: false, verb: 'read' } as const;
-const write = { isWrite: true, verb: 'write' } as const;
-const status = { isWrite: false, verb: 'status' } as const;
-const inspect = { isWrite: false, verb: 'admin' } as const;
-const manage = { isWrite: true, verb: 'admin' } as const;
+/** The properties that every method must declare. Handler wrappers are derived from them. */
+interface Properties extends Pick<Method<never, unknown>, 'isWrite'> {
+  readonly verb: Verb;
+  /** The first release that serves the method. */
+  readonly since: `${number}.${number}.${number}`;
+  /** Whether a node that cannot join its cluster rejects the call with the reason. */
+  readonly needsCluster: boolean;
+  /** The kind under which health reports count failures. Conditional puts and deletes are `cas`. */
+  readonly health: RequestKind | 'none';
+  /**
+   * Whether `deploy/grpc/service-config.json` retries UNAVAILABLE. With `failover`, the node also
+   * reports its own faults as UNAVAILABLE.
+   */
+  readonly retry: 'none' | 'automatic' | 'failover';
+  /** The keys that a request accesses, for traffic samples. */
+  readonly scope: 'none' | 'key' | 'range' | 'all' | 'batch';
+  /** Whether responses can be large enough to need pacing. */
+  readonly isPaced: boolean;
+  /** Whether the stream counts against a node-wide limit, so that a stalled one may be ended. */
+  readonly isPreemptible: boolean;
+}
+
+const plain = { isPaced: false, isPreemptible: false, retry: 'none' } as const;
+const data = { ...plain, needsCluster: true, scope: 'key' } as const;
+const read = { ...data, isWrite: false, verb: 'read', retry: 'automatic' } as const;
+const write = { ...data, isWrite: true, verb: 'write' } as const;
+const lock = { ...write, health: 'cas', retry: 'failover' } as const;
+const control = { ...plain, needsCluster: false, health: 'none', scope: 'none' } as const;
+const status = { ...control, isWrite: false, verb: 'status' } as const;
+const inspect = { ...control, isWrite: false, verb: 'admin' } as const;
+const scan = { ...inspect, scope: 'all', isPaced: true, isPreemptible: true } as const;
+const manage = { ...control, isWrite: true, verb: 'admin' } as const;
+
+type GeneratedName = keyof (typeof keyValue & typeof locks & typeof cluster & typeof traffic);
 
 /** All methods of the public services. */
 export const methods = {
-  get: { ...keyValue.get, ...keyCodec('get'), ...read },
-  put: { ...keyValue.put, ...keyCodec('put'), ...write },
-  delete: { ...keyValue.delete, ...keyCodec('delete'), ...write },
+  get: {
+    ...keyValue.get,
+    ...keyCodec('get'),
+    ...read,
+    health: 'get',
+    isPaced: true,
+    since: '0.1.0',
+  },
+  put: {
+    ...keyValue.put,
+    ...keyCodec('put'),
+    ...write,
+    health: 'put',
+    isPaced: true,
+    since: '0.1.0',
+  },
+  delete: {
+    ...keyValue.delete,
+    ...keyCodec('delete'),
+    ...write,
+    health: 'delete',
+    isPaced: true,
+    since: '0.1.0',
+  },
   increment: {
     ...keyValue.increment,
     ...keyCodec('increment'),
     responseSerialize: encodeSum,
     ...write,
+    health: 'increment',
+    since: '0.1.0',
   },
-  expire: { ...keyValue.expire, ...keyCodec('expire'), responseSerialize: encodeExpiry, ...write },
+  expire: {
+    ...keyValue.expire,
+    ...keyCodec('expire'),
+    responseSerialize: encodeExpiry,
+    ...write,
+    health: 'cas',
+    since: '0.3.0',
+  },
   list: {
     ...keyValue.list,
     requestDeserialize: decodeList,
     responseSerialize: encodeListed,
     ...read,
+    health: 'list',
+    scope: 'range',
+    isPaced: true,
+    since: '0.1.0',
   },
   watch: {
     ...keyValue.watch,
     requestDeserialize: decodeWatch,
     responseSerialize: encodeWatchEvents,
     ...read,
+    health: 'watch',
+    scope: 'range',
+    isPreemptible: true,
+    since: '0.1.0',
   },
-  // Pipeline sessions decode each call themselves.
-  pipeline: { ...keyValue.pipeline, ...bytesCodec(), isWrite: true, verb: 'each' },
+  // Pipeline sessions decode each call themselves and pass it to the handler of its method.
+  pipeline: { ...keyValue.pipeline, ...bytesCodec(), ...manage, verb: 'each', since: '0.1.0' },
   acquire: {
     ...locks.acquire,
     requestDeserialize: decodeAcquire,
     responseSerialize: encodeAcquired,
-    ...write,
+    ...lock,
+    since: '0.3.0',
   },
   renew: {
     ...locks.renew,
     requestDeserialize: decodeLeaseRequest,
     responseSerialize: encodeRenewed,
-    ...write,
+    ...lock,
+    since: '0.3.0',
   },
-  release: { ...locks.release, requestDeserialize: decodeLeaseRequest, ...write },
-  describeCluster: { ...strict(cluster.describeCluster), ...status },
-  locateKey: { ...strict(cluster.locateKey), ...status },
-  listEntries: { ...strict(cluster.listEntries), ...inspect },
-  listHints: { ...strict(cluster.listHints), ...inspect },
-  dropHints: { ...strict(cluster.dropHints), ...manage },
-  snapshot: { ...strict(cluster.snapshot), ...inspect },
-  exportEntries: { ...strict(cluster.exportEntries), ...inspect },
-  changeRing: { ...strict(cluster.changeRing), ...manage },
-  importEntries: { ...cluster.importEntries, requestDeserialize: decodeImport, ...manage },
+  release: { ...locks.release, requestDeserialize: decodeLeaseRequest, ...lock, since: '0.3.0' },
+  describeCluster: { ...strict(cluster.describeCluster), ...status, since: '0.1.0' },
+  locateKey: { ...strict(cluster.locateKey), ...status, since: '0.1.0' },
+  listEntries: { ...strict(cluster.listEntries), ...scan, since: '0.1.0' },
+  listHints: { ...strict(cluster.listHints), ...inspect, since: '0.1.0' },
+  dropHints: { ...strict(cluster.dropHints), ...manage, since: '0.1.0' },
+  snapshot: { ...strict(cluster.snapshot), ...inspect, since: '0.1.0' },
+  exportEntries: { ...strict(cluster.exportEntries), ...scan, since: '0.1.0' },
+  changeRing: { ...strict(cluster.changeRing), ...manage, since: '0.1.0' },
+  importEntries: {
+    ...cluster.importEntries,
+    requestDeserialize: decodeImport,
+    ...manage,
+    scope: 'batch',
+    since: '0.1.0',
+  },
   sampleTraffic: {
     ...traffic.sampleTraffic,
     requestDeserialize: decodeSampleQuery,
     responseSerialize: encodeTrafficReport,
     ...inspect,
+    since: '0.4.0',
   },
-} as const;
+} as const satisfies Record<GeneratedName, Definition & Properties>;
 
 /** The full names of the public services, such as `quorate.v1.LockService`. */
 export const serviceNames: readonly string[] = [
   ...new Set(Object.values(methods).map(({ path }) => path.slice(1, path.lastIndexOf('/')))),
 ];
 
-const writes: ReadonlySet<string> = new Set(
-  Object.values(methods).flatMap(({ path, isWrite }) => (isWrite ? path : [])),
-);
-
-/** Whether the method at `path` changes data. Health and reflection never do. */
-export function isWritePath(path: string): boolean {
-  return writes.has(path);
+/** The table entry for a path. Health checks and reflection have none. */
+export function methodAt(path: string): Properties | undefined {
+  return Object.values(methods).find((method) => method.path === path);
 }
 
 /** Single-key requests use hand-written codecs for speed. */

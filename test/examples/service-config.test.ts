@@ -9,16 +9,27 @@ import {
   KeyValueServiceClient,
 } from '../../generated/quorate/v1/key_value.ts';
 import { TestCluster } from '../../src/testing/index.ts';
+import { methods } from '../../src/wire/methods.ts';
 import { checkout } from '../support/installation.ts';
 
 const config = readFileSync(join(checkout, 'deploy/grpc/service-config.json'), 'utf8');
 
 describe('the gRPC service config', () => {
-  it('retries read-only methods, lock calls and no others', () => {
-    const retried = (JSON.parse(config) as ServiceConfig).methodConfig
-      .filter(({ retryPolicy, hedgingPolicy }) => retryPolicy ?? hedgingPolicy)
-      .flatMap(({ name }) => name.map(({ method }) => method));
-    assert.deepEqual(retried, ['Get', 'Renew', 'Release', 'List', 'Watch', 'Acquire']);
+  it('has the retries and timeouts that the method table implies', () => {
+    const configured = (JSON.parse(config) as ServiceConfig).methodConfig.flatMap(
+      ({ name, retryPolicy, hedgingPolicy, timeout }) =>
+        name.map(({ service, method }) => [
+          `/${service}/${method}`,
+          { isRetried: Boolean(retryPolicy ?? hedgingPolicy), hasTimeout: timeout !== undefined },
+        ]),
+    );
+    const expected = Object.values(methods)
+      .filter(({ needsCluster, retry }) => needsCluster || retry !== 'none')
+      .map(({ path, retry, responseStream }) => [
+        path,
+        { isRetried: retry !== 'none', hasTimeout: !responseStream },
+      ]);
+    assert.deepEqual(configured.sort(), expected.sort());
   });
 
   it('balances reads and retries those that reach a partitioned node', async (context) => {

@@ -8,7 +8,7 @@ import { holds } from '../../src/model/condition.ts';
 import { isWithin } from '../../src/model/key-range.ts';
 import { PackedRecord } from '../../src/model/packed-records.ts';
 import type { ListPart, ListQuery } from '../../src/model/range-request.ts';
-import type { CallContext, KeyRequest } from '../../src/model/request.ts';
+import type { CallContext, ConditionalResult, KeyRequest } from '../../src/model/request.ts';
 import type { VersionedValue } from '../../src/model/versioned-value.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
@@ -20,6 +20,7 @@ import { ClientPacer } from '../../src/server/api/request/client-pacer.ts';
 import type { EngineService, EngineStats, Handlers } from '../../src/server/api/request/engine.ts';
 import { RequestQuota } from '../../src/server/api/request/request-quota.ts';
 import { ResponseQuota } from '../../src/server/api/request/response-quota.ts';
+import type { KeyResult } from '../../src/wire/result-codec.ts';
 
 /** An in-memory engine without replication. */
 export class SingleReplicaEngine implements EngineService {
@@ -39,7 +40,15 @@ export class SingleReplicaEngine implements EngineService {
       await this.instead?.(whole);
       return this.#answer(request);
     };
-    const others: Partial<Handlers> = {
+    const unimplemented = (): never => {
+      throw new QuorateError('UNIMPLEMENTED');
+    };
+    return {
+      get: answer,
+      put: answer,
+      delete: answer,
+      increment: unimplemented,
+      expire: (request, context) => answer(request, context) as Promise<ConditionalResult>,
       list: (query) => this.#list(query),
       watch: async function* ({ position = Buffer.of(0) }) {
         const [count = 0] = position;
@@ -51,8 +60,19 @@ export class SingleReplicaEngine implements EngineService {
         yield { entries: [], nextPageToken: Buffer.from('next') };
         throw new QuorateError('DISK_FULL');
       },
+      acquire: unimplemented,
+      renew: unimplemented,
+      release: unimplemented,
+      describeCluster: unimplemented,
+      locateKey: unimplemented,
+      listHints: unimplemented,
+      dropHints: unimplemented,
+      snapshot: unimplemented,
+      exportEntries: unimplemented,
+      changeRing: unimplemented,
+      importEntries: unimplemented,
+      sampleTraffic: unimplemented,
     };
-    return { get: answer, put: answer, delete: answer, expire: answer, ...others } as Handlers;
   }
 
   onHealth(): void {}
@@ -83,7 +103,7 @@ export class SingleReplicaEngine implements EngineService {
     yield { entries: entries.slice(0, limit), isKeysOnly };
   }
 
-  #answer(request: KeyRequest) {
+  #answer(request: KeyRequest): KeyResult {
     const explanation = undefined;
     const at = bytesToMapKey(request.key);
     if (request.kind === 'get') {

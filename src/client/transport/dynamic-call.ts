@@ -1,5 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type JsonMethod, jsonMethods } from '../../wire/json-methods.ts';
+import { methodAt } from '../../wire/methods.ts';
 import { Channel } from './channel.ts';
 import type { Credentials } from './credentials.ts';
 
@@ -9,8 +10,6 @@ export interface DynamicCallOptions extends Credentials {
   readonly target: string;
   readonly timeoutMs: number;
 }
-
-const addedIn030 = /\.LockService\/|\/Expire$/;
 
 /** The methods that can be called, as `package.Service/Method`. */
 export function dynamicMethods(): readonly string[] {
@@ -38,8 +37,9 @@ export async function* callDynamically(
     else yield await channel.call(call, message, timeoutMs);
   } catch (thrown: unknown) {
     const { code } = QuorateError.from(thrown);
-    if (code !== 'UNIMPLEMENTED' || !addedIn030.test(method.name)) throw thrown;
-    const message = `${target} does not support ${method.name}: it needs Quorate 0.3.0 or later`;
+    const since = methodAt(method.path)?.since ?? '0.1.0';
+    if (code !== 'UNIMPLEMENTED' || since === '0.1.0') throw thrown;
+    const message = `${target} does not support ${method.name}: it needs Quorate ${since} or later`;
     throw new QuorateError(code, { mayHaveApplied: false }, message);
   } finally {
     channel.close();

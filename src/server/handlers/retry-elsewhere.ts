@@ -1,5 +1,5 @@
 import { QuorateError, type QuorateErrorCode } from '../../base/quorate-error.ts';
-import type { Handlers } from '../api/request/engine.ts';
+import type { Handlers, HandlersWith } from '../api/request/engine.ts';
 
 /**
  * Makes LockService report the faults of this node as NODE_NOT_READY, with the original code in
@@ -7,8 +7,7 @@ import type { Handlers } from '../api/request/engine.ts';
  * to try another node. Every call of the service is safe to retry.
  */
 export function retryElsewhere(handlers: Handlers): Handlers {
-  return {
-    ...handlers,
+  const failingOver: HandlersWith<{ retry: 'failover' }> = {
     async *acquire(query, context) {
       try {
         yield* handlers.acquire(query, context);
@@ -20,6 +19,7 @@ export function retryElsewhere(handlers: Handlers): Handlers {
     renew: (lease, context) => Promise.resolve(handlers.renew(lease, context)).catch(failUnary),
     release: (lease, context) => Promise.resolve(handlers.release(lease, context)).catch(failUnary),
   };
+  return { ...handlers, ...failingOver };
 }
 
 function failUnary(thrown: unknown): never {

@@ -2,8 +2,12 @@ import { Latencies } from '../../../base/latencies.ts';
 import { QuorateError, type QuorateErrorCode } from '../../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../../model/consistency-level.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { methods } from '../../../wire/methods.ts';
-import type { Handlers, StreamHandler, UnaryHandler } from '../request/engine.ts';
+import {
+  type Handlers,
+  type StreamHandler,
+  type UnaryHandler,
+  wrapHandlers,
+} from '../request/engine.ts';
 
 /** Calls of one method at one consistency level, or without a level. */
 interface LevelCalls {
@@ -36,15 +40,15 @@ export class CallCounts {
 
   /** Returns instrumented handlers. */
   counted(handlers: Handlers): Handlers {
-    const entries = Object.entries(handlers).map(([name, handler]) => {
-      const method = name as keyof Handlers;
+    const register = (method: keyof Handlers): MethodCalls => {
       const calls: MethodCalls = { method, started: 0, levels: new Map() };
       this.#methods.push(calls);
-      return methods[method].responseStream
-        ? [name, this.#stream(calls, handler as StreamHandler<unknown, unknown>)]
-        : [name, this.#unary(calls, handler as UnaryHandler<unknown, unknown>)];
+      return calls;
+    };
+    return wrapHandlers(handlers, {
+      unary: (handle, _method, name) => this.#unary(register(name), handle),
+      stream: (handle, _method, name) => this.#stream(register(name), handle),
     });
-    return Object.fromEntries(entries) as Handlers;
   }
 
   get methods(): readonly MethodCalls[] {

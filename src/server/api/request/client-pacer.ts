@@ -4,7 +4,7 @@ import type { Clock } from '../../../runtime/clock.ts';
 import { Pacer, workOfBytes } from '../../../runtime/pacer.ts';
 import type { KeyResult } from '../../../wire/result-codec.ts';
 import type { OverloadListener } from '../../status/recent-refusals.ts';
-import type { Handlers, StreamHandler, UnaryHandler } from './engine.ts';
+import type { Handlers, HandlersWith, StreamHandler, UnaryHandler } from './engine.ts';
 
 /** Low enough that ordinary concurrency never waits: 512 small requests start per iteration. */
 const requestWork = 0.25;
@@ -54,8 +54,7 @@ export class ClientPacer {
 
   /** Delays large results until it is their turn to be encoded. */
   paceResults(handlers: Handlers): Handlers {
-    return {
-      ...handlers,
+    const paced: HandlersWith<{ isPaced: true }> = {
       get: this.#paceUnary(handlers.get),
       put: this.#paceUnary(handlers.put),
       delete: this.#paceUnary(handlers.delete),
@@ -65,6 +64,7 @@ export class ClientPacer {
       listEntries: this.#paceStream(handlers.listEntries, () => pageBytes),
       exportEntries: this.#paceStream(handlers.exportEntries, () => pageBytes),
     };
+    return { ...handlers, ...paced };
   }
 
   #paceUnary<Request>(handle: UnaryHandler<Request, KeyResult>): UnaryHandler<Request, KeyResult> {

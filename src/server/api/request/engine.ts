@@ -1,7 +1,7 @@
 import type { QuorateError } from '../../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../../model/consistency-level.ts';
 import type { CallContext } from '../../../model/request.ts';
-import type { methods } from '../../../wire/methods.ts';
+import { methods } from '../../../wire/methods.ts';
 import type { Activity } from '../../protocol/activity.ts';
 import type { DiskStats } from '../../protocol/disk-stats.ts';
 import type { Retained } from './response-quota.ts';
@@ -96,3 +96,35 @@ export type Handlers<Service extends string = string> = {
       ? Name
       : never]: HandlerOf<Methods[Name]>;
 };
+
+/** The handlers of the methods that have the given properties in the method table. */
+export type HandlersWith<Properties> = {
+  readonly [Name in keyof Handlers as Methods[Name] extends Properties
+    ? Name
+    : never]: Handlers[Name];
+};
+
+/** Returns the replacement for a handler, or the handler itself. */
+type Wrapper<Handler> = (
+  handle: Handler,
+  method: Methods[keyof Handlers],
+  name: keyof Handlers,
+) => Handler;
+
+/** Wraps every handler, once, so that no request has to consult the method table. */
+export function wrapHandlers(
+  handlers: Handlers,
+  wrap: {
+    readonly unary: Wrapper<UnaryHandler<object, unknown>>;
+    readonly stream: Wrapper<StreamHandler<object, unknown>>;
+  },
+): Handlers {
+  const entries = (Object.keys(handlers) as (keyof Handlers)[]).map((name) => {
+    const method = methods[name];
+    return [
+      name,
+      wrap[method.responseStream ? 'stream' : 'unary'](handlers[name] as never, method, name),
+    ];
+  });
+  return Object.fromEntries(entries) as Handlers;
+}

@@ -6,18 +6,18 @@
  */
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import type { Handlers, StreamHandler } from './engine.ts';
+import type { Handlers, HandlersWith, StreamHandler } from './engine.ts';
 import { stalledAfterMs } from './response-quota.ts';
 
 /** Wraps the handlers of watches and scans. */
 export function preemptStalled(clock: Clock, handlers: Handlers): Handlers {
   const scans = new StreamGroup(clock);
-  return {
-    ...handlers,
+  const preemptible: HandlersWith<{ isPreemptible: true }> = {
     watch: new StreamGroup(clock).wrap(handlers.watch),
     listEntries: scans.wrap(handlers.listEntries),
     exportEntries: scans.wrap(handlers.exportEntries),
   };
+  return { ...handlers, ...preemptible };
 }
 
 interface OpenStream {

@@ -1,10 +1,11 @@
 import { keyBytesMax } from '../../../base/limits.ts';
 import { keyBytes } from '../../../model/key-bytes.ts';
-import { coveringPrefix, isOneKey, type KeyRange } from '../../../model/key-range.ts';
+import { coveringPrefix, isOneKey } from '../../../model/key-range.ts';
 import type { CallContext } from '../../../model/request.ts';
 import type { Access } from '../../../model/traffic.ts';
 import { plainKeyFromWire } from '../../../wire/key-proto.ts';
-import type { Handlers } from './engine.ts';
+import type { methods } from '../../../wire/methods.ts';
+import { type Handlers, wrapHandlers } from './engine.ts';
 
 /** Receives this node's client requests while a traffic sample runs. */
 export interface TrafficRecorder {
@@ -13,7 +14,9 @@ export interface TrafficRecorder {
 }
 
 type CallerContext = Pick<CallContext, 'caller'>;
-type Count<Request> = (request: Request, caller: Uint8Array) => void;
+type Method = (typeof methods)[keyof Handlers];
+type RequestOf<Scope> = ReturnType<Extract<Method, { scope: Scope }>['requestDeserialize']>;
+type Count<Request> = (request: Request, access: Access, caller: Uint8Array) => void;
 
 /**
  * Wraps the handlers that access keys, so that samples see the requests of every protocol on
@@ -26,46 +29,37 @@ export function recordTraffic(
   traffic: TrafficRecorder,
   userOf: (context: CallerContext) => string | undefined,
 ): Handlers {
-  const counted =
-    <Request, Context extends CallerContext, Result>(
-      handle: (request: Request, context: Context) => Result,
-      count: Count<NoInfer<Request>>,
-    ) =>
-    (request: Request, context: Context): Result => {
-      if (traffic.isSampling) count(request, Buffer.from(userOf(context) ?? addressOf(context)));
+  const counts: { readonly [Scope in Exclude<Method['scope'], 'none'>]: Count<RequestOf<Scope>> } =
+    {
+      key: ({ key }, access, caller) => traffic.record(access, 'keys', key, caller),
+      range: ({ range }, access, caller) => {
+        if (isOneKey(range)) traffic.record(access, 'keys', range.start, caller);
+        else traffic.record(access, 'prefixes', coveringPrefix(range), caller);
+      },
+      all: (_request, access, caller) =>
+        traffic.record(access, 'prefixes', new Uint8Array(), caller),
+      batch: ({ entries, dryRun }, access, caller) => {
+        for (const { keyForm } of entries) {
+          // The handler has not validated the length yet.
+          const key = keyBytes(plainKeyFromWire(keyForm)).subarray(0, keyBytesMax);
+          traffic.record(dryRun ? 'reads' : access, 'keys', key, caller);
+        }
+      },
+    };
+  const counted = <Context extends CallerContext, Result>(
+    handle: (request: object, context: Context) => Result,
+    { scope, isWrite }: Method,
+  ): typeof handle => {
+    if (scope === 'none') return handle;
+    const count = counts[scope] as Count<object>;
+    const access = isWrite ? 'writes' : 'reads';
+    return (request, context) => {
+      if (traffic.isSampling)
+        count(request, access, Buffer.from(userOf(context) ?? addressOf(context)));
       return handle(request, context);
     };
-  const read: Count<{ readonly key: Uint8Array }> = ({ key }, caller) =>
-    traffic.record('reads', 'keys', key, caller);
-  const write: typeof read = ({ key }, caller) => traffic.record('writes', 'keys', key, caller);
-  const readRange: Count<{ readonly range: KeyRange }> = ({ range }, caller) => {
-    if (isOneKey(range)) read({ key: range.start }, caller);
-    else traffic.record('reads', 'prefixes', coveringPrefix(range), caller);
   };
-  const readAll: Count<unknown> = (_request, caller) =>
-    traffic.record('reads', 'prefixes', new Uint8Array(), caller);
-  return {
-    ...handlers,
-    get: counted(handlers.get, read),
-    put: counted(handlers.put, write),
-    delete: counted(handlers.delete, write),
-    increment: counted(handlers.increment, write),
-    expire: counted(handlers.expire, write),
-    list: counted(handlers.list, readRange),
-    watch: counted(handlers.watch, readRange),
-    acquire: counted(handlers.acquire, write),
-    renew: counted(handlers.renew, write),
-    release: counted(handlers.release, write),
-    listEntries: counted(handlers.listEntries, readAll),
-    exportEntries: counted(handlers.exportEntries, readAll),
-    importEntries: counted(handlers.importEntries, ({ entries, dryRun }, caller) => {
-      for (const { keyForm } of entries) {
-        // The handler has not validated the length yet.
-        const key = keyBytes(plainKeyFromWire(keyForm)).subarray(0, keyBytesMax);
-        (dryRun ? read : write)({ key }, caller);
-      }
-    }),
-  };
+  return wrapHandlers(handlers, { unary: counted, stream: counted });
 }
 
 /** The caller's IP address. Omits the port, which changes with every connection. */
