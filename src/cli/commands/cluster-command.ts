@@ -39,10 +39,14 @@ const clusterFlags = {
   ...dataFlags("parent of the nodes' data directories [default: .quorate]"),
   mode: preset('BOTH', modeHelp, parseMode),
   restart: toggle('restart nodes that exit unexpectedly'),
-  restore: toggle('start from snapshots, one per node folder in the data directory'),
-  secure: toggle('require TLS and authentication; creates certificates and an admin user'),
+  restore: toggle('start from snapshots, one per node folder in the data directory', 'Storage'),
+  secure: toggle(
+    'require TLS and authentication; creates certificates and an admin user',
+    'Security',
+  ),
   zookeeper: {
     describe: `${zookeeperHelp}; --no-zookeeper uses none [default: the one installed on this machine, if any]`,
+    group: 'Connection',
     canBeOff: true,
     isList: true,
     read: readZookeeper,

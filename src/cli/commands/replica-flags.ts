@@ -30,20 +30,34 @@ export const replicaFlags = {
   join: optional(
     'join a running cluster through this node, as host:port; needed only on the first start, and replaces the replicas file',
     parseHostPort,
+    'Connection',
   ),
   zone: optional('with --join: the availability zone of the new node', parseZoneName),
-  host: optional("address to listen on [default: the node's host in the replicas file]", String),
+  host: optional(
+    "address to listen on [default: the node's host in the replicas file]",
+    String,
+    'Connection',
+  ),
   certificate: {
-    ...optional('node certificate file; enables TLS on the client and peer ports', String),
+    ...optional(
+      'node certificate file; enables TLS on the client and peer ports',
+      String,
+      'Security',
+    ),
     canBeOff: true,
   },
   ...tlsFileFlags,
   tls: optional(
     'required, accept (also allow plaintext, while migrating to TLS) or off [default: required with a certificate]',
     (text) => parseChoice(text, tlsModes, '--tls'),
+    'Security',
   ),
   users: {
-    ...optional('file with users and their permissions, managed by quorate user', String),
+    ...optional(
+      'file with users and their permissions, managed by quorate user',
+      String,
+      'Security',
+    ),
     canBeOff: true,
   },
   auditWrites: optionalList(
@@ -62,16 +76,22 @@ export const replicaFlags = {
   },
   rebuild: toggle(
     'start empty and copy the data from the other replicas; the old data is set aside',
+    'Storage',
   ),
   acceptLostRecords: toggle(
     'accept the newest surviving copy of a record that is corrupt on several replicas; may lose writes',
+    'Storage',
   ),
-  restore: toggle('start from a snapshot; use on every node when restoring a whole cluster'),
+  restore: toggle(
+    'start from a snapshot; use on every node when restoring a whole cluster',
+    'Storage',
+  ),
   // `quorate cluster` passes `--no-zookeeper` to override the environment.
-  zookeeper: { ...optionalList(zookeeperHelp, parseZookeeper), canBeOff: true },
+  zookeeper: { ...optionalList(zookeeperHelp, parseZookeeper, 'Connection'), canBeOff: true },
   zookeeperAuth: optional(
     'user:password that protects the data in ZooKeeper; safer in QUORATE_ZOOKEEPER_AUTH',
     parseZookeeperAuth,
+    'Connection',
   ),
 } as const;
 

@@ -38,7 +38,7 @@ export const userCommand = defineCommand({
     ),
   },
   flags: {
-    users: preset('users.txt', 'the file with the users and roles', String),
+    users: preset('users.txt', 'the file with the users and roles', String, 'Security'),
     certificateOnly: toggle(
       'create no API token; the user authenticates with a client certificate',
     ),

@@ -67,7 +67,7 @@ function withCommonFlags(command: Command, { isConsole, session }: LineInit): Co
   return withLegacyKeys({ ...command, flags }, warnTo(session));
 }
 
-const configFlag = optional('JSON file with settings, named like the flags', String);
+const configFlag = optional('JSON file with settings, named like the flags', String, 'General');
 
 /** The command of a line, and the other words; flags may come before it. */
 function findCommand(

@@ -1,10 +1,9 @@
 /** Wraps yargs for flag parsing, help layout and shell completion. */
 import yargs from 'yargs';
 import { parseBoolean } from '../../model/choices.ts';
-import type { Command, Flags, RawArgument, Word } from './command.ts';
+import { type Command, type Flags, flagGroups, type RawArgument, type Word } from './command.ts';
 import { usageError } from './exit-code.ts';
 import { findFlag, kebab } from './flags.ts';
-import { flagHeading, flagHeadings } from './help-groups.ts';
 
 export interface ParsedWords {
   /** Raw values by flag name. */
@@ -120,9 +119,9 @@ export function describeCommand(command: Command, program: string): Promise<stri
     .help(false)
     .version(false);
   help.group([], 'Arguments:');
-  for (const heading of flagHeadings) {
-    const members = Object.keys(flags).filter((name) => flagHeading(name) === heading);
-    help.group(members.map(kebab), heading);
+  for (const group of flagGroups) {
+    const members = Object.keys(flags).filter((name) => (flags[name]?.group ?? 'Flags') === group);
+    help.group(members.map(kebab), `${group}:`);
   }
   // Types are omitted so that yargs does not append [string] or [boolean] to each line.
   for (const [name, { letter, describe: meaning }] of Object.entries(flags)) {

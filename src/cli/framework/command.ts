@@ -17,9 +17,16 @@ export interface Word {
   readonly isQuoted: boolean;
 }
 
+/** The headings under which help lists flags, in display order. */
+export const flagGroups = ['Flags', 'Connection', 'Security', 'Storage', 'General'] as const;
+
+export type FlagGroup = (typeof flagGroups)[number];
+
 /** A flag, or a positional argument. */
 export interface Flag<Value = unknown> {
   readonly describe: string;
+  /** The heading in the help; `Flags` by default. */
+  readonly group?: FlagGroup | undefined;
   /** The short form, such as `s` for `-s`. */
   readonly letter?: string;
   /** Other names of a flag, accepted from every source but not shown in help. */

@@ -6,8 +6,8 @@ import { optional, toggle } from './flags.ts';
 /** Adds `--data-dir` and `--in-memory`. */
 export function dataFlags(dataDirHelp: string) {
   return {
-    dataDir: optional(dataDirHelp, readDataDir),
-    inMemory: toggle('keep data in memory only: a restart loses it'),
+    dataDir: optional(dataDirHelp, readDataDir, 'Storage'),
+    inMemory: toggle('keep data in memory only: a restart loses it', 'Storage'),
   };
 }
 

@@ -72,6 +72,7 @@ export function needsDashedArguments(argumentCount: number, { positionals }: Com
 /** @deprecated Write text keys without `text:`. */
 export const legacyKeysFlag: Flag<boolean | undefined> = {
   describe: 'deprecated: read the key text:x as x',
+  group: 'General',
   isSwitch: true,
   read: (given) => (given === undefined ? undefined : parseBoolean(String(given))),
 };

@@ -6,7 +6,7 @@ import { parseDuration } from '../../model/duration.ts';
 import type { KeySpelling } from '../../model/key-bytes.ts';
 import { parseKey } from '../../server/config/key-spelling.ts';
 import type { Warn } from '../../server/config/source-line.ts';
-import type { Flag, Flags, RawArgumentList } from './command.ts';
+import type { Flag, FlagGroup, Flags, RawArgumentList } from './command.ts';
 import { usageError } from './exit-code.ts';
 import { readWholeNumber } from './readers.ts';
 import { readServers, readZookeeperTarget } from './target.ts';
@@ -39,21 +39,27 @@ export function findFlag(
 export function optionalList<Value>(
   describe: string,
   parse: (text: string) => Value,
+  group?: FlagGroup,
 ): Flag<Value | undefined> {
   const trimItems = (text: string): string =>
     text
       .split(',')
       .map((item) => item.trim())
       .join(',');
-  return { ...optional(describe, (text) => parse(trimItems(text))), isList: true };
+  return { ...optional(describe, (text) => parse(trimItems(text)), group), isList: true };
 }
 
 /** A flag or an argument with a value; `undefined` if it is not given. */
 export function optional<Value>(
   describe: string,
   parse: (text: string) => Value,
+  group?: FlagGroup,
 ): Flag<Value | undefined> {
-  return { describe, read: (given) => (typeof given === 'string' ? parse(given) : undefined) };
+  return {
+    describe,
+    group,
+    read: (given) => (typeof given === 'string' ? parse(given) : undefined),
+  };
 }
 
 /** A flag with a value and a default. */
@@ -61,17 +67,20 @@ export function preset<Value>(
   defaultValue: string,
   describe: string,
   parse: (text: string) => Value,
+  group?: FlagGroup,
 ): Flag<Value> {
   return {
     describe: `${describe} [default: ${defaultValue}]`,
+    group,
     read: (given) => parse(typeof given === 'string' ? given : defaultValue),
   };
 }
 
 /** A flag that is off unless it is given. */
-export function toggle(describe: string): Flag<boolean> {
+export function toggle(describe: string, group?: FlagGroup): Flag<boolean> {
   return {
     describe,
+    group,
     isSwitch: true,
     read: (given) => typeof given === 'string' && parseBoolean(given),
   };
@@ -84,11 +93,12 @@ export function required<Value>(describe: string, parse: (text: string) => Value
 
 const serversHelp =
   'nodes to connect to, as host:port[,host:port] [default: the nodes in replicas.txt]';
-export const serverFlag = { letter: 's', ...optionalList(serversHelp, readServers) };
+export const serverFlag = { letter: 's', ...optionalList(serversHelp, readServers, 'Connection') };
 
 /** The `--zookeeper` flag of client commands, which use it for node discovery. */
 export const nodesOfZookeeperFlag = {
   describe: 'discover nodes through ZooKeeper, at host:port[,host:port][/root]',
+  group: 'Connection',
   canBeOff: true,
   isList: true,
   read: readZookeeperTarget,
@@ -97,11 +107,11 @@ export const nodesOfZookeeperFlag = {
 /** For CAs that deliver the key, the certificate and the CA as separate files. */
 export const tlsFileFlags = {
   tlsKey: {
-    ...optional('private key file, if --certificate does not contain the key', String),
+    ...optional('private key file, if --certificate does not contain the key', String, 'Security'),
     canBeOff: true,
   },
   tlsCa: {
-    ...optional('file of CAs to trust [default: those in --certificate]', String),
+    ...optional('file of CAs to trust [default: those in --certificate]', String, 'Security'),
     canBeOff: true,
   },
 } as const;
@@ -111,18 +121,24 @@ export const credentialFlags = {
   certificate: optional(
     "connect over TLS with this file: your client certificate, or the CA's authority.crt",
     String,
+    'Security',
   ),
   ...tlsFileFlags,
   tlsCluster: optional(
     'cluster that node certificates must name [default: the one in your certificate]',
     String,
+    'Security',
   ),
-  tlsServerName: optional('host name in the certificate of a proxy that terminates TLS', String),
-  secret: optional('API token from quorate user add; safer in QUORATE_SECRET', String),
+  tlsServerName: optional(
+    'host name in the certificate of a proxy that terminates TLS',
+    String,
+    'Security',
+  ),
+  secret: optional('API token from quorate user add; safer in QUORATE_SECRET', String, 'Security'),
 };
 
 export function timeoutFlag(defaultValue: string) {
-  return preset(defaultValue, 'request timeout, 30s at most', readTimeout);
+  return preset(defaultValue, 'request timeout, 30s at most', readTimeout, 'Connection');
 }
 
 const outputForms = ['table', 'json', 'raw'] as const;
@@ -132,8 +148,11 @@ export type OutputFormat = (typeof outputForms)[number];
 export const outputFlag = {
   letter: 'o',
   choices: outputForms,
-  ...preset('table', 'output format: table, json or raw', (text) =>
-    parseChoice(text, outputForms, 'supported output format'),
+  ...preset(
+    'table',
+    'output format: table, json or raw',
+    (text) => parseChoice(text, outputForms, 'supported output format'),
+    'General',
   ),
 } as const;
 

@@ -1,8 +1,5 @@
-/** The headings under which help lists commands and flags. */
-
-type Groups = Readonly<Record<string, readonly string[]>>;
-
-const commandGroups: Groups = {
+/** The headings under which help lists commands. */
+const commandGroups: Readonly<Record<string, readonly string[]>> = {
   'Run a cluster:': ['cluster', 'replica'],
   'Security:': ['certificates', 'user'],
   'Keys:': [
@@ -23,37 +20,8 @@ const commandGroups: Groups = {
   'Console:': ['level', 'explain', 'display', 'use', 'clear', 'exit'],
 };
 
-const flagGroups: Groups = {
-  'Connection:': ['server', 'zookeeper', 'zookeeperAuth', 'timeout', 'host', 'join'],
-  'Security:': [
-    'secure',
-    'certificate',
-    'secret',
-    'tls',
-    'tlsKey',
-    'tlsCa',
-    'tlsCluster',
-    'tlsServerName',
-    'users',
-    'allowedHosts',
-  ],
-  'Storage:': ['dataDir', 'inMemory', 'rebuild', 'restore', 'acceptLostRecords', 'tombstoneAge'],
-  'General:': ['output', 'logLevel', 'config', 'legacyKeys'],
-};
-
-/** Flag headings in display order, the command's own flags first. */
-export const flagHeadings: readonly string[] = ['Flags:', ...Object.keys(flagGroups)];
-
 /** The heading of a command. */
 export function commandHeading(name: string): string {
-  return headingIn(commandGroups, name) ?? 'Operations:';
-}
-
-/** The heading of a flag. */
-export function flagHeading(name: string): string {
-  return headingIn(flagGroups, name) ?? 'Flags:';
-}
-
-function headingIn(groups: Groups, name: string): string | undefined {
-  return Object.keys(groups).find((heading) => groups[heading]?.includes(name));
+  const [heading] = Object.entries(commandGroups).find(([, names]) => names.includes(name)) ?? [];
+  return heading ?? 'Operations:';
 }

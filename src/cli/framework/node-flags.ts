@@ -33,6 +33,7 @@ export const nodeFlags = {
   tombstoneAge: optional(
     'age at which tombstones are garbage-collected; 5m on tokens with expired keys, released locks or a full disk [default: 10d, or 5m where tombstones outnumber live keys]',
     parseDuration,
+    'Storage',
   ),
   startupWindow: preset(
     '10s',
@@ -42,9 +43,13 @@ export const nodeFlags = {
   allowedHosts: optionalList(
     'host names to accept in HTTP requests besides those in the replicas file, as name[,name]',
     readHosts,
+    'Security',
   ),
-  logLevel: preset('info', `minimum log level: ${logLevels.join(', ')}`, (text) =>
-    parseChoice(text, logLevels, 'log level'),
+  logLevel: preset(
+    'info',
+    `minimum log level: ${logLevels.join(', ')}`,
+    (text) => parseChoice(text, logLevels, 'log level'),
+    'General',
   ),
 };
 

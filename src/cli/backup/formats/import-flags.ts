@@ -51,6 +51,7 @@ export const inputFlags = {
   legacyKeys: optional(
     'yes if the export stores number keys as bytes [default: detected]',
     (text) => parseBoolean(text, '--legacy-keys'),
+    'General',
   ),
   numberPrefix: {
     ...optionalList(
