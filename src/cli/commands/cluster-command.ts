@@ -27,7 +27,13 @@ import {
 } from '../framework/data-flags.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
 import { preset, toggle } from '../framework/flags.ts';
-import { modeHelp, nodeFlags, zookeeperHelp } from '../framework/node-flags.ts';
+import {
+  forwardedArgs,
+  forwardedFlags,
+  modeHelp,
+  nodeFlags,
+  zookeeperHelp,
+} from '../framework/node-flags.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { readReplicas } from '../framework/readers.ts';
 import { requireServerPlatform } from '../framework/server-platform.ts';
@@ -35,7 +41,7 @@ import { type Colour, paintFor, print, say } from '../framework/terminal.ts';
 
 const clusterFlags = {
   ...layoutFlags,
-  ...nodeFlags,
+  ...forwardedFlags,
   ...dataFlags("parent of the nodes' data directories [default: .quorate]"),
   mode: preset('BOTH', modeHelp, parseMode),
   restart: toggle('restart nodes that exit unexpectedly'),
@@ -87,10 +93,10 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   const clock = new SystemClock();
   const zookeeper = await chooseZookeeper(clock, args.zookeeper, announce);
   const security = args.secure
-    ? prepareSecurity(args.dataDir, replicas, args.clusterName)
+    ? prepareSecurity(args.dataDir, replicas, nodeFlags.clusterName.read(args.clusterName))
     : undefined;
   // Routine startup logs would bury the banner.
-  let showsAllLogs = args.logLevel === 'debug';
+  let showsAllLogs = nodeFlags.logLevel.read(args.logLevel) === 'debug';
   const cluster = new LocalCluster(
     { clock },
     {
@@ -140,26 +146,18 @@ function nodeArgs(
   zookeeper: string | undefined,
   seed: string | undefined,
 ): readonly string[] {
-  const { allowedHosts, hintLimit, partitioner } = args;
   return [
     'replica',
     name,
     String(port),
     layout.path,
     args.mode,
-    `--replication-factor=${args.replicationFactor}`,
-    `--cluster-name=${args.clusterName}`,
-    `--log-level=${args.logLevel}`,
-    `--startup-window=${args.startupWindow}ms`,
+    ...forwardedArgs(args),
     // Local nodes already compete for the same cores.
     '--workers=0',
-    ...(args.tombstoneAge === undefined ? [] : [`--tombstone-age=${args.tombstoneAge}ms`]),
     ...dataFlagsOf(args, name),
     `--restore=${args.restore && seed === undefined}`,
     ...(seed === undefined ? [] : [`--join=${seed}`]),
-    ...(partitioner === undefined ? [] : [`--partitioner=${partitioner}`]),
-    ...(hintLimit === undefined ? [] : [`--hint-limit=${hintLimit}`]),
-    ...(allowedHosts === undefined ? [] : [`--allowed-hosts=${allowedHosts.join()}`]),
     // Always explicit, or nodes would inherit the launcher's QUORATE_ZOOKEEPER.
     zookeeper === undefined ? '--no-zookeeper' : `--zookeeper=${zookeeper}`,
   ];

@@ -14,7 +14,7 @@ import { readReplicas } from '../framework/readers.ts';
 import { requireServerPlatform } from '../framework/server-platform.ts';
 import { replicasFile } from '../framework/target.ts';
 import { nodeClock } from '../framework/test-clock.ts';
-import { type ReplicaArgs, replicaArguments, replicaFlags } from './replica-flags.ts';
+import { type ReplicaArgs, replicaArguments, replicaFlags, settingsOf } from './replica-flags.ts';
 
 /** `quorate replica`: one node, in the foreground, until a signal stops it. */
 export const replicaCommand = defineCommand({
@@ -68,7 +68,7 @@ async function serve(
   directory: string | undefined,
   logger: Logger,
 ): Promise<void> {
-  const { name, port, host, join, mode = 'BOTH', replicasFile: replicas = [], hintLimit } = args;
+  const { name, port, mode = 'BOTH', replicasFile: replicas = [] } = args;
   let reportOutdated: (message: string) => void = () => undefined;
   const outdated = new Promise<QuorateError>((resolve) => {
     reportOutdated = (message) => resolve(usageError(message));
@@ -84,35 +84,19 @@ async function serve(
       onOutdated: (message) => reportOutdated(message),
     },
     {
+      ...settingsOf(args),
+      ...securityOptions(args),
       node: name,
-      join,
-      zone: args.zone,
       ...(port !== undefined && { port }),
-      ...(host !== undefined && { host }),
-      ...(args.allowedHosts !== undefined && { allowedHosts: args.allowedHosts }),
       replicas,
       mode,
-      clusterName: args.clusterName,
-      partitioner: args.partitioner,
-      replicationFactor: args.replicationFactor,
       ...(args.zookeeper !== undefined && {
         zookeeper: {
           ...args.zookeeper,
-          startupWindowMs: args.startupWindow,
           ...(args.zookeeperAuth !== undefined && { auth: args.zookeeperAuth }),
         },
       }),
-      ...(directory !== undefined && {
-        dataDirectory: directory,
-        rebuild: args.rebuild,
-        acceptsLoss: args.acceptLostRecords,
-        restore: args.restore,
-      }),
-      ...securityOptions(args),
-      auditedPrefixes: args.auditWrites,
-      workers: args.workers ?? 0,
-      ...(args.tombstoneAge !== undefined && { tombstoneAgeMs: args.tombstoneAge }),
-      ...(hintLimit !== undefined && { hintLimits: { hintsPerTargetMax: hintLimit } }),
+      ...(directory === undefined ? { acceptsLoss: false } : { dataDirectory: directory }),
     },
   );
   warnOfAddressMismatch(logger, args);

@@ -7,6 +7,7 @@ import { parseZoneName } from '../../model/zones.ts';
 import { parseZookeeper, parseZookeeperAuth } from '../../model/zookeeper-address.ts';
 import { resourceLimits, workersThatFit } from '../../runtime/resource-limits.ts';
 import { parseKey } from '../../server/config/key-spelling.ts';
+import type { NodeSettings } from '../../server/node/node-settings.ts';
 import type { ValuesOf } from '../framework/command.ts';
 import { dataFlags } from '../framework/data-flags.ts';
 import { usageError } from '../framework/exit-code.ts';
@@ -60,10 +61,13 @@ export const replicaFlags = {
     ),
     canBeOff: true,
   },
-  auditWrites: optionalList(
-    'log who writes or deletes keys under these prefixes, as prefix[,prefix], or * for all keys',
-    (text) => text.split(',').map(readAuditedPrefix),
-  ),
+  auditWrites: {
+    setting: 'auditedPrefixes',
+    ...optionalList(
+      'log who writes or deletes keys under these prefixes, as prefix[,prefix], or * for all keys',
+      (text) => text.split(',').map(readAuditedPrefix),
+    ),
+  },
   workers: {
     ...optional(
       'number of worker processes that handle client connections; auto for one per core, at most 4 [default: 0]',
@@ -78,10 +82,13 @@ export const replicaFlags = {
     'start empty and copy the data from the other replicas; the old data is set aside',
     'Storage',
   ),
-  acceptLostRecords: toggle(
-    'accept the newest surviving copy of a record that is corrupt on several replicas; may lose writes',
-    'Storage',
-  ),
+  acceptLostRecords: {
+    setting: 'acceptsLoss',
+    ...toggle(
+      'accept the newest surviving copy of a record that is corrupt on several replicas; may lose writes',
+      'Storage',
+    ),
+  },
   restore: toggle(
     'start from a snapshot; use on every node when restoring a whole cluster',
     'Storage',
@@ -114,3 +121,42 @@ function automaticWorkers(): number {
 const tlsModes = ['required', 'accept', 'off'] as const;
 
 export type ReplicaArgs = ValuesOf<typeof replicaArguments & typeof replicaFlags>;
+
+/** The flags that the command interprets itself. Every other flag is a field of `NodeSettings`. */
+const commandFlags = [
+  'logLevel',
+  'dataDir',
+  'inMemory',
+  'certificate',
+  'tlsKey',
+  'tlsCa',
+  'tls',
+  'users',
+  'zookeeper',
+  'zookeeperAuth',
+] as const;
+
+type SettingFlags = Omit<typeof replicaFlags, (typeof commandFlags)[number]>;
+
+type FlagSettings = {
+  readonly [Name in keyof SettingFlags as SettingFlags[Name] extends {
+    setting: infer Setting extends string;
+  }
+    ? Setting
+    : Name]: ReplicaArgs[Name];
+};
+
+type UnknownSettings = Exclude<keyof FlagSettings, keyof NodeSettings>;
+
+/** Collects the node's settings. Compiles only if flags and settings match in names and types. */
+export function settingsOf(
+  args: ReplicaArgs,
+): Required<NodeSettings> & Record<UnknownSettings, never> {
+  const entries = Object.entries(replicaFlags)
+    .filter(([name]) => !commandFlags.some((other) => other === name))
+    .map(([name, flag]) => [
+      'setting' in flag ? flag.setting : name,
+      args[name as keyof SettingFlags],
+    ]);
+  return Object.fromEntries(entries) as FlagSettings;
+}

@@ -27,6 +27,8 @@ export interface Flag<Value = unknown> {
   readonly describe: string;
   /** The heading in the help; `Flags` by default. */
   readonly group?: FlagGroup | undefined;
+  /** The text that is parsed if the flag is not given. */
+  readonly defaultValue?: string;
   /** The short form, such as `s` for `-s`. */
   readonly letter?: string;
   /** Other names of a flag, accepted from every source but not shown in help. */

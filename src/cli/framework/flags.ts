@@ -72,6 +72,7 @@ export function preset<Value>(
   return {
     describe: `${describe} [default: ${defaultValue}]`,
     group,
+    defaultValue,
     read: (given) => parse(typeof given === 'string' ? given : defaultValue),
   };
 }

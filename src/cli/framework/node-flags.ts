@@ -5,8 +5,9 @@ import { parseDuration } from '../../model/duration.ts';
 import { parseHost } from '../../model/node-address.ts';
 import { logLevels } from '../../runtime/log-line.ts';
 import { isNodeName } from '../../server/config/replicas-file.ts';
+import type { Flag, RawArgument, ValuesOf } from './command.ts';
 import { usageError } from './exit-code.ts';
-import { optional, optionalList, preset } from './flags.ts';
+import { kebab, optional, optionalList, preset } from './flags.ts';
 import { readWholeNumber } from './readers.ts';
 
 export const modeHelp = 'repair mode: READ-REPAIR, HINTED-HANDOFF, BOTH or NONE';
@@ -14,7 +15,10 @@ export const modeHelp = 'repair mode: READ-REPAIR, HINTED-HANDOFF, BOTH or NONE'
 export const zookeeperHelp =
   'ZooKeeper ensemble for cluster membership, as host:port[,host:port][/root]';
 
-/** Flags of a node, which `cluster` passes on. */
+/**
+ * Flags of a node, which `cluster` passes on. Each sets the field of `NodeSettings` that has its name,
+ * or the one in `setting`.
+ */
 export const nodeFlags = {
   partitioner: optional(
     'hash spreads keys over all nodes, byte-ordered keeps adjacent keys together [default: hash for a new cluster, otherwise unchanged]',
@@ -26,20 +30,28 @@ export const nodeFlags = {
     (text) => readWholeNumber(text, '--replication-factor', 1, 256),
   ),
   clusterName: preset('quorate', 'cluster name; must match on all nodes', readClusterName),
-  hintLimit: optional(
-    'maximum number of hints stored for each other node [default: 100000]',
-    (text) => readWholeNumber(text, '--hint-limit', 1, 100_000_000),
-  ),
-  tombstoneAge: optional(
-    'age at which tombstones are garbage-collected; 5m on tokens with expired keys, released locks or a full disk [default: 10d, or 5m where tombstones outnumber live keys]',
-    parseDuration,
-    'Storage',
-  ),
-  startupWindow: preset(
-    '10s',
-    'how long a new cluster with ZooKeeper waits for all its nodes, 1d at most',
-    readStartupWindow,
-  ),
+  hintLimit: {
+    setting: 'hintLimits',
+    ...optional('maximum number of hints stored for each other node [default: 100000]', (text) => ({
+      hintsPerTargetMax: readWholeNumber(text, '--hint-limit', 1, 100_000_000),
+    })),
+  },
+  tombstoneAge: {
+    setting: 'tombstoneAgeMs',
+    ...optional(
+      'age at which tombstones are garbage-collected; 5m on tokens with expired keys, released locks or a full disk [default: 10d, or 5m where tombstones outnumber live keys]',
+      parseDuration,
+      'Storage',
+    ),
+  },
+  startupWindow: {
+    setting: 'startupWindowMs',
+    ...preset(
+      '10s',
+      'how long a new cluster with ZooKeeper waits for all its nodes, 1d at most',
+      readStartupWindow,
+    ),
+  },
   allowedHosts: optionalList(
     'host names to accept in HTTP requests besides those in the replicas file, as name[,name]',
     readHosts,
@@ -51,7 +63,28 @@ export const nodeFlags = {
     (text) => parseChoice(text, logLevels, 'log level'),
     'General',
   ),
-};
+} as const;
+
+/** The node flags as `cluster` reads them: validated, but kept as text for the nodes to parse. */
+export const forwardedFlags = Object.fromEntries(
+  Object.entries<Flag>(nodeFlags).map(([name, flag]) => {
+    const read = (given: RawArgument): RawArgument => {
+      flag.read(given);
+      // Defaults are explicit, because a node may read another config file than the launcher.
+      return given ?? flag.defaultValue;
+    };
+    return [name, { ...flag, read }];
+  }),
+) as Record<keyof typeof nodeFlags, Flag<RawArgument>>;
+
+/** The arguments that pass the values of {@link forwardedFlags} to a node. */
+export function forwardedArgs(values: ValuesOf<typeof forwardedFlags>): readonly string[] {
+  return (Object.keys(nodeFlags) as (keyof typeof nodeFlags)[]).flatMap((name) => {
+    const given = values[name];
+    if (given === undefined) return [];
+    return given === false ? `--no-${kebab(name)}` : `--${kebab(name)}=${given}`;
+  });
+}
 
 /** Timers of more than 24 days would fire at once. */
 const startupWindowMsMax = 24 * 60 * 60 * 1_000;

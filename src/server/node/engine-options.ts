@@ -8,6 +8,7 @@ import type { OperatorReport } from '../protocol/heartbeat-stats.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ClusterRegister } from '../protocol/ports.ts';
 import type { Disk } from './disk.ts';
+import type { NodeSettings } from './node-settings.ts';
 
 /** The environment of an engine: clock, randomness, network, membership and disk. */
 export interface EngineContext extends Omit<NodeContext, 'ring'> {
@@ -19,7 +20,7 @@ export interface EngineContext extends Omit<NodeContext, 'ring'> {
   readonly disk: Disk;
 }
 
-export interface EngineOptions {
+export interface EngineOptions extends NodeSettings {
   readonly clusterName: string;
   readonly mode: RepairMode;
   /** Called when the clock starts or stops blocking writes. */
@@ -32,11 +33,7 @@ export interface EngineOptions {
   readonly incarnation: bigint;
   /** Duration of one full scrub pass; 24 h by default. */
   readonly scrubPassMs?: number;
-  /** Retention of tombstones and expired values; 10 days by default. */
-  readonly tombstoneAgeMs?: number;
   readonly gcTiming?: GcTiming | undefined;
-  /** Whether to accept the newest surviving record when several replicas have lost theirs. */
-  readonly acceptsLoss?: boolean;
   /** Overrides the announced release, to simulate a mixed-version cluster. */
   readonly release?: Release;
   /** Called once, when decommissioning begins and the node stops accepting requests. */

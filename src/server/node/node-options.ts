@@ -1,4 +1,3 @@
-import type { KeySpelling } from '../../model/key-bytes.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
@@ -13,24 +12,11 @@ import type { NodeStorageOptions } from './open-node-storage.ts';
 export interface QuorateNodeOptions extends NodeStorageOptions {
   /** The peer port; defaults to the one in the replicas file. 0 picks a free port. */
   readonly peerPort?: number;
-  /** Host names that browsers may use, in addition to the hosts of all nodes. */
-  readonly allowedHosts?: readonly string[];
   readonly mode: RepairMode;
-  readonly clusterName?: string;
-  /** Retention of tombstones and expired values; 10 days by default. */
-  readonly tombstoneAgeMs?: number;
-  /** Whether to accept the newest surviving record when several replicas have lost theirs. */
-  readonly acceptsLoss?: boolean;
   /** Enables TLS on the client and peer ports. */
   readonly tls?: TlsOptions;
   /** The file of users and permissions. Without it, access is unrestricted. */
   readonly usersFile?: string;
-  /** Writes of keys under these prefixes are audited. */
-  readonly auditedPrefixes?: readonly KeySpelling[] | undefined;
-  /**
-   * Number of worker processes for client connections. With 0, the default, the node handles them.
-   */
-  readonly workers?: number;
   /** Enables ZooKeeper membership instead of static membership. */
   readonly zookeeper?: ZookeeperOptions;
 }
@@ -47,8 +33,6 @@ interface ZookeeperOptions {
   readonly root: string;
   /** `user:password` for the znode ACLs. Without it, the znodes are world-writable. */
   readonly auth?: string;
-  /** How long a new cluster waits for all its nodes; 10,000 ms by default. */
-  readonly startupWindowMs?: number;
   /** The requested timeout, 6,000 ms by default. The server may negotiate a different one. */
   readonly sessionTimeoutMs?: number;
 }

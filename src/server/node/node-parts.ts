@@ -72,16 +72,14 @@ export function createNodeParts(
         new SocketDialer({ ...context, identity }, peer, () => peerAddress(addresses.of(peer))),
     },
     {
+      ...options,
       clusterName,
-      mode,
       incarnation,
       hasUsers: users !== undefined,
       onOutdated,
       onDeparting,
       onClockVerdict,
       operatorReport: () => clusterWarnings.report(),
-      ...(options.tombstoneAgeMs !== undefined && { tombstoneAgeMs: options.tombstoneAgeMs }),
-      acceptsLoss: options.acceptsLoss ?? false,
     },
   );
   const service: NodeEngineService = new NodeEngineService(
@@ -153,7 +151,7 @@ function createServers(
 function createZookeeper(
   context: NodeContext,
   { ownData }: Disk,
-  { zookeeper }: QuorateNodeOptions,
+  { zookeeper, startupWindowMs = startupWindowMsDefault }: QuorateNodeOptions,
   { host, port, incarnation }: NodeAddress & { readonly incarnation: bigint },
 ): ZookeeperMembership | undefined {
   if (zookeeper === undefined) return undefined;
@@ -167,7 +165,7 @@ function createZookeeper(
     session,
     own: { host, port, incarnation },
     clusterId: () => ownData.clusterId,
-    startupWindowMs: zookeeper.startupWindowMs ?? startupWindowMsDefault,
+    startupWindowMs,
   });
 }
 

@@ -1,17 +1,14 @@
 import type { NodeAddress } from '../../model/node-address.ts';
-import { type PartitionerName, partitionerNamed } from '../../model/partitioner.ts';
+import { partitionerNamed } from '../../model/partitioner.ts';
 import { alternateZones } from '../../model/placement.ts';
 import { evenOwners, firstEpoch, Ring } from '../../model/ring.ts';
 import { type Zones, zonesOf } from '../../model/zones.ts';
+import type { NodeSettings } from './node-settings.ts';
 
 /** The settings that determine replica placement. They must match on all nodes. */
-export interface NodeRingOptions {
+interface NodeRingOptions extends Pick<NodeSettings, 'partitioner' | 'replicationFactor'> {
   /** All nodes, in the order of the replicas file. */
   readonly replicas: readonly NodeAddress[];
-  /** By default that of the existing data, or `hash` if there is none. */
-  readonly partitioner?: PartitionerName | undefined;
-  /** 3 by default. */
-  readonly replicationFactor?: number;
 }
 
 /** Builds the initial ring of a cluster. */

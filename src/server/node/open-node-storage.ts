@@ -3,7 +3,7 @@ import { reached } from '../../base/rare-paths.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { Ring } from '../../model/ring.ts';
 import { ringOfOrigin } from '../../model/ring-origin.ts';
-import { defaultHintLimits, type HintLimits } from '../hinted-handoff/hint-store.ts';
+import { defaultHintLimits } from '../hinted-handoff/hint-store.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { DataDirectory } from '../storage/directory/data-directory.ts';
 import { type FileSystem, systemFileSystem } from '../storage/directory/file-system.ts';
@@ -14,31 +14,21 @@ import { type Disk, type OpenDirectory, openDisk } from './disk.ts';
 import { retryJoin } from './join-retry.ts';
 import type { JoinCluster, JoinedCluster } from './joining.ts';
 import { MemoryDirectory } from './memory-directory.ts';
-import { type NodeRingOptions, nodeRing } from './node-ring.ts';
+import { nodeRing } from './node-ring.ts';
+import type { NodeSettings } from './node-settings.ts';
 import { storedRingIn } from './nodes-on-disk.ts';
 import { type ZookeeperRoot, zookeeperPartitioner } from './zookeeper-partitioner.ts';
 
 /** The settings that locate a node's data and its cluster. */
-export interface NodeStorageOptions extends NodeRingOptions {
+export interface NodeStorageOptions extends NodeSettings {
   readonly node: string;
   /** The client port; defaults to the one in the replicas file. 0 picks a free port. */
   readonly port?: number;
-  /** The host to listen on; defaults to the one in the replicas file. */
-  readonly host?: string;
   /** The nodes of the replicas file, in order. Empty if the node joins or uses its stored ring. */
   readonly replicas: readonly NodeAddress[];
-  /** The seed node to join through, as `host:port`. */
-  readonly join?: string | undefined;
-  /** The zone of a node that joins for the first time. */
-  readonly zone?: string | undefined;
   readonly zookeeper?: ZookeeperRoot;
-  readonly hintLimits?: Partial<HintLimits>;
   /** Without a data directory, the node stores its data in memory. */
   readonly dataDirectory?: string;
-  /** Whether to start empty and rebuild lost data from the other replicas. */
-  readonly rebuild?: boolean;
-  /** Whether the whole cluster is restored from snapshots. A node without one rebuilds. */
-  readonly restore?: boolean;
 }
 
 interface StorageComponents extends Omit<NodeContext, 'ring'> {
