@@ -39,7 +39,7 @@ export const nodeFlags = {
   tombstoneAge: {
     setting: 'tombstoneAgeMs',
     ...optional(
-      'age at which tombstones are garbage-collected; 5m on tokens with expired keys, released locks or a full disk [default: 10d, or 5m where tombstones outnumber live keys]',
+      'age after which tombstones are garbage-collected; not a guaranteed minimum: on tokens with expired keys, released locks or a full disk, GC removes them after 5m to 10m [default: 10d, or 5m where tombstones outnumber live keys]',
       parseDuration,
       'Storage',
     ),
