@@ -10,12 +10,9 @@ import { parseJsonBody } from '../core/json-body.ts';
 import { type HttpResponse, jsonResponse, type Route } from '../core/route.ts';
 import type { KeyHandlers } from './key-routes.ts';
 
-/**
- * `/put`, `/get` and `/delete`: compatibility endpoints for clients of Quorate's predecessor, the
- * hash-ring store. All use QUORUM.
- */
+/** `/put`, `/get` and `/delete`: a minimal JSON interface. All use QUORUM. */
 export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
-  const summary = 'hash-ring store compatibility endpoint';
+  const summary = 'minimal JSON interface at QUORUM';
   return [
     {
       method: 'POST',

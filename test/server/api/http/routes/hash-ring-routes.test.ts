@@ -1,4 +1,4 @@
-/** Tests the hash-ring store compatibility endpoints. */
+/** Tests the minimal JSON interface: `/put`, `/get` and `/delete`. */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { HttpTestServer } from '../../../../support/http-test-server.ts';
