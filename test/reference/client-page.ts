@@ -90,7 +90,7 @@ function section({ name, comment, source }: Declaration): readonly string[] {
 function renderComment(comment: string): string {
   return comment
     .replace(/^ \* ?/gm, '')
-    .replace(/\{@link (.+?)\}/g, '`$1`')
+    .replace(/\{@link\s+(.+?)\}/g, '`$1`')
     .replace(/\s*@param (\w+)/g, '\n\n`$1`:')
     .replace(/\s*@returns/g, '\n\nReturns')
     .replace(/\s*@throws/g, '\n\nThrows')

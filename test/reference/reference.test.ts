@@ -34,6 +34,10 @@ it('documents every client method', () => {
   assert.deepEqual(missing, []);
 });
 
+it('renders every link tag, including those that span lines', () => {
+  assert.doesNotMatch(read('docs/reference/client-api.md'), /\{@link/);
+});
+
 it('escapes markup in table cells but not in code spans', () => {
   assert.equal(table(['A'], [['<a>|*\n`<b>`']]), '| A |\n| --- |\n| \\<a>\\|\\* `<b>` |');
 });
