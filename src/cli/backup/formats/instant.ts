@@ -20,14 +20,14 @@ const year = String.raw`(?<year>\d{4})`;
 const month = '(?<month>[a-z]{3})[a-z]*';
 const day = String.raw`(?<day>\d\d?)`;
 const fraction = String.raw`(?:[.,](?<fraction>\d+))?`;
-const time = String.raw`(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)${fraction})?(?: ?(?<half>[ap]m)\b)?`;
+const time = String.raw`(?<hour>\d\d?)(?<colon>[:.])(?<minute>\d\d)(?:\k<colon>(?<second>\d\d)${fraction})?(?: ?(?<half>[ap]m)\b)?`;
 const zone = ' ?(?<zone>.*)';
 
 const layouts = [
   // ISO 8601, SQL databases, Python, Go and Ruby.
   String.raw`${year}[-/](?<month>\d\d)[-/]${day}(?:[T ]${time}${zone})?`,
   String.raw`${year}(?<month>\d\d)(?<day>\d\d)T(?<hour>\d\d)(?<minute>\d\d)(?<second>\d\d)${fraction}${zone}`,
-  // HTTP, email and cookies.
+  // HTTP, email, cookies and Oracle.
   `${weekday}${day}[ -]${month}[ -]${year},? ${time}${zone}`,
   // JavaScript.
   `${weekday}${month} ${day},? ${year},? ${time}${zone}`,
@@ -36,9 +36,9 @@ const layouts = [
   String.raw`${weekday}${month} ${day} ${time} (?<zone>\S+) ${year}`,
 ].map((layout) => new RegExp(`^${layout}$`, 'i'));
 
-/** An offset, and the zone name or monotonic reading that Java, JavaScript and Go append to it. */
+/** An offset, with the zone name or monotonic reading that Rails, Java, JavaScript and Go add to it. */
 const offset =
-  /^(?:Z|(?:GMT|UTC)?([+-])(\d\d|\d(?!\d)):?([0-5]\d)?)(?:\[.+\]| \(.+\)| [A-Z]{3,5}| [+-]\d+)?(?: m=\S+)?$/i;
+  /^(?:Z|(?:GMT|UTC|[A-Z]{3,5} )?([+-])(\d\d|\d(?!\d)):?([0-5]\d)?)(?:\[.+\]| \(.+\)| [A-Z]{3,5}| [+-]\d+)?(?: m=\S+)?$/i;
 /** Seconds, milliseconds, microseconds or nanoseconds: from 2001 to 2286, their lengths differ. */
 const unixTime = /^([1-9]\d{9})(?:(\d{3})(?:\d{3}){0,2}(?:\.\d+)?|\.(\d+))?$/;
 const hourMs = 3_600_000;
@@ -60,9 +60,15 @@ export function parseInstant(text: string): number | string {
 function isoText(fields: Readonly<Record<string, string | undefined>>): string {
   const { year, month = '', day = '', hour, minute, second = '00', fraction, half } = fields;
   const monthNumber = Number(month) || months.indexOf(month.toLowerCase()) + 1;
-  const hours = half ? (Number(hour) % 12) + (/p/i.test(half) ? 12 : 0) : Number(hour);
+  const hours = half ? hourOfDay(Number(hour), half) : Number(hour);
   const pad = (part: number | string): string => String(part).padStart(2, '0');
   return `${year}-${pad(monthNumber)}-${pad(day)}T${pad(hours)}:${minute}:${second}.${threeDigits(fraction)}Z`;
+}
+
+function hourOfDay(hour: number, half: string): number {
+  const isAfternoon = /p/i.test(half);
+  if (hour > 12) return isAfternoon ? hour : Number.NaN;
+  return (hour % 12) + (isAfternoon ? 12 : 0);
 }
 
 function threeDigits(fraction = ''): string {
