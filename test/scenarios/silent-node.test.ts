@@ -40,6 +40,7 @@ const calls: Record<string, (client: QuorateClient, name: string) => Promise<unk
   watch: async (client, name) => {
     for await (const { type } of client.watch({ key: name })) if (type === 'current') return;
   },
+  register: (client, name) => client.register(name, 1),
   lock: (client, name) => client.lock(name, () => undefined),
   lead: (client, name) => client.lead(name, () => undefined),
   claim: async (client, name) => assert.ok((await client.claim(name, () => 1)).done),

@@ -3,8 +3,9 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { cancelled } from '../../runtime/cancelled.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { onAbort } from '../../runtime/on-abort.ts';
+import { abortWith, onAbort } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
+import { BulkWindow } from './bulk-window.ts';
 import { BulkWriteError, type KeyFailure } from './bulk-write-error.ts';
 import type { Key } from './key-view.ts';
 
@@ -22,17 +23,18 @@ export interface BulkWriteInit<Item> {
   /** Timeout of each write, including its retries. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
+  /** Aborted when the client closes. It stops the job, but not the writes in flight. */
+  readonly closing: AbortSignal;
   /** If it throws, the job stops. */
   readonly keyOf: (item: Item) => Key;
   /** If it throws, only this key fails. */
   readonly writeOf: (key: Key, item: Item) => KeyWrite;
 }
 
-/** Enough to saturate a cluster, and few enough to finish in time on a slow one. */
-const inFlightMax = 512;
-const inFlightBytesMax = 8 * 1024 * 1024;
-/** Above `inFlightMax`, so that the loss of one machine does not stop the job. */
+/** Above the largest window, so that the loss of one machine does not stop the job. */
 const failuresMax = 1_000;
+/** This many failures in a row mean an outage, if they span a whole timeout. */
+const outageFailuresMin = 8;
 
 /**
  * Runs one `putMany` or `deleteMany`. It reads the next item only when there is room for its write,
@@ -43,9 +45,11 @@ export class BulkWrite<Item> {
   readonly #init: BulkWriteInit<Item>;
   readonly #inFlight = new ChurnMap<string, KeyWrite>();
   readonly #failures: KeyFailure[] = [];
-  #inFlightBytes = 0;
+  readonly #window = new BulkWindow();
   #written = 0;
   #isStopped = false;
+  /** The failures since the latest success. */
+  #outage: { readonly sinceMs: number; failures: number } | undefined;
   /** Resumes the reading of the input after a write has ended. */
   #wake: () => void = () => undefined;
   #onIdle: () => void = () => undefined;
@@ -64,21 +68,25 @@ export class BulkWrite<Item> {
    * @throws BulkWriteError, or the input's own error if no write failed.
    */
   async run(items: Iterable<Item> | AsyncIterable<Item>): Promise<number> {
-    const { signal } = this.#init;
-    if (signal?.aborted) throw cancelled(signal);
-    let stopListening: (() => void) | undefined;
+    const ending = new AbortController();
+    const { signal } = ending;
+    const stopListening = abortWith(ending, [this.#init.signal, this.#init.closing]);
+    if (signal.aborted) {
+      stopListening();
+      throw cancelled(signal);
+    }
     let stop: { readonly cause: unknown } | undefined;
     try {
       // An abort must not wait for an input that is blocked.
       await new Promise<void>((resolve, reject) => {
-        stopListening = signal && onAbort(signal, () => reject(cancelled(signal)));
+        onAbort(signal, () => reject(cancelled(signal)));
         this.#feed(items).then(resolve, reject);
       });
     } catch (cause: unknown) {
       this.#isStopped = true;
       stop = { cause };
     }
-    stopListening?.();
+    stopListening();
     if (this.#inFlight.size > 0) {
       await new Promise<void>((resolve) => {
         this.#onIdle = resolve;
@@ -89,7 +97,7 @@ export class BulkWrite<Item> {
       failures: this.#failures,
       isStopped: this.#isStopped,
     };
-    if (outcome.failures.length > 0 || (stop && signal?.aborted)) {
+    if (outcome.failures.length > 0 || (stop && signal.aborted)) {
       throw new BulkWriteError(outcome, stop?.cause);
     }
     if (stop !== undefined) throw stop.cause;
@@ -106,11 +114,13 @@ export class BulkWrite<Item> {
           this.#wake = resolve;
         });
       }
-      if (this.#isStopped) return;
-      if (write !== undefined) void this.#write(key, write);
-      // A write is cancelled when the client closes.
-      const isClosed = this.#failures.at(-1)?.error.code === 'CANCELLED';
-      this.#isStopped = isClosed || this.#failures.length >= failuresMax;
+      if (write !== undefined && this.#isStopped) {
+        this.#failures.push({
+          key,
+          error: new QuorateError('CANCELLED', { mayHaveApplied: false }),
+        });
+      } else if (write !== undefined) void this.#write(key, write);
+      this.#isStopped ||= this.#isHopeless;
       if (this.#isStopped) return;
     }
   }
@@ -125,20 +135,36 @@ export class BulkWrite<Item> {
   }
 
   #hasRoomFor({ id }: KeyWrite): boolean {
-    const isFull = this.#inFlight.size >= inFlightMax || this.#inFlightBytes >= inFlightBytesMax;
-    return !isFull && !this.#inFlight.has(id);
+    return !this.#window.isFull && !this.#inFlight.has(id);
   }
 
   async #write(key: Key, write: KeyWrite): Promise<void> {
     this.#inFlight.set(write.id, write);
-    this.#inFlightBytes += write.bytes;
+    const { clock } = this.#machine;
+    const startMs = clock.monotonicMs();
+    this.#window.noteSent(write.bytes);
     const error = await this.#sendWithRetries(write);
-    if (error === undefined) this.#written++;
-    else this.#failures.push({ key, error });
+    if (error === undefined) {
+      this.#written++;
+      this.#outage = undefined;
+    } else this.#noteFailure({ key, error }, clock.monotonicMs());
     this.#inFlight.delete(write.id);
-    this.#inFlightBytes -= write.bytes;
+    this.#window.noteEnded(write.bytes, error ? undefined : clock.monotonicMs() - startMs);
     this.#wake();
     if (this.#inFlight.size === 0) this.#onIdle();
+  }
+
+  #noteFailure(failure: KeyFailure, nowMs: number): void {
+    this.#failures.push(failure);
+    this.#outage ??= { sinceMs: nowMs, failures: 0 };
+    this.#outage.failures++;
+  }
+
+  get #isHopeless(): boolean {
+    const { sinceMs = 0, failures = 0 } = this.#outage ?? {};
+    const outageMs = this.#machine.clock.monotonicMs() - sinceMs;
+    if (failures >= outageFailuresMin && outageMs >= this.#init.timeoutMs) return true;
+    return this.#failures.length >= failuresMax;
   }
 
   async #sendWithRetries({ send }: KeyWrite): Promise<QuorateError | undefined> {

@@ -5,7 +5,8 @@ import type {
 } from '../../../generated/quorate/v1/key_value.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import { levelFromWire } from '../../wire/level-proto.ts';
-import type { StreamingCall, Streams } from '../routing/streaming-call.ts';
+import type { Streams } from '../routing/stream-pool.ts';
+import type { StreamingCall } from '../routing/streaming-call.ts';
 
 /** A resumable list. Tracks the last key and the remaining limit across nodes. */
 export class ListCall<Item> implements StreamingCall<ListResponse, Item> {

@@ -4,7 +4,8 @@ import type {
   WatchResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
 import type { QuorateError } from '../../base/quorate-error.ts';
-import type { StreamingCall, Streams } from '../routing/streaming-call.ts';
+import type { Streams } from '../routing/stream-pool.ts';
+import type { StreamingCall } from '../routing/streaming-call.ts';
 
 /** A watch event that reports sync state instead of a changed key. */
 export type SyncEvent = { readonly type: 'current' } | { readonly type: 'restart' };

@@ -3,7 +3,7 @@ import { types } from 'node:util';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { plainKey } from '../../wire/key-proto.ts';
 import type { Calls } from '../routing/calls.ts';
-import { BulkWrite } from './bulk-write.ts';
+import { BulkWrite, type BulkWriteInit } from './bulk-write.ts';
 import {
   checkKey,
   checkOneExpiry,
@@ -40,7 +40,7 @@ export async function putMany(
   checkOneExpiry(options);
   const view = new ClientKeyView(calls, { ...defaults, codec: unchanged, prefix: '' });
   return new BulkWrite<readonly [Key, AnyValue]>(calls, {
-    ...limitsOf(options, defaults),
+    ...limitsOf(calls, options, defaults),
     keyOf: (entry) => {
       if (Array.isArray(entry) && entry.length === 2) return copyOfKey(entry[0]);
       throw QuorateError.invalid('entries', 'each entry must be an array of a key and a value');
@@ -64,7 +64,7 @@ export async function deleteMany(
   const options = checkOptions(given, listOptions);
   const view = new ClientKeyView(calls, { ...defaults, codec: unchanged, prefix: '' });
   return new BulkWrite<Key>(calls, {
-    ...limitsOf(options, defaults),
+    ...limitsOf(calls, options, defaults),
     keyOf: copyOfKey,
     writeOf: (key) => {
       const send = (timeoutMs: number) => view.delete(key, { ...options, timeoutMs });
@@ -73,8 +73,12 @@ export async function deleteMany(
   }).run(keys);
 }
 
-function limitsOf({ timeoutMs, signal }: CallOptions, defaults: Defaults) {
-  return { timeoutMs: timeoutMs ?? Math.max(defaults.timeoutMs, timeoutMsMin), signal };
+function limitsOf(
+  { closing }: Calls,
+  { timeoutMs, signal }: CallOptions,
+  defaults: Defaults,
+): Pick<BulkWriteInit<unknown>, 'timeoutMs' | 'signal' | 'closing'> {
+  return { timeoutMs: timeoutMs ?? Math.max(defaults.timeoutMs, timeoutMsMin), signal, closing };
 }
 
 /** Rejects a single text or binary key too, whose characters or bytes would be taken for keys. */

@@ -67,6 +67,11 @@ export class Calls {
     };
   }
 
+  /** Aborted when the client begins to close. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
   /** Waits until a node is ready. @throws QuorateError NO_COORDINATOR or UNAUTHENTICATED */
   async connect(timeoutMs: number): Promise<void> {
     await this.#links.start(timeoutMs);

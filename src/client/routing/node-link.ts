@@ -10,7 +10,7 @@ import { FailureDetector } from './failure-detector.ts';
 import { NodeScore } from './node-score.ts';
 import type { PauseDetector } from './pause-detector.ts';
 import { PipelineSender } from './pipeline-sender.ts';
-import { StreamPool } from './stream-pool.ts';
+import { StreamPool, type Streams } from './stream-pool.ts';
 import { UnarySender } from './unary-sender.ts';
 import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
 import { pacersByClass, type WritePacer, writeClassOf } from './write-pacer.ts';
@@ -196,8 +196,8 @@ export class NodeLink {
   }
 
   /** Opens lists and watches; only while {@link isUp}. @throws QuorateError */
-  get streams(): Pick<Connection, 'list' | 'watch'> {
-    return this.#streams ?? this.#disconnected();
+  streams(mayLeave: () => boolean): Streams {
+    return (this.#streams ?? this.#disconnected()).streams(mayLeave);
   }
 
   /** Closes the link permanently and fails its pending calls. */
@@ -272,10 +272,21 @@ export class NodeLink {
       silenceMsMax: () => this.score.silenceMsMax,
       silentSinceMs: () => (this.#outstanding === 0 ? undefined : this.score.silentSinceMs),
       receivedBytes: () => connection.receivedBytes ?? 0,
-      probe: () => this.describeCluster(),
+      probe: () => this.#probe(),
       onFrozen: () => this.#onFrozen(),
     });
     this.#init.onUp(this, cluster);
+  }
+
+  async #probe(): Promise<void> {
+    const { clock } = this.#components;
+    const startMs = clock.monotonicMs();
+    await this.describeCluster();
+    const latencyMs = clock.monotonicMs() - startMs;
+    const isLate = latencyMs > this.score.probeMsMax;
+    this.score.noteProbe(latencyMs);
+    // A second probe tells a stall that has ended from a link that stays slow.
+    if (isLate) this.#probe().catch(() => undefined);
   }
 
   /** Reroutes the queued calls, and lets each sent call decide whether it is safe to repeat. */

@@ -12,7 +12,7 @@
 export class NodeScore {
   #averageMs = 0;
   #sampledAtMs = 0;
-  /** The lowest latency seen, which approximates the network round trip. */
+  /** The lowest latency since the latest probe, which approximates the network round trip. */
   #roundTripMs = 0;
   /** When the node last responded, or received a call while idle. */
   #silentSinceMs = 0;
@@ -31,6 +31,11 @@ export class NodeScore {
     this.#averageMs = averageMs + weight * (latencyMs - averageMs);
     this.#sampledAtMs = nowMs;
     this.#silentSinceMs = nowMs;
+  }
+
+  /** Records the latency of a probe, so that a link that has become slow is not taken for frozen. */
+  noteProbe(latencyMs: number): void {
+    this.#roundTripMs = latencyMs;
   }
 
   /** Penalizes a connection failure or a node-specific error. */
@@ -55,7 +60,8 @@ export class NodeScore {
 
   /** How long a silence must last to be unusual for this node. */
   get silenceMsMax(): number {
-    return Math.min(Math.max(silenceMsMin, this.#averageMs * silenceFactor), this.probeMsMax);
+    const usualMs = Math.max(silenceMsMin, 2 * this.#roundTripMs, this.#averageMs * silenceFactor);
+    return Math.min(usualMs, this.probeMsMax);
   }
 
   /** How long a probe may take, however slow the node's calls are. */

@@ -17,6 +17,9 @@ const progressMsMax = 10_000;
 /** A running watch is usually idle, so its node is probed only at this interval. */
 const watchIdleMs = 2_000;
 
+/** A node's server-streaming calls. */
+export type Streams = Pick<Connection, 'list' | 'watch'>;
+
 /** The link that a `StreamPool` belongs to. */
 export interface StreamPoolInit {
   readonly address: string;
@@ -62,11 +65,15 @@ export class StreamPool {
     this.#init = init;
   }
 
-  readonly list: Connection['list'] = (request, signal) =>
-    this.#stream((connection, ending) => connection.list(request, ending), 0, signal);
-
-  readonly watch: Connection['watch'] = (request, signal) =>
-    this.#stream((connection, ending) => connection.watch(request, ending), watchIdleMs, signal);
+  /** @param mayLeave whether a stream should fail, rather than wait, if its node is frozen. */
+  streams(mayLeave: () => boolean): Streams {
+    return {
+      list: (request, signal) =>
+        this.#stream((node, ending) => node.list(request, ending), 0, mayLeave, signal),
+      watch: (request, signal) =>
+        this.#stream((node, ending) => node.watch(request, ending), watchIdleMs, mayLeave, signal),
+    };
+  }
 
   /** Whether a list or watch is receiving data, even if no complete message has arrived yet. */
   isReceiving(): boolean {
@@ -91,6 +98,7 @@ export class StreamPool {
   async *#stream<Response>(
     start: (connection: Connection, signal: AbortSignal) => AsyncIterable<Response>,
     idleMs: number,
+    mayLeave: () => boolean,
     signal: AbortSignal | undefined,
   ): AsyncIterable<Response> {
     if (this.#closing.signal.aborted || signal?.aborted) throw cancelled();
@@ -99,6 +107,7 @@ export class StreamPool {
     const stopListening = abortWith(ending, [signal, this.#closing.signal]);
     let frozen: QuorateError | undefined;
     const leave = (): void => {
+      if (!mayLeave()) return;
       frozen = stoppedResponding(false);
       ending.abort();
     };

@@ -3,13 +3,10 @@ import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
-import type { Connection } from './call-attempt.ts';
 import { CallTrace, type TracedCall } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { NodeLink } from './node-link.ts';
-
-/** A node's server-streaming calls. */
-export type Streams = Pick<Connection, 'list' | 'watch'>;
+import type { Streams } from './stream-pool.ts';
 
 /** A list or watch. It tracks its progress so that it can resume on another node. */
 export interface StreamingCall<Response, Item> extends TracedCall {
@@ -67,8 +64,9 @@ export async function* follow<Response, Item>(
       const link = context.links.any(failures.links);
       const openedAtMs = context.clock.monotonicMs();
       try {
-        const node = streamsOf(link, context.links);
-        trace?.setAddress(link?.address);
+        if (link === undefined) throw context.links.connectError;
+        const node = link.streams(() => failures.mayLeave(link));
+        trace?.setAddress(link.address);
         yield* streamFromNode(context.clock, call, node, signal, () => failures.clear());
         if (signal.aborted) break;
         if (!call.isEndless) return;
@@ -123,6 +121,8 @@ class RetryState {
   readonly #context: StreamingCallComponents;
   readonly #retryForMs: number;
   #links: readonly NodeLink[] = [];
+  /** The addresses that the call has left because they seemed frozen. */
+  readonly #left = new Set<string>();
   #sinceMs: number | undefined;
   #tries = 0;
   #refusals: { readonly sinceMs: number; readonly links: Set<NodeLink> } | undefined;
@@ -139,10 +139,16 @@ class RetryState {
 
   clear(): void {
     this.#links = [];
+    this.#left.clear();
     this.#sinceMs = undefined;
     this.#tries = 0;
     this.#refusals = undefined;
     this.#refusedMsMax = refusedMsMax.running;
+  }
+
+  /** A call that returns to a node waits for it, because the others were no faster. */
+  mayLeave({ address }: NodeLink): boolean {
+    return !this.#left.has(address);
   }
 
   /** Makes later calls avoid a node that timed out waiting for its peers. */
@@ -155,7 +161,7 @@ class RetryState {
   /** Rethrows the error if it is not retryable or the retry period has run out. */
   throwIfFinal(link: NodeLink | undefined, error: QuorateError): void {
     // The stream could have waited for its node, so leaving must not shorten the retry period.
-    if (error.details['isFrozen'] && link !== undefined && !this.#links.includes(link)) return;
+    if (error.details['isFrozen'] && link !== undefined) return void this.#left.add(link.address);
     const nowMs = this.#context.clock.monotonicMs();
     this.#sinceMs ??= nowMs;
     const mayBeRenewed = link === undefined && nowMs - this.#sinceMs < rejectedMsMax;
@@ -176,9 +182,4 @@ class RetryState {
     if (link !== undefined) this.#links = [...this.#links, link];
     return pause(this.#context, jitteredBackoffMs(this.#context, this.#tries++), signal);
   }
-}
-
-function streamsOf(link: NodeLink | undefined, links: Pick<ClusterLinks, 'connectError'>): Streams {
-  if (link !== undefined) return link.streams;
-  throw links.connectError;
 }

@@ -3,8 +3,9 @@
  *
  * A write that times out in the client's queue was not applied. One that times out on the node has an
  * unknown outcome. The first writes of a burst therefore measure the node's throughput, and a further
- * write is sent only if the writes in flight would take at most half of its remaining time. The limit
- * shrinks as the deadline approaches, but never to zero, so a node that recovers is noticed.
+ * write is sent only if queueing would take at most half of the time that it can spare. The lowest
+ * recent latency tells queueing apart from a slow disk or link. The limit shrinks as the deadline
+ * approaches, but one write is always sent, so that a node that recovers is noticed.
  *
  * Reads are not paced, because their timeouts leave nothing unknown. Each class of writes has its own
  * pacer, so that a bulk job or writes waiting for a failed replica cannot delay the renewal of a lock.
@@ -55,6 +56,10 @@ export class WritePacer {
   #responses = 0;
   /** The responses that arrived while the latest write was in flight, and its latency. */
   readonly #sample = { responses: 0, latencyMs: 0, atMs: Number.NEGATIVE_INFINITY };
+  /** The lowest latencies of the current and the previous period. */
+  #fastestMs = 0;
+  #fastestBeforeMs = 0;
+  #periodEndMs = Number.NEGATIVE_INFINITY;
 
   constructor(init: WritePacerInit) {
     this.#init = init;
@@ -84,8 +89,7 @@ export class WritePacer {
     else this.#inFlight--;
     if (responsesBefore !== undefined && respondedAtMs !== undefined) {
       this.#sample.responses = ++this.#responses - responsesBefore;
-      this.#sample.latencyMs = respondedAtMs - attempt.sentAtMs;
-      this.#sample.atMs = respondedAtMs;
+      this.#noteLatency(attempt, respondedAtMs);
     }
     if (this.#queue.length > 0) this.#sendHeld(respondedAtMs ?? this.#init.clock.monotonicMs());
   }
@@ -98,6 +102,20 @@ export class WritePacer {
     this.#next = 0;
     this.#held = 0;
     return held;
+  }
+
+  #noteLatency({ queuedAtMs, sentAtMs, deadlineMs }: CallAttempt, nowMs: number): void {
+    const latencyMs = nowMs - sentAtMs;
+    const wasIdle = nowMs - this.#sample.atMs > sampleAgeMsMax;
+    if (wasIdle || nowMs >= this.#periodEndMs) {
+      this.#fastestBeforeMs = wasIdle ? latencyMs : this.#fastestMs;
+      this.#fastestMs = latencyMs;
+      // A period outlasts a burst, whose own queue would otherwise pass for a slow disk.
+      this.#periodEndMs = nowMs + deadlineMs - queuedAtMs;
+    }
+    this.#fastestMs = Math.min(this.#fastestMs, latencyMs);
+    this.#sample.latencyMs = latencyMs;
+    this.#sample.atMs = nowMs;
   }
 
   #sendHeld(nowMs: number): void {
@@ -127,13 +145,17 @@ export class WritePacer {
     const timeoutMs = deadlineMs - queuedAtMs;
     const leftMs = deadlineMs - nowMs;
     if (leftMs <= 0) return false;
-    if (this.#inFlight < (inFlightInitial * leftMs) / timeoutMs) return true;
-    const roundTripMs = this.#init.roundTripMs();
-    if (timeoutMs < roundTripsMin * roundTripMs && nowMs === queuedAtMs) return true;
+    if (nowMs === queuedAtMs) {
+      if (this.#inFlight < inFlightInitial) return true;
+      if (timeoutMs < roundTripsMin * this.#init.roundTripMs()) return true;
+    }
     const { responses, latencyMs, atMs } = this.#sample;
-    if (nowMs - atMs > sampleAgeMsMax) return false;
-    const growth = (leftMs - roundTripMs) / 2 / Math.max(latencyMs - roundTripMs, 1);
-    return this.#inFlight < responses * Math.min(growth, growthMax);
+    const isMeasured = nowMs - atMs <= sampleAgeMsMax;
+    const fastestMs = isMeasured ? Math.min(this.#fastestMs, this.#fastestBeforeMs) : 0;
+    const spareMs = leftMs - fastestMs;
+    const growth = Math.min(spareMs / 2 / Math.max(latencyMs - fastestMs, 1), growthMax);
+    const measured = isMeasured ? responses * growth : 0;
+    return this.#inFlight < Math.max(1, (inFlightInitial * spareMs) / timeoutMs, measured);
   }
 
   #start(attempt: CallAttempt): void {

@@ -32,25 +32,54 @@ function source(count: number, value = 'x') {
 }
 
 describe('putMany', () => {
-  it('stores every entry on a slow node, and reads only as far as it has room', async () => {
-    const { cluster, time, node, client } = await start();
-    node.workMs = 5;
-    const input = source(2_000);
-    const job = client.putMany(input.entries);
-    await time.advance(2);
-    assert.equal(input.read, 513);
-    assert.equal(await time.settle(job), 2_000);
-    assert.equal(cluster.writes.length, 2_000);
+  for (const workMs of [5, 20, 50]) {
+    it(`stores every entry at ${workMs} ms each, and leaves time for other calls`, async () => {
+      const { cluster, time, node, client } = await start();
+      node.workMs = workMs;
+      const count = 10_000 / workMs;
+      const input = source(count);
+      const job = client.putMany(input.entries);
+      await time.settle(client.get('other'));
+      await time.advance(1_000);
+      for (let second = 0; second < 5; second++) {
+        await time.advance(1_000);
+        await time.settle(client.get('other', { timeoutMs: 500 }));
+        assert.ok(input.read - cluster.writes.length <= 1);
+      }
+      assert.deepEqual([await time.settle(job), cluster.writes.length], [count, count]);
+    });
+  }
+
+  it('fills a slow link, also after the latency has risen', async () => {
+    const { time, node, client } = await start();
+    const job = client.putMany(source(10_000).entries);
+    await time.advance(10);
+    node.latencyMs = 300;
+    const startMs = time.nowMs;
+    await time.settle(job);
+    assert.ok(time.nowMs - startMs < 15_000, `${time.nowMs - startMs} ms`);
   });
 
   it('limits the bytes in flight', async () => {
     const { time, node, client } = await start();
     node.latencyMs = 100;
-    const input = source(12, 'x'.repeat(1024 * 1024));
+    const input = source(60, 'x'.repeat(1024 * 1024));
     const job = client.putMany(input.entries);
-    await time.advance(50);
-    assert.equal(input.read, 9);
-    assert.equal(await time.settle(job), 12);
+    for (let read = 0; read < 60; read = input.read) {
+      await time.advance(100);
+      assert.ok(input.read - read <= 9, `${input.read - read} values`);
+    }
+    assert.equal(await time.settle(job), 60);
+  });
+
+  it('stops when the client closes while the input is blocked', async () => {
+    const { client, failureOf } = await start();
+    const blocked = {
+      [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => {}) }),
+    };
+    const failure = failureOf(client.putMany(blocked));
+    void client.close();
+    assert.equal((await failure).code, 'CANCELLED');
   });
 
   it('writes the entries of one key in order, however the key is spelled', async () => {
@@ -85,11 +114,12 @@ describe('putMany', () => {
     const { cluster, node, client, failureOf } = await start();
     const refused = new QuorateError('OVERLOADED', { mayHaveApplied: false });
     const uncertain = new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true });
-    node.plans = [uncertain, ...Array.from({ length: 600 }, () => refused)];
-    const { failures, written, isStopped } = await failureOf(client.putMany(source(600).entries));
+    const answers = Array.from({ length: 2_000 }, () => 'answer' as const);
+    node.plans = [uncertain, ...answers, ...Array.from({ length: 600 }, () => refused)];
+    const { failures, written, isStopped } = await failureOf(client.putMany(source(3_000).entries));
     const reported = failures.map(({ key, error }) => [key, error.mayHaveApplied]);
-    assert.deepEqual([reported, written, isStopped], [[['k0', true]], 599, false]);
-    assert.equal(cluster.writes.length, 599);
+    assert.deepEqual([reported, written, isStopped], [[['k0', true]], 2_999, false]);
+    assert.equal(cluster.writes.length, 2_999);
   });
 
   it('reports each invalid key and value, and stores the rest', async () => {

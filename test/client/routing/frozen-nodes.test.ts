@@ -143,6 +143,27 @@ describe('nodes that stall in turn', () => {
   });
 });
 
+describe('a network that becomes slow', () => {
+  for (const roundTripMs of [400, 700, 1_500]) {
+    it(`settles lists and gets on one node at a round trip of ${roundTripMs} ms`, async () => {
+      const { time, client, a, b } = await twoNodes();
+      for (const node of [a, b]) {
+        node.latencyMs = roundTripMs;
+        Object.defineProperty(node, 'describing', { get: () => time.sleep(roundTripMs) });
+      }
+      startList(client);
+      await time.advance(10_000);
+      const opened = a.lists.length + b.lists.length;
+      await time.settle(client.get(7, { timeoutMs: 4_000 }));
+      await time.advance(20_000);
+      const sent = a.calls.length + b.calls.length;
+      await time.settle(client.get(7));
+      assert.deepEqual([a.lists.length + b.lists.length, openLists(a) + openLists(b)], [opened, 1]);
+      assert.equal(a.calls.length + b.calls.length, sent + 1);
+    });
+  }
+});
+
 describe('a node that responds to probes', () => {
   it('keeps lists that are slow', async () => {
     const { time, client, a, b } = await twoNodes();

@@ -79,6 +79,43 @@ describe('a burst on a slow link', () => {
   }
 });
 
+describe('a node whose writes are slow but do not queue', () => {
+  const start = async (latencyMs: number) => {
+    const cluster = new FakeCluster(['a']);
+    const client = await cluster.connect();
+    await cluster.time.settle(client.put(1, 'x'));
+    await cluster.time.advance(2_000);
+    cluster.node('a').latencyMs = latencyMs;
+    return { time: cluster.time, client };
+  };
+
+  it('finishes a burst', async () => {
+    const { time, client } = await start(600);
+    await time.settle(Promise.all(times(2_000, (key) => client.put(key, 'x'))));
+  });
+
+  it('sustains a high rate, and at first refuses at most 2% of the writes', async () => {
+    const { time, client } = await start(600);
+    const puts: Promise<PromiseSettledResult<unknown>[]>[] = [];
+    for (let ms = 0; ms < 4_000; ms += 20) {
+      puts.push(Promise.allSettled(times(14, (key) => client.put(key, 'x'))));
+      await time.advance(20);
+    }
+    const outcomes = (await time.settle(Promise.all(puts))).flat();
+    const failed = outcomes.filter((each) => 'reason' in each);
+    assert.ok(failed.length < 0.02 * outcomes.length, `${failed.length} failed`);
+    assert.ok(failed.every(({ reason }) => reason.code === 'OVERLOADED'));
+    assert.ok(outcomes.slice(1_400).every(({ status }) => status === 'fulfilled'));
+  });
+
+  it('is sent no write that has less time left than its latency, except for one', async () => {
+    const { time, client } = await start(1_100);
+    const puts = await time.settle(Promise.allSettled(times(1_000, (key) => client.put(key, 'x'))));
+    const unknown = puts.filter((each) => 'reason' in each && each.reason.mayHaveApplied);
+    assert.equal(unknown.length, 1);
+  });
+});
+
 describe('writes that are held back', () => {
   for (const fault of ['kill', 'freeze'] as const) {
     it(`move to another node after a ${fault}`, async () => {
