@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import {
   asBuffer,
   bytesToMapKey,
@@ -11,6 +10,7 @@ import {
   mapKeyToBytes,
   parseHex,
 } from '../../src/base/bytes.ts';
+import { fc } from '../support/fast-check.ts';
 
 function compareTexts(left: string, right: string): number {
   if (left === right) return 0;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { SequenceMap } from '../../src/base/sequence-map.ts';
+import { fc } from '../support/fast-check.ts';
 
 describe('SequenceMap', () => {
   it('behaves like a Map under arbitrary deletes and restarts', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import { fc } from '../support/fast-check.ts';
 import { problemsOf } from './check-history.ts';
 import { hasOrder } from './every-order.ts';
 import type { Call } from './history.ts';

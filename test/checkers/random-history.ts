@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { consistencyLevels, isLinearizable } from '../../src/model/consistency-level.ts';
+import { fc } from '../support/fast-check.ts';
 import { expiriesOf } from './expiry.ts';
 import type { Call } from './history.ts';
 

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import fc from 'fast-check';
 import { compareBytes, encodeText, formatHex } from '../../src/base/bytes.ts';
 import {
   compareVersions,
@@ -22,6 +21,7 @@ import {
   textRecord,
   versionAt,
 } from '../model/samples.ts';
+import { fc } from '../support/fast-check.ts';
 
 const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];
 const textValue = { kind: 'text', bytes: encodeText('old') } as const;

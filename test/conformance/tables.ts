@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import fc from 'fast-check';
 import { compareBytes, encodeText, formatHex } from '../../src/base/bytes.ts';
 import type { Entry, TableChange, Tables } from '../../src/server/storage/tables/tables.ts';
 import { arbitraryKey } from '../model/samples.ts';
+import { fc } from '../support/fast-check.ts';
 
 const all = { start: new Uint8Array(), limit: Number.MAX_SAFE_INTEGER, bytesMax: 2 ** 40 };
 

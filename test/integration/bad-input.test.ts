@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
 import { after, before, describe, it } from 'node:test';
 import { PutRequest } from '../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
@@ -20,6 +19,7 @@ import {
   writeReplicas,
 } from '../support/processes.ts';
 import { RawRpc } from '../support/raw-rpc.ts';
+import { seededBytes } from '../support/seed.ts';
 
 const put = '/quorate.v1.KeyValueService/Put';
 
@@ -131,7 +131,7 @@ describe('bad input', () => {
 
   it('of random bytes fails only that call', async () => {
     for (let round = 0; round < 500; round++) {
-      const answer = await raw.unary(put, randomBytes(1 + (round % 60)));
+      const answer = await raw.unary(put, seededBytes(1 + (round % 60), round));
       if (answer instanceof QuorateError) assert.match(answer.code, /^INVALID_/);
     }
     const deep = PutRequest.encode(request({ valueForm: { $case: 'json', value: nested(300) } }));
@@ -201,7 +201,7 @@ describe('bad input', () => {
         hello: helloOf(cluster.names),
         stream: 1n,
       });
-      const junk = Buffer.concat([Buffer.of(0x1a), randomBytes(1 + (round % 90))]);
+      const junk = Buffer.concat([Buffer.of(0x1a), seededBytes(1 + (round % 90), round)]);
       const { received } = await peers.peerStream([hello, junk], 300);
       assert.ok(received.every((frame) => decodeResponseFrame(frame).kind === 'refusal'));
     }

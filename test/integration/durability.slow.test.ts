@@ -3,12 +3,11 @@ import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KillLoad } from '../support/kill-load.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
+import { testSeed } from '../support/seed.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const cycles = Number(process.env['QUORATE_TEST_CYCLES'] ?? (isLong ? 300 : 6));
-/** Determines the load and the kills, apart from process scheduling. */
-const seed = Number(process.env['QUORATE_TEST_SEED'] ?? process.pid);
 
 describe('a cluster with its data on disk', () => {
   let cluster: ProcessCluster;
@@ -20,8 +19,7 @@ describe('a cluster with its data on disk', () => {
   after(() => cluster.stop());
 
   it(`keeps all acknowledged writes across ${cycles} kills of one node or all`, async (t) => {
-    t.diagnostic(`seed ${seed}`);
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(testSeed);
     const load = new KillLoad(cluster, random, {
       writers: 16,
       keysPerWriter: 16,
@@ -40,7 +38,7 @@ describe('a cluster with its data on disk', () => {
       await load.killAndRestart(victims, random.below(200));
       await load.rest();
       await load.check();
-      assert.deepEqual(load.problems(), [], `lost in cycle ${cycle} of seed ${seed}`);
+      assert.deepEqual(load.problems(), [], `lost in cycle ${cycle}`);
     }
     await load.stop();
     const writes = load.calls.filter(({ kind }) => kind !== 'get');

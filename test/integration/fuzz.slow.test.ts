@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { throwBytes, throwCalls } from '../support/fuzzer.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
+import { testSeed } from '../support/seed.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
@@ -19,8 +20,7 @@ describe('a node receiving fuzzed messages', () => {
   after(() => cluster.stop());
 
   it('keeps serving and leaks neither memory nor file descriptors', async (context) => {
-    const seed = Date.now() % 1_000_000;
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(testSeed);
     const pid = cluster.node('replica0').pid;
     const memory: number[] = [];
     const round = async () => {
@@ -38,7 +38,7 @@ describe('a node receiving fuzzed messages', () => {
       await round();
       memory.push(mebibytesOf(pid));
     }
-    context.diagnostic(`seed ${seed}: ${memory.join(', ')} MiB`);
+    context.diagnostic(`${memory.join(', ')} MiB`);
     // Connections with incomplete requests time out within a minute.
     const isClosed = () => descriptorsOf(pid) < descriptors + 20;
     await until('no descriptors stay open', isClosed, 90_000);

@@ -1,7 +1,6 @@
 /** The HTTP API of a real cluster, tested with curl and buf. */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
@@ -9,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { TestCluster } from '../../src/testing/index.ts';
 import { startCluster, temporaryFolder } from '../support/processes.ts';
+import { seededBytes } from '../support/seed.ts';
 
 const run = promisify(execFile);
 const buf = fileURLToPath(new URL('../../../node_modules/.bin/buf', import.meta.url));
@@ -42,7 +42,7 @@ describe('curl', { skip }, () => {
     try {
       const [photo, copy] = ['photo.jpg', 'copy.jpg'].map((name) => join(folder.path, name));
       assert.ok(photo !== undefined && copy !== undefined);
-      writeFileSync(photo, randomBytes(1024 * 1024));
+      writeFileSync(photo, seededBytes(1024 * 1024));
       const versions = ['--http1.1'];
       // curl waits for 100 Continue before sending a file this large.
       if (curlVersion?.includes('HTTP2')) versions.push('--http2-prior-knowledge');

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
-import fc from 'fast-check';
 import { QuorateClient } from '../../src/client/index.ts';
+import { fc } from '../support/fast-check.ts';
 import { type ProcessCluster, runCli, startCluster } from '../support/processes.ts';
 
 const arrayOf = (element: string, count: number) => `[${Array(count).fill(element).join()}]`;
@@ -95,7 +95,7 @@ describe('values', () => {
       fc.constantFrom('{"b": 1.0, "1": 12345678901234567890}', '-0', ' null ', '""'),
     );
     const samples = fc.tuple(fc.string({ unit: 'binary' }), json, fc.uint8Array());
-    for (const [name, text, bytes] of fc.sample(samples, { seed: 1, numRuns: 25 })) {
+    for (const [name, text, bytes] of fc.sample(samples, { numRuns: 25 })) {
       const routes: typeof jsonRoutes = [
         ...jsonRoutes,
         (key) => grpc().putIf(key, { kind: 'text', text: name }, undefined, { ttlMs: 3_600_000 }),

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { formatAttempt, parseAttempt } from '../../src/model/attempt.ts';
 import { clockMax } from '../../src/model/version.ts';
+import { fc } from '../support/fast-check.ts';
 import { arbitraryVersion } from './samples.ts';
 
 const clock = fc.bigInt({ min: 0n, max: clockMax });

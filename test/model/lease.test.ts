@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import fc from 'fast-check';
 import { leaseDurationOf, leaseMsMax, leaseWriteTime } from '../../src/model/lease.ts';
 import { clockAtMs } from '../../src/model/version.ts';
+import { fc } from '../support/fast-check.ts';
 
 it('recovers the TTL of a lease from its write time, whatever its expiry time', () => {
   const clocks = fc.bigInt({ min: clockAtMs(1e12), max: clockAtMs(2e12) });

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { compareBytes, encodeText } from '../../src/base/bytes.ts';
 import { everything } from '../../src/model/key-range.ts';
 import { murmur3 } from '../../src/model/murmur3.ts';
@@ -14,6 +13,7 @@ import {
   tokensIn,
 } from '../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../src/model/ring.ts';
+import { fc } from '../support/fast-check.ts';
 import { arbitraryKey } from './samples.ts';
 
 const keys = fc.oneof(

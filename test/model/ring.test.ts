@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { formatHostPort } from '../../src/model/node-address.ts';
 import { partitionerNamed, partitionerNames, tokenCount } from '../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../src/model/ring.ts';
+import { fc } from '../support/fast-check.ts';
 
 function names(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `replica${index}`);

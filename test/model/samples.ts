@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import { encodeText } from '../../src/base/bytes.ts';
 import { clockAtMs, clockMax, type Version, versionWith } from '../../src/model/version.ts';
 import {
@@ -8,6 +7,7 @@ import {
   type Value,
   type VersionedValue,
 } from '../../src/model/versioned-value.ts';
+import { fc } from '../support/fast-check.ts';
 
 /** Fixed and random versions and records for tests. */
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { noTokens, TokenSet } from '../../src/model/token-set.ts';
+import { fc } from '../support/fast-check.ts';
 
 const ascending = (tokens: Iterable<number>) => [...tokens].sort((left, right) => left - right);
 

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import {
   clockAtMs,
   clockToMs,
@@ -10,6 +9,7 @@ import {
   parseVersion,
 } from '../../src/model/version.ts';
 import { reconcile } from '../../src/model/versioned-value.ts';
+import { fc } from '../support/fast-check.ts';
 import { arbitraryRecord, arbitraryVersion, versionAt } from './samples.ts';
 
 const maybeVersion = fc.option(arbitraryVersion, { nil: undefined });

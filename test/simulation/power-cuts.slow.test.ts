@@ -2,14 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
 import { powerCutHistory } from '../support/power-cut-history.ts';
+import { testSeed } from '../support/seed.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const cyclesPerRun = 10;
 const runs = isLong ? 100 : 14;
-/** To replay one seed: `QUORATE_TEST_SEED=17`. */
-const only = process.env['QUORATE_TEST_SEED'];
-const seeds =
-  only === undefined ? Array.from({ length: runs }, (_, run) => run + 1) : [Number(only)];
+const seeds = Array.from({ length: runs }, (_, run) => testSeed + run);
 
 /** Most runs disable read repair, so convergence depends on hints and anti-entropy alone. */
 const modes: readonly RepairMode[] = ['HINTED-HANDOFF', 'HINTED-HANDOFF', 'BOTH'];

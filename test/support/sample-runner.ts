@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,6 +7,7 @@ import { NodeClient } from '../../src/client/transport/node-client.ts';
 import type { Sample, Step } from './page-samples.ts';
 import { repositoryRoot as root } from './pages.ts';
 import { temporaryFolder, until, writeReplicas } from './processes.ts';
+import { seededBytes } from './seed.ts';
 
 const startsCluster = /^(npm start|quorate cluster)\b/;
 
@@ -33,7 +33,7 @@ export class SampleRunner {
     for (const name of ['bin', 'dist', 'package.json', 'proto', 'scripts', 'src', 'third_party']) {
       symlinkSync(join(root, name), join(path, name));
     }
-    writeFileSync(join(path, 'photo.jpg'), randomBytes(100_000));
+    writeFileSync(join(path, 'photo.jpg'), seededBytes(100_000));
     // Match the output of curl on a terminal.
     writeFileSync(join(path, '.curlrc'), 'no-progress-meter\n');
     const modules = join(path, 'node_modules');

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { BadRequest, RetryInfo } from '../../generated/google/rpc/error_details.ts';
 import { Status } from '../../generated/google/rpc/status.ts';
 import { QuorateError, type QuorateErrorCode } from '../../src/base/quorate-error.ts';
 import { errorFromWire, errorToWire } from '../../src/wire/error-status.ts';
+import { fc } from '../support/fast-check.ts';
 
 /** The documented gRPC status of each error code. */
 const statuses = {

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import { encodeText, formatHex } from '../../src/base/bytes.ts';
 import { RecordPacker } from '../../src/model/packed-records.ts';
 import { serializeRecord } from '../../src/model/record-layout.ts';
@@ -13,6 +12,7 @@ import type {
 } from '../../src/server/peers/codecs/frames.ts';
 import type { ReplicaReply, ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
 import { arbitraryKey, arbitraryRecord, arbitraryVersion } from '../model/samples.ts';
+import { fc } from '../support/fast-check.ts';
 import { ringOf } from '../support/node-context.ts';
 
 /** Random generators for every kind of peer frame. */

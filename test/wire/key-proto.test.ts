@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { compareBytes, encodeText } from '../../src/base/bytes.ts';
 import {
   type KeyForm,
@@ -11,6 +10,7 @@ import {
 } from '../../src/wire/key-proto.ts';
 import { levelFromWire, levelToWire } from '../../src/wire/level-proto.ts';
 import { arbitraryKey } from '../model/samples.ts';
+import { fc } from '../support/fast-check.ts';
 
 function refused(form: KeyForm | undefined, field: string): void {
   assert.throws(

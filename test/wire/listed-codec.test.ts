@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { ListResponse } from '../../generated/quorate/v1/key_value.ts';
 import { asBuffer, encodeText, formatHex } from '../../src/base/bytes.ts';
 import { PackedRecord } from '../../src/model/packed-records.ts';
@@ -11,6 +10,7 @@ import { encodeListed } from '../../src/wire/listed-codec.ts';
 import { valueToWire } from '../../src/wire/value-proto.ts';
 import { timestampToWire, writeTimeToWire } from '../../src/wire/version-proto.ts';
 import { arbitraryKey, arbitraryRecord } from '../model/samples.ts';
+import { fc } from '../support/fast-check.ts';
 
 const listed: fc.Arbitrary<PackedRecord> = fc
   .tuple(arbitraryKey, arbitraryRecord)

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
-import fc from 'fast-check';
 import {
   DeleteRequest,
   ExpireRequest,
@@ -26,6 +25,7 @@ import {
 import { decodeWithGeneratedCode, type KeyRequestKind } from '../../src/wire/request-codec.ts';
 import { readResultToWire, writeResultToWire } from '../../src/wire/result-codec.ts';
 import { outgoingValue, type ValueForm } from '../../src/wire/value-proto.ts';
+import { fc } from '../support/fast-check.ts';
 
 const text = fc.string({ unit: 'grapheme', maxLength: 40 });
 const buffer = fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes));

@@ -9,13 +9,13 @@ import {
   toBinary,
 } from '@bufbuild/protobuf';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
-import fc from 'fast-check';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { contracts } from '../../src/wire/contract-registry.ts';
 import { flatShape, type MessageShape, requestShapes } from '../../src/wire/message-shapes.ts';
 import { methods } from '../../src/wire/methods.ts';
 import { PipelineCallReader } from '../../src/wire/pipeline-call-codec.ts';
 import { decodeWithGeneratedCode } from '../../src/wire/request-codec.ts';
+import { fc } from '../support/fast-check.ts';
 
 type MethodName = keyof typeof methods;
 
@@ -83,7 +83,7 @@ function messages(name: keyof typeof fragments): fc.Arbitrary<Buffer> {
   return fc.array(field, { minLength: 1, maxLength: 8 }).map((fields) => Buffer.concat(fields));
 }
 
-const runs = { seed: 20_260_101, numRuns: 1_000 };
+const runs = { numRuns: 1_000 };
 
 describe('request decoders agree with the reference decoder', () => {
   for (const name of Object.keys(fragments) as (keyof typeof fragments)[]) {

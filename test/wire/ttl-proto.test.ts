@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { ttlMsMax } from '../../src/base/limits.ts';
 import { ttlFromWire, wholeTtl } from '../../src/wire/ttl-proto.ts';
 import { durationToWire } from '../../src/wire/version-proto.ts';
+import { fc } from '../support/fast-check.ts';
 
 const invalid = { code: 'INVALID_TTL', details: { field: 'ttl', mayHaveApplied: false } };
 

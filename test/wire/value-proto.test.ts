@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { Value as JsonValue } from '../../generated/google/protobuf/struct.ts';
 import { valueBytesMax } from '../../src/base/limits.ts';
 import {
@@ -17,6 +16,7 @@ import {
   writeTimeToWire,
 } from '../../src/wire/version-proto.ts';
 import { textRecord, versionAt } from '../model/samples.ts';
+import { fc } from '../support/fast-check.ts';
 import { comparable } from './frames.ts';
 
 function refused(form: ValueForm | undefined, field: string): void {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import fc from 'fast-check';
 import { Value } from '../../generated/google/protobuf/struct.ts';
 import { encodedJsonBytes } from '../../src/wire/value-size.ts';
+import { fc } from '../support/fast-check.ts';
 
 it('encodedJsonBytes agrees with the generated encoder', () => {
   const values = fc.oneof(
@@ -13,5 +13,5 @@ it('encodedJsonBytes agrees with the generated encoder', () => {
     fc.pre(!JSON.stringify(json).includes('"__proto__"'));
     assert.equal(encodedJsonBytes(json), Value.encode(Value.wrap(json)).finish().length);
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  fc.assert(property, { numRuns: 500 });
 });

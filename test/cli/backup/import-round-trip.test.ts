@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
-import fc from 'fast-check';
 import { exportLines } from '../../../src/cli/backup/formats/export-format.ts';
 import type { SourceOptions } from '../../../src/cli/backup/import-source.ts';
 import type { OutputFormat } from '../../../src/cli/framework/flags.ts';
 import { entryLineOf } from '../../../src/cli/framework/key-value-output.ts';
 import type { EntryResult } from '../../../src/client/transport/responses.ts';
+import { fc } from '../../support/fast-check.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { readImport } from '../../support/read-import.ts';
 
@@ -152,7 +152,7 @@ describe('an import round-trips, rejects its input or warns', () => {
         const named = await readImport(path, text, options);
         assert.deepEqual([named.values, named.code], [expected, 0], text + named.messages);
       });
-      await fc.assert(property, { seed: 45, numRuns: runs });
+      await fc.assert(property, { numRuns: runs });
       assert.ok(accepted >= runs / 4, `only ${accepted} of ${runs} were accepted`);
     });
   }

@@ -4,7 +4,6 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { completeLine, runLine } from '../../../src/cli/console/console-line.ts';
 import { ConsoleSession } from '../../../src/cli/console/console-session.ts';
@@ -13,6 +12,7 @@ import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
 import type { GetResult, Written } from '../../../src/client/transport/responses.ts';
 import { describedCluster, describedNode } from '../../support/described-cluster.ts';
+import { fc } from '../../support/fast-check.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 

@@ -1,9 +1,9 @@
 /** Console lines and their words. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { splitWords } from '../../../src/cli/console/console-words.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const textsOf = (line: string) => splitWords(line).map(({ text }) => text);
 

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { Entry } from '../../../generated/quorate/v1/cluster.ts';
 import { encodeText } from '../../../src/base/bytes.ts';
 import { parseRecord } from '../../../src/cli/backup/formats/json-record.ts';
@@ -13,6 +12,7 @@ import { expiringValue, type Value } from '../../../src/model/versioned-value.ts
 import { entryFromWire, entryToWire } from '../../../src/wire/entry-proto.ts';
 import { valueFromJsonText, valueFromWire } from '../../../src/wire/value-proto.ts';
 import { arbitraryKey, arbitraryVersion } from '../../model/samples.ts';
+import { fc } from '../../support/fast-check.ts';
 
 function parseEntryLine(line: string) {
   const fields = parseRecord(Buffer.from(line));

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import fc from 'fast-check';
 import { UsageTally } from '../../../src/cli/usage/usage-tally.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const records = fc.uniqueArray(
   fc.tuple(
@@ -39,5 +39,5 @@ it('a bounded usage tally ranks like one that keeps every key', () => {
       keys.size,
     );
   });
-  fc.assert(property, { seed: 1 });
+  fc.assert(property);
 });

@@ -4,7 +4,6 @@ import { after, before, it } from 'node:test';
 import { promisify } from 'node:util';
 import { MemoryStore, type Options, type Store } from 'express-rate-limit';
 import session from 'express-session';
-import fc from 'fast-check';
 import { Keyv } from 'keyv';
 import { createStorage, type Storage } from 'unstorage';
 import { rateLimitStore } from '../../../src/client/adapters/express-rate-limit.ts';
@@ -13,6 +12,7 @@ import { keyvStore } from '../../../src/client/adapters/keyv.ts';
 import { unstorageDriver } from '../../../src/client/adapters/unstorage.ts';
 import type { QuorateClient } from '../../../src/client/index.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
+import { fc } from '../../support/fast-check.ts';
 
 let cluster: TestCluster;
 let client: QuorateClient;
@@ -44,7 +44,7 @@ async function compare<Host, Input>(
       assert.deepEqual(await run(adapter, given), await run(reference, given));
     }
   });
-  await fc.assert(property, { seed: 1, numRuns: 6, endOnFailure: true });
+  await fc.assert(property, { numRuns: 6, endOnFailure: true });
 }
 
 it('express-session matches MemoryStore', () => {

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
 import { anyKind, bytes, type Codec, json, text } from '../../../src/client/keys/codec.ts';
 import { encodeRequest, outgoingRequest } from '../../../src/wire/outgoing-request.ts';
 import { decodeRequest } from '../../../src/wire/request-codec.ts';
 import { outgoingValue, plainFromWire, valueToWire } from '../../../src/wire/value-proto.ts';
+import { fc } from '../../support/fast-check.ts';
 
 /** Simulates a round trip through a node. */
 function throughWire<T>(codec: Codec<T>, value: T): T {

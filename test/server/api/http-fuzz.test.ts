@@ -1,7 +1,7 @@
 /** Fuzzes the HTTP API with random combinations of unusual request parts. */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
-import fc from 'fast-check';
+import { fc } from '../../support/fast-check.ts';
 import { HttpTestServer } from '../../support/http-test-server.ts';
 
 const api = new HttpTestServer();

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { formatPrefix } from '../../../src/server/config/role-line.ts';
 import { parseUsers, withUser } from '../../../src/server/config/users-file.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const hash = 'a'.repeat(64);
 
@@ -49,7 +49,7 @@ describe('a users file', () => {
         const bytes = Buffer.from(prefix);
         assert.deepEqual(granted(formatPrefix(bytes)), [bytes, '']);
       }),
-      { seed: 1, numRuns: 500 },
+      { numRuns: 500 },
     );
   });
 

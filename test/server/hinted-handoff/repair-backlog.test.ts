@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, afterEach, beforeEach, describe, it } from 'node:test';
-import fc from 'fast-check';
 import { encodeText, formatHex } from '../../../src/base/bytes.ts';
 import { byteOrderedPartitioner } from '../../../src/model/partitioner.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
@@ -27,6 +26,7 @@ import {
   textRecord,
   versionAt,
 } from '../../model/samples.ts';
+import { fc } from '../../support/fast-check.ts';
 import { heapGrowth } from '../../support/heap-growth.ts';
 import { contextOf, ringOf } from '../../support/node-context.ts';
 import { PowerCutTables } from '../../support/power-cut-tables.ts';

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { clockAtMs, clockToMs } from '../../../src/model/version.ts';
 import {
   clockDriftMsMax,
   HybridClock,
   isTooFarAhead,
 } from '../../../src/server/protocol/hybrid-clock.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const nowMs = 1_767_225_600_000;
 

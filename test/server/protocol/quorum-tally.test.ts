@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { QuorumTally } from '../../../src/server/protocol/quorum-tally.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const nodes = ['a', 'b', 'c', 'd', 'e'];
 

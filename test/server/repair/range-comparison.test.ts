@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import fc from 'fast-check';
 import { encodeText } from '../../../src/base/bytes.ts';
 import { isWithin, type KeyRange } from '../../../src/model/key-range.ts';
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
@@ -14,6 +13,7 @@ import { DurableStorage } from '../../../src/server/storage/records/durable-stor
 import { RangeDigests } from '../../../src/server/storage/records/range-digests.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { textRecord, versionAt } from '../../model/samples.ts';
+import { fc } from '../../support/fast-check.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 

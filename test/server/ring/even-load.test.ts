@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { preferenceLists } from '../../../src/model/placement.ts';
 import type { Ring } from '../../../src/model/ring.ts';
 import {
@@ -14,6 +13,7 @@ import {
   type TokenLoad,
   unpackLoads,
 } from '../../../src/server/ring/token-loads.ts';
+import { fc } from '../../support/fast-check.ts';
 import { ringOf } from '../../support/node-context.ts';
 
 const loadsOf = (callsOf: (token: number) => number): readonly TokenLoad[] =>

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { tokenCount } from '../../../src/model/partitioner.ts';
 import { preferenceLists } from '../../../src/model/placement.ts';
 import { evenOwners, Ring, type RingChange } from '../../../src/model/ring.ts';
@@ -11,6 +10,7 @@ import {
   isRollback,
 } from '../../../src/server/ring/ring-change.ts';
 import { formatRing, parseRing } from '../../../src/server/ring/ring-text.ts';
+import { fc } from '../../support/fast-check.ts';
 import { ringOf } from '../../support/node-context.ts';
 
 const names = ['a', 'b', 'c', 'd', 'e'];

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { requiredAcks } from '../../../src/model/consistency-level.ts';
 import { Ring } from '../../../src/model/ring.ts';
 import { balancedOwners } from '../../../src/server/ring/even-ring.ts';
@@ -13,6 +12,7 @@ import {
   planMove,
   planReplace,
 } from '../../../src/server/ring/ring-plan.ts';
+import { fc } from '../../support/fast-check.ts';
 import { ringOf } from '../../support/node-context.ts';
 
 const ring = ringOf('a', 'b', 'c', 'd');

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
-import fc from 'fast-check';
 import { ExportFile } from '../../../../src/cli/backup/export-file.ts';
 import { exportLines } from '../../../../src/cli/backup/formats/export-format.ts';
 import type { EntryResult } from '../../../../src/client/transport/responses.ts';
+import { fc } from '../../../support/fast-check.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 import { readImport } from '../../../support/read-import.ts';
 
@@ -40,7 +40,7 @@ describe('export format 2', () => {
         assert.equal(code, length < bytes.length - 1 ? 4 : 0, `cut at ${length}`);
       }
     });
-    await fc.assert(property, { seed: 1, numRuns: 5, examples: [[[]]], endOnFailure: true });
+    await fc.assert(property, { numRuns: 5, examples: [[[]]], endOnFailure: true });
   });
 
   it('reveals a flipped bit in any byte', async () => {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { compareVersions, newerVersion, type Version } from '../../../../src/model/version.ts';
 import type { ReplicaPlan } from '../../../../src/server/coordinator/plan/replica-plan.ts';
 import { ReadCore, type ReadStep } from '../../../../src/server/coordinator/quorum/read-core.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
+import { fc } from '../../../support/fast-check.ts';
 import { planOf } from '../plan/plans.ts';
 
 /** A reply in flight, with the replica's state at the time it was sent. */

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import type { RepairMode } from '../../../../src/model/repair-mode.ts';
 import type { Version } from '../../../../src/model/version.ts';
 import type { ReplicaPlan } from '../../../../src/server/coordinator/plan/replica-plan.ts';
 import { WriteCore } from '../../../../src/server/coordinator/quorum/write-core.ts';
 import { type ReplicaReply, refused } from '../../../../src/server/protocol/replica-messages.ts';
 import { versionAt } from '../../../model/samples.ts';
+import { fc } from '../../../support/fast-check.ts';
 import { planOf } from '../plan/plans.ts';
 
 const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];

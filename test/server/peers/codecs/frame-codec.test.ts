@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import {
   ConnectRequest,
   ConnectResponse,
@@ -40,6 +39,7 @@ import type { RingVote } from '../../../../src/server/protocol/topology-messages
 import type { ChangePosition, WatchPoll } from '../../../../src/server/protocol/watch-messages.ts';
 import { formatRing } from '../../../../src/server/ring/ring-text.ts';
 import { versionAt } from '../../../model/samples.ts';
+import { fc } from '../../../support/fast-check.ts';
 import {
   arbitraryReplies,
   arbitraryRequestFrame,

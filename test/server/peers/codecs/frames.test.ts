@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { frameBytesMax } from '../../../../src/base/limits.ts';
 import { splitIntoFrames } from '../../../../src/server/peers/codecs/frames.ts';
+import { fc } from '../../../support/fast-check.ts';
 
 describe('splitIntoFrames', () => {
   it('packs items in order into the fewest frames of at most 1 MiB or one item', () => {

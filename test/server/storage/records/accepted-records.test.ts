@@ -1,7 +1,6 @@
 /** Commits of records that are already durable as Paxos proposals. */
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import fc from 'fast-check';
 import {
   compareVersions,
   newerVersion,
@@ -11,6 +10,7 @@ import {
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { DurableStorage } from '../../../../src/server/storage/records/durable-storage.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
+import { fc } from '../../../support/fast-check.ts';
 import { PowerCutTables } from '../../../support/power-cut-tables.ts';
 import {
   SeededRandom,

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import fc from 'fast-check';
 import { encodeText } from '../../../../src/base/bytes.ts';
 import { clockAtMs, compareVersions, type Version } from '../../../../src/model/version.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
@@ -8,6 +7,7 @@ import { DurableStorage } from '../../../../src/server/storage/records/durable-s
 import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import type { TableChange } from '../../../../src/server/storage/tables/tables.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
+import { fc } from '../../../support/fast-check.ts';
 import { PowerCutTables } from '../../../support/power-cut-tables.ts';
 import {
   SeededRandom,

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { encodeText, formatHex } from '../../../../src/base/bytes.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import {
@@ -10,6 +9,7 @@ import {
 } from '../../../../src/server/storage/records/record-format.ts';
 import { checksum, recordChecksum } from '../../../../src/server/storage/tables/checksum.ts';
 import { arbitraryKey, arbitraryRecord, textRecord, versionAt } from '../../../model/samples.ts';
+import { fc } from '../../../support/fast-check.ts';
 
 const key = encodeText('key');
 const version = { clock: 0x0102_0304_0506_0708n, node: 'node1' };

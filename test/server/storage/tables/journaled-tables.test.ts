@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
-import fc from 'fast-check';
 import { encodeText } from '../../../../src/base/bytes.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { DiskJournalFile } from '../../../../src/server/storage/tables/disk-journal-file.ts';
@@ -15,6 +14,7 @@ import { MemoryTables } from '../../../../src/server/storage/tables/memory-table
 import { systemFileAccess as files } from '../../../../src/server/storage/tables/system-file-access.ts';
 import type { Tables } from '../../../../src/server/storage/tables/tables.ts';
 import { tablesConformance } from '../../../conformance/tables.ts';
+import { fc } from '../../../support/fast-check.ts';
 import { PowerCutJournalFile } from '../../../support/power-cut-journal-file.ts';
 import { PowerCutTables } from '../../../support/power-cut-tables.ts';
 import { temporaryFolder } from '../../../support/processes.ts';

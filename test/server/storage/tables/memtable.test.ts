@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { Memtable } from '../../../../src/server/storage/tables/memtable.ts';
+import { fc } from '../../../support/fast-check.ts';
 
 const everything = { start: new Uint8Array(), end: undefined };
 const write = fc.record({ key: fc.nat(7), value: fc.option(fc.nat(255), { nil: undefined }) });
