@@ -13,6 +13,7 @@ import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { types } from 'node:util';
 import { forbiddenImports, layerOrder, packageHomes, purePath } from './layers.ts';
+import { skipWithoutTool } from './support/requirements.ts';
 
 const require = createRequire(import.meta.url);
 
@@ -299,9 +300,9 @@ function readFolder(folder: string): readonly SourceFile[] {
     }));
 }
 
-/** The text files tracked by git, or none outside a checkout. */
-function readTracked(): readonly SourceFile[] {
-  if (!existsSync(join(root, '.git'))) return [];
+/** The text files tracked by git, or `undefined` outside a git checkout. */
+function readTracked(): readonly SourceFile[] | undefined {
+  if (!existsSync(join(root, '.git')) || skipWithoutTool('git')) return undefined;
   return execFileSync('git', ['ls-files', '-z'], { cwd: root, encoding: 'utf8' })
     .split('\0')
     .filter(
@@ -322,7 +323,7 @@ const lock = [
 interface Rule {
   readonly name: string;
   readonly check: (files: readonly SourceFile[]) => Findings;
-  readonly files: readonly SourceFile[];
+  readonly files: readonly SourceFile[] | undefined;
   /** Bad files, each of which must produce exactly one finding. */
   readonly planted: readonly SourceFile[];
 }
@@ -463,8 +464,8 @@ const rules: readonly Rule[] = [
 
 describe('the source', () => {
   for (const { name, check, files } of rules) {
-    it(name, () => {
-      const findings = check(files);
+    it(name, { skip: files === undefined && 'needs a git checkout' }, () => {
+      const findings = check(files ?? []);
       assert.ok(findings.length === 0, `\n${findings.join('\n')}`);
     });
   }

@@ -14,6 +14,7 @@ import { formatWorkloads, workloadResults } from '../../bench/workloads/report.t
 import { presetScenarios, type Scenario, scenariosOf } from '../../bench/workloads/scenarios.ts';
 import { defaultWorkloadNames, value, workloads } from '../../bench/workloads/workload.ts';
 import { benchKey } from '../../src/cli/bench/load.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 
 describe('the workload benchmark', () => {
   const mixes = [
@@ -117,7 +118,7 @@ describe('the workload benchmark', () => {
   });
 
   it('measures the main thread as part of its process', {
-    skip: process.platform !== 'linux',
+    skip: skipWithoutLinux,
   }, () => {
     const mainMs = mainThreadCpuMsOf([process.pid]) ?? 0;
     assert.ok(mainMs > 0 && mainMs <= (usageOf([process.pid])?.cpuMs ?? 0));

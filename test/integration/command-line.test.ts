@@ -16,6 +16,7 @@ import {
   until,
   writeReplicas,
 } from '../support/processes.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 
 const main = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 
@@ -347,7 +348,7 @@ describe('client commands', () => {
     );
   });
 
-  it('report an output write failure in one line', () => {
+  it('report an output write failure in one line', { skip: skipWithoutLinux }, () => {
     const full = openSync('/dev/full', 'w');
     const stdio = ['ignore', full, 'pipe'] as const;
     const { status, stderr } = spawnSync(process.execPath, [main, '--version'], {

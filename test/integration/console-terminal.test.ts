@@ -1,15 +1,15 @@
 /** Key handling and screen output of the console on a terminal. */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
+import { skipWithoutLinux, skipWithoutTool } from '../support/requirements.ts';
 
 const main = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
-const canType = spawnSync('script', ['--version']).stdout?.includes('util-linux') ?? false;
-const skip = canType ? false : 'NOT TESTED: a terminal needs the script of util-linux';
+const skip = skipWithoutLinux || skipWithoutTool('script');
 
 describe('the console on a terminal', { skip }, () => {
   let cluster: ProcessCluster;

@@ -15,12 +15,15 @@ import {
   until,
   writeReplicas,
 } from '../support/processes.ts';
+import { skipWithoutLinux, skipWithoutTool } from '../support/requirements.ts';
 
 const mainPath = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 const namespace = ['--pid', '--mount-proc', '--kill-child'];
 const skip =
-  spawnSync('unshare', [...namespace, 'true']).status !== 0 &&
-  'unshare cannot create a PID namespace here';
+  skipWithoutLinux ||
+  skipWithoutTool('unshare') ||
+  (spawnSync('unshare', [...namespace, 'true']).status !== 0 &&
+    'needs the privilege to create a PID namespace');
 const value = { kind: 'text', text: 'acknowledged' } as const;
 
 describe('a data directory held by a node in another PID namespace', { skip }, () => {

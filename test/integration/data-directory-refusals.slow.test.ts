@@ -145,7 +145,7 @@ describe('quorate replica with a data directory', () => {
     // File permissions do not apply to root.
     const user = process.getuid?.() === 0 ? 65_534 : undefined;
     const { code } = await runCli(['--version'], { user, cwd: '/' });
-    if (code !== 0) return context.skip('NOT TESTED: another user may not read this checkout');
+    if (code !== 0) return context.skip('needs a checkout that other users can read');
     const own = temporaryFolder();
     context.after(own.remove);
     if (user !== undefined) chownSync(own.path, user, user);

@@ -469,7 +469,7 @@ describe('on a file system of 1 MiB', () => {
       runCommand('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'quorate-test', folder]);
       isMounted = true;
     } catch {
-      process.stderr.write('NOT TESTED: a full disk needs a user who may mount a tmpfs\n');
+      // The tests below report the skip.
     }
   });
   after(() => {
@@ -478,7 +478,7 @@ describe('on a file system of 1 MiB', () => {
   });
 
   it('an existing state file accepts writes when the disk is full', async (context) => {
-    if (!isMounted) return context.skip('needs a user who may mount a tmpfs');
+    if (!isMounted) return context.skip('needs the privilege to mount a tmpfs');
     const path = join(folder, 'state');
     const dataId = 'ab'.repeat(16);
     DiskStateFile.create(files, nodeStateFormat, path, dataId, sampleState(0));
@@ -496,7 +496,7 @@ describe('on a file system of 1 MiB', () => {
   });
 
   it('a directory that cannot be written is refused', async (context) => {
-    if (!isMounted) return context.skip('needs a user who may mount a tmpfs');
+    if (!isMounted) return context.skip('needs the privilege to mount a tmpfs');
     runCommand('mount', ['-o', 'remount,ro', folder]);
     await assert.rejects(DataDirectory.open(components, folder, replica0), {
       code: 'CONFIGURATION',

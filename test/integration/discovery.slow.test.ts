@@ -10,9 +10,9 @@ import {
   runCli,
   startCluster,
 } from '../support/processes.ts';
-import { startZookeeper, zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper, startZookeeper } from '../support/zookeeper.ts';
 
-const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
+const skip = skipWithoutZookeeper();
 
 describe('a client with the address of a ZooKeeper', { skip }, () => {
   let zookeeper: LocalZookeeper;

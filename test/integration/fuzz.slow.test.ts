@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { throwBytes, throwCalls } from '../support/fuzzer.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 import { testSeed } from '../support/seed.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
@@ -12,7 +13,7 @@ const rounds = isLong ? 100 : 1;
 /** Calls per port per round. Each round also opens a tenth as many connections. */
 const callsPerRound = isLong ? 4_500 : 1_500;
 
-describe('a node receiving fuzzed messages', () => {
+describe('a node receiving fuzzed messages', { skip: skipWithoutLinux }, () => {
   let cluster: ProcessCluster;
   before(async () => {
     cluster = await startCluster({ nodes: 3, isDurable: true });

@@ -8,13 +8,14 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { type greedyKinds, largeKey } from '../support/greedy-clients.ts';
 import { type ProcessCluster, startCluster } from '../support/processes.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 
 const attackMs = process.env['QUORATE_TEST_LONG'] ? 120_000 : 4_000;
 /** Twice the response memory quota, to allow for garbage, plus the node's baseline. */
 const residentMiBMax = 650;
 const residentMiBMin = 220;
 
-describe('a node', () => {
+describe('a node', { skip: skipWithoutLinux }, () => {
   const attacks: readonly (readonly [string, keyof typeof greedyKinds, number])[] = [
     ['128 pipelines of one connection', 'pipelines', 128],
     ['1,000 connections', 'readers', 1_000],

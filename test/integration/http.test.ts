@@ -1,6 +1,6 @@
 /** The HTTP API of a real cluster, tested with curl and buf. */
 import assert from 'node:assert/strict';
-import { execFile, execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
@@ -8,20 +8,12 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { TestCluster } from '../../src/testing/index.ts';
 import { startCluster, temporaryFolder } from '../support/processes.ts';
+import { skipWithoutTool } from '../support/requirements.ts';
 import { seededBytes } from '../support/seed.ts';
 
 const run = promisify(execFile);
 const buf = fileURLToPath(new URL('../../../node_modules/.bin/buf', import.meta.url));
-const curlVersion = versionOfCurl();
-const skip = curlVersion === undefined && 'curl is not installed';
-
-function versionOfCurl(): string | undefined {
-  try {
-    return execFileSync('curl', ['--version'], { encoding: 'utf8' });
-  } catch {
-    return undefined;
-  }
-}
+const skip = skipWithoutTool('curl');
 
 let cluster: TestCluster;
 before(async () => {
@@ -45,7 +37,8 @@ describe('curl', { skip }, () => {
       writeFileSync(photo, seededBytes(1024 * 1024));
       const versions = ['--http1.1'];
       // curl waits for 100 Continue before sending a file this large.
-      if (curlVersion?.includes('HTTP2')) versions.push('--http2-prior-knowledge');
+      if ((await run('curl', ['--version'])).stdout.includes('HTTP2'))
+        versions.push('--http2-prior-knowledge');
       for (const [index, version] of versions.entries()) {
         const path = `URL/v1/keys/photo${index}?consistency=ALL`;
         const put = await curl('replica0', version, '-w', '%{http_code}', '-T', photo, path);

@@ -11,6 +11,7 @@ import { TestCluster } from '../../src/testing/index.ts';
 import { consumerPrograms } from '../support/consumer-programs.ts';
 import { checkout, execute, launchCluster, outputOf } from '../support/installation.ts';
 import { freePorts, temporaryFolder } from '../support/processes.ts';
+import { skipWithoutTool } from '../support/requirements.ts';
 
 const folder = temporaryFolder();
 const install = ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund'] as const;
@@ -52,7 +53,7 @@ function installedPackages(project: string): readonly string[] {
   return Object.keys(lock.packages);
 }
 
-describe('installation', () => {
+describe('installation', { skip: skipWithoutTool('git') }, () => {
   const tools = createProject('tools');
   const projects = {
     quorate: createProject('a service', consumerPrograms('quorate')),

@@ -16,6 +16,7 @@ import {
   temporaryFolder,
   writeReplicas,
 } from '../support/processes.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] === '1';
 const keyCount = isLong ? 1_000_000 : 50_000;
@@ -47,14 +48,13 @@ async function fill(directory: string): Promise<void> {
   await opened.close();
 }
 
-/** The process's anonymous memory in MiB; `undefined` if the platform does not report it. */
-function anonymousMiB(node: CliProcess): number | undefined {
-  if (process.platform !== 'linux') return undefined;
+/** The process's anonymous memory in MiB. */
+function anonymousMiB(node: CliProcess): number {
   const status = readFileSync(`/proc/${node.pid}/status`, 'utf8');
   return Number(/RssAnon:\s+(\d+) kB/.exec(status)?.[1]) / 1_024;
 }
 
-describe('a node with many keys on its disk', () => {
+describe('a node with many keys on its disk', { skip: skipWithoutLinux }, () => {
   it('starts and takes less than 300 MiB of memory', async (test) => {
     const folder = temporaryFolder();
     const started: CliProcess[] = [];
@@ -78,11 +78,11 @@ describe('a node with many keys on its disk', () => {
       client.close();
       const usedMiB = anonymousMiB(node);
       test.diagnostic(
-        `${keyCount} keys: ready after ${Math.round(readyMs)} ms, ${startMiB?.toFixed(0)} MiB, ${usedMiB?.toFixed(0)} MiB after reads`,
+        `${keyCount} keys: ready after ${Math.round(readyMs)} ms, ${startMiB.toFixed(0)} MiB, ${usedMiB.toFixed(0)} MiB after reads`,
       );
       assert.equal(entries, keyCount);
       if (isLong) assert.ok(readyMs <= readyMsMax, `${readyMs} ms`);
-      assert.ok(usedMiB === undefined || usedMiB <= anonymousMiBMax, `${usedMiB} MiB`);
+      assert.ok(usedMiB <= anonymousMiBMax, `${usedMiB} MiB`);
     } finally {
       await Promise.all(started.map((node) => node.kill()));
       folder.remove();

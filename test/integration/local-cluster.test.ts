@@ -15,10 +15,10 @@ import {
   until,
   writeReplicas,
 } from '../support/processes.ts';
-import { zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] === '1';
-const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
+const skip = skipWithoutZookeeper();
 
 function isListening(address: string): Promise<boolean> {
   const [host = '', port] = address.split(':');

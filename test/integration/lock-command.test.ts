@@ -8,10 +8,10 @@ import { fileURLToPath } from 'node:url';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 import { temporaryFolder, until } from '../support/processes.ts';
+import { skipWithoutLinux, skipWithoutTool } from '../support/requirements.ts';
 
 const main = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
-const hasScript = spawnSync('script', ['--version']).stdout?.includes('util-linux') ?? false;
-const skip = hasScript ? false : 'NOT TESTED: needs script and setsid from util-linux';
+const skip = skipWithoutLinux || skipWithoutTool('script') || skipWithoutTool('ps');
 
 /** The state letter of a process; empty if it has ended. */
 function stateOf(pid: number): string {

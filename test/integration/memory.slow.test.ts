@@ -3,13 +3,14 @@ import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { byFirstByte, type ProcessCluster, startCluster } from '../support/processes.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 
 const puts = process.env['QUORATE_TEST_LONG'] ? 200_000 : 10_000;
 /** Heaps settle within three to eight rounds; a leak makes each round larger than all before. */
 const roundsMax = 12;
 const growthMax = 1.03;
 
-describe('the memory of a node', () => {
+describe('the memory of a node', { skip: skipWithoutLinux }, () => {
   it(`is bounded over rounds of ${puts} puts while a node is down and hints overflow`, async (t) => {
     const args = [byFirstByte, '--hint-limit', '1000'];
     const cluster = await startCluster({ mode: 'HINTED-HANDOFF', args });

@@ -16,13 +16,13 @@ import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { QuorateNode } from '../../src/server/node/quorate-node.ts';
 import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { freePorts, runCli, temporaryFolder, until } from '../support/processes.ts';
+import { skipWithoutTool } from '../support/requirements.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const alerts = 'deploy/prometheus/alerts.yml';
 const alertsTest = 'test/fixtures/alerts-test.yml';
 const board = 'deploy/grafana/quorate.json';
-const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
-const skip = hasPromtool ? false : 'NOT TESTED: promtool comes with the package "prometheus"';
+const skip = skipWithoutTool('promtool');
 
 /** Runs promtool in the repository root. @returns its diagnostics. */
 function promtool(args: readonly string[], input?: string): string {

@@ -18,6 +18,7 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import { errorFromStatus } from '../../src/wire/error-status.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import { RawRpc } from '../support/raw-rpc.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 
 type Call = PipelineRequest['calls'][number];
 
@@ -189,7 +190,9 @@ describe('a pipeline', () => {
     });
   });
 
-  it('applies backpressure while responses are unread and resumes when they are read', async (t) => {
+  it('applies backpressure while responses are unread and resumes when they are read', {
+    skip: skipWithoutLinux,
+  }, async (t) => {
     const large = 'x'.repeat(512 * 1024);
     await using('replica0', async (writer) => {
       writer.send(put(1, 'large', large));

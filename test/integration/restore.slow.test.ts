@@ -15,7 +15,7 @@ import {
   until,
   writeReplicas,
 } from '../support/processes.ts';
-import { startZookeeper, zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper, startZookeeper } from '../support/zookeeper.ts';
 
 describe('a restored cluster', () => {
   const folder = temporaryFolder();
@@ -199,7 +199,7 @@ describe('a restore with one snapshot missing', { concurrency: true }, () => {
     await checkRestore(cluster);
   });
 
-  const skip = zookeeperInstallation() === undefined && 'ZooKeeper is not installed';
+  const skip = skipWithoutZookeeper();
   it('keeps acknowledged keys and raises fencing tokens with ZooKeeper', { skip }, async () => {
     const zookeeper = await startZookeeper();
     let cluster: ProcessCluster | undefined;

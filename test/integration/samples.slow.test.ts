@@ -10,7 +10,6 @@
  * page, pass its path to `--test-name-pattern`.
  */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
 import { after, before, describe, it } from 'node:test';
 import {
   commentedOutput,
@@ -23,6 +22,7 @@ import {
 } from '../support/page-samples.ts';
 import { deploymentPages, readPages } from '../support/pages.ts';
 import { freePorts } from '../support/processes.ts';
+import { isOnPath, skipWithoutTool } from '../support/requirements.ts';
 import { type Printed, SampleRunner } from '../support/sample-runner.ts';
 
 /** Pages whose `sh` blocks need other machines, containers or toolchains, and have their own tests. */
@@ -43,7 +43,11 @@ const samples = readPages()
   .filter(({ language }) => !illustrations.includes(language))
   .filter(({ language, path }) => !(language === 'sh' && testedElsewhere.includes(path)));
 
-const hasGrpcurl = spawnSync('grpcurl', ['-version']).status === 0;
+function skipWithoutToolsOf({ text }: Sample): string | false {
+  // Debian has no package for grpcurl, so it is optional even in CI.
+  if (text.includes('$ grpcurl') && !isOnPath('grpcurl')) return 'needs grpcurl';
+  return text.includes('$ curl') && skipWithoutTool('curl');
+}
 
 function assertShown(shown: string, { output }: Printed): void {
   if (!isShown(shown, output)) assert.equal(steady(output), steady(shown));
@@ -60,8 +64,7 @@ describe('the manual', () => {
   after(() => runner.stop());
 
   for (const sample of samples) {
-    const skip =
-      !hasGrpcurl && sample.text.includes('$ grpcurl') && 'NOT TESTED: grpcurl is not installed';
+    const skip = skipWithoutToolsOf(sample);
     it(`shows the output of ${sample.path}:${sample.line}`, { skip }, () => check(runner, sample));
   }
 });

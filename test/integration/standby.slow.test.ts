@@ -8,7 +8,7 @@ import { QuorateClient } from '../../src/client/index.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 import { startCluster } from '../support/processes.ts';
 import { runLine } from '../support/run-line.ts';
-import { startZookeeper, zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper, startZookeeper } from '../support/zookeeper.ts';
 
 const locks = ['imported', 'absent', 'own'];
 const tokenOf = (client: QuorateClient, name: string) => client.lock(name, ({ token }) => token);
@@ -59,7 +59,7 @@ async function checkPromotion(t: TestContext, args: readonly string[]): Promise<
 describe('a promoted standby', { concurrency: true }, () => {
   it('issues higher fencing tokens than the old cluster', (t) => checkPromotion(t, []));
 
-  const skip = zookeeperInstallation() === undefined && 'ZooKeeper is not installed';
+  const skip = skipWithoutZookeeper();
   it('issues higher fencing tokens with ZooKeeper', { skip }, async (t) => {
     const zookeeper = await startZookeeper();
     try {

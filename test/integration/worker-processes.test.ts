@@ -9,10 +9,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateClient } from '../../src/client/index.ts';
 import { NumberLoad } from '../support/number-load.ts';
 import { isRunning, type ProcessCluster, startCluster, until } from '../support/processes.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 
 const kills = process.env['QUORATE_TEST_LONG'] ? 60 : 3;
 
-describe('the worker processes of a node', () => {
+describe('the worker processes of a node', { skip: skipWithoutLinux }, () => {
   let cluster: ProcessCluster;
 
   before(async () => {

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { after, before, describe, it } from 'node:test';
 import { CliProcess, until } from '../support/processes.ts';
-import { zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import { createSession, ZookeeperCluster } from '../support/zookeeper-cluster.ts';
 import { codeOf } from '../zookeeper/zookeeper-fixture.ts';
 
-const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
+const skip = skipWithoutZookeeper();
 const auth = 'quorate:secret';
 const bytes = new Uint8Array();
 

@@ -10,7 +10,7 @@ import { LeaderElection } from '../../src/server/membership/leader-election.ts';
 import { ZookeeperError } from '../../src/zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { until } from '../support/processes.ts';
-import { zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import {
   createSession,
   describeTimes,
@@ -19,7 +19,7 @@ import {
   ZookeeperCluster,
 } from '../support/zookeeper-cluster.ts';
 
-const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
+const skip = skipWithoutZookeeper();
 /** Full-length runs use the nodes' default session timeout. */
 const sessionMs = isLong ? 6_000 : 2_000;
 /** Allowance on top of the session timeout, for one server tick (500 ms) and the election. */

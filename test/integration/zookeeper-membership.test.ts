@@ -10,9 +10,9 @@ import {
   startCluster,
   until,
 } from '../support/processes.ts';
-import { startZookeeper, zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper, startZookeeper } from '../support/zookeeper.ts';
 
-const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
+const skip = skipWithoutZookeeper();
 
 describe('a cluster with ZooKeeper', { skip }, () => {
   let zookeeper: LocalZookeeper;

@@ -7,10 +7,10 @@ import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { until } from '../support/processes.ts';
-import { zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import { isLong, logEvents, ZookeeperCluster } from '../support/zookeeper-cluster.ts';
 
-const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
+const skip = skipWithoutZookeeper();
 const sessionMs = isLong ? 6_000 : 2_000;
 const stoppedMs = isLong ? 30_000 : 3_000;
 const killedMs = isLong ? 60_000 : 3_000;

@@ -9,7 +9,7 @@ import { encodeMember } from '../../src/zookeeper/znode-data.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { contextOf, ringOf } from '../support/node-context.ts';
 import { byFirstByte, until } from '../support/processes.ts';
-import { zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import {
   createSession,
   describeTimes,
@@ -18,7 +18,7 @@ import {
   ZookeeperCluster,
 } from '../support/zookeeper-cluster.ts';
 
-const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
+const skip = skipWithoutZookeeper();
 /** Full-length runs use the nodes' default session timeout. */
 const sessionMs = isLong ? 6_000 : 2_000;
 /** The server expires sessions only on a tick. */

@@ -25,10 +25,10 @@ import { FakeZookeeper } from '../support/fake-zookeeper.ts';
 import { contextOf, ringOf } from '../support/node-context.ts';
 import { until } from '../support/processes.ts';
 import { settlesBeforeTimer } from '../support/timer-order.ts';
-import { startZookeeper, zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper, startZookeeper } from '../support/zookeeper.ts';
 
 const sessionTimeoutMs = 2_000;
-const skip = zookeeperInstallation() === undefined && 'there is no ZooKeeper on this machine';
+const skip = skipWithoutZookeeper();
 const clock = new SystemClock();
 const random = new SystemRandom();
 const isLong = process.env['QUORATE_TEST_LONG'] === '1';

@@ -5,10 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { until } from '../support/processes.ts';
-import { zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import { isLong, ZookeeperCluster } from '../support/zookeeper-cluster.ts';
 
-const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
+const skip = skipWithoutZookeeper();
 /** A long window ensures that no node becomes ready before all have registered. */
 const args = ['--startup-window', '60s'];
 

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { type Browser, chromium, type Page } from 'playwright-core';
+import { skipWithoutTool } from './requirements.ts';
 
 /** A Chromium that the system has installed; nothing is downloaded. */
 const path = [
@@ -8,8 +9,7 @@ const path = [
 ].find((candidate) => candidate !== '' && existsSync(candidate));
 
 /** The node:test skip reason for browser tests; `false` if a browser is available. */
-export const skipWithoutBrowser =
-  path === undefined && 'NOT TESTED: install chromium, or say where it is with CHROMIUM';
+export const skipWithoutBrowser = skipWithoutTool('Chromium (or set CHROMIUM)', path !== undefined);
 
 export function launchBrowser(): Promise<Browser> {
   // The sandbox needs privileges that containers rarely have. Tests only open local pages.

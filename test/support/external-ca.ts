@@ -1,9 +1,9 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { skipWithoutTool } from './requirements.ts';
 
-export const skipWithoutOpenssl =
-  spawnSync('openssl', ['version']).status !== 0 && 'NOT TESTED: install openssl';
+export const skipWithoutOpenssl = skipWithoutTool('openssl');
 
 /** A company CA built with openssl: an RSA root `root`, and an intermediate `issuing`. */
 export class ExternalCa {

@@ -5,10 +5,13 @@
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
+import { skipWithoutLinux, skipWithoutTool } from './requirements.ts';
 
 /** Mounts a small file system. @returns the reason for a failure, or `false` on success. */
 export function whyNotMounted(path: string, mebibytes = 8): string | false {
   mkdirSync(path, { recursive: true });
+  const missing = skipWithoutLinux || skipWithoutTool('mount');
+  if (missing) return missing;
   const mounted = spawnSync('mount', [
     '-t',
     'tmpfs',
@@ -17,8 +20,7 @@ export function whyNotMounted(path: string, mebibytes = 8): string | false {
     'quorate-test',
     path,
   ]);
-  if (mounted.status === 0) return false;
-  return 'NOT TESTED: a full disk needs the right to mount a tmpfs';
+  return mounted.status !== 0 && 'needs the privilege to mount a tmpfs';
 }
 
 /** Unmounts lazily, so open files remain usable. */
@@ -57,11 +59,11 @@ ssize_t pwritev(int fd, const struct iovec *from, int count, off_t at) {
 
 /** Compiles the shim. @returns the reason for a failure, or `false` on success. */
 export function whyNoShim(path: string): string | false {
+  if (skipWithoutLinux) return skipWithoutLinux;
   const source = `${path}.c`;
   writeFileSync(source, shimSource);
   const compiled = spawnSync('gcc', ['-shared', '-fPIC', '-o', path, source, '-ldl']);
-  if (process.platform === 'linux' && compiled.status === 0) return false;
-  return 'NOT TESTED: failing calls of the system need Linux and gcc';
+  return skipWithoutTool('gcc and the C library headers', compiled.status === 0);
 }
 
 /** The environment of a process in which a call fails while the flag exists. */

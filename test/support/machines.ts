@@ -8,14 +8,14 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { temporaryFolder, until } from './processes.ts';
+import { skipWithoutLinux, skipWithoutTool } from './requirements.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** Whether this process can create the namespaces. */
 export const canMakeMachines =
-  process.platform === 'linux' &&
-  spawnSync('unshare', ['--net', '--uts', '--mount', 'true']).status === 0 &&
-  spawnSync('ip', ['-V']).status === 0;
+  !(skipWithoutLinux || skipWithoutTool('unshare') || skipWithoutTool('ip')) &&
+  spawnSync('unshare', ['--net', '--uts', '--mount', 'true']).status === 0;
 
 const programs = (machines: string): Readonly<Record<string, string>> => ({
   quorate: `exec ${process.execPath} /var/lib/program/quorate/bin/quorate.js "$@"`,

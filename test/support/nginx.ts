@@ -1,13 +1,13 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryFolder, until } from './processes.ts';
+import { skipWithoutTool } from './requirements.ts';
 
 const program = process.env['NGINX_BIN'] ?? 'nginx';
 
-export const skipWithoutNginx =
-  spawnSync(program, ['-v']).status !== 0 && 'NOT TESTED: install nginx';
+export const skipWithoutNginx = skipWithoutTool(program);
 
 /** Starts nginx with the given content of its `http` block. @returns a function that stops it. */
 export async function startNginx(servers: string): Promise<() => Promise<void>> {

@@ -8,8 +8,8 @@ import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { parseIdentity } from '../../src/tls/tls-identity.ts';
 import { temporaryFolder } from '../support/processes.ts';
+import { skipWithoutTool } from '../support/requirements.ts';
 
-const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
 const dayMs = 86_400_000;
 const nodes = [
   { name: 'replica0', host: '10.0.0.1', port: 1 },
@@ -43,7 +43,7 @@ describe('a folder of certificates', () => {
     assert.equal(own.certificate.ca, false);
   });
 
-  it('passes strict openssl verification', { skip: !hasOpenssl }, () => {
+  it('passes strict openssl verification', { skip: skipWithoutTool('openssl') }, () => {
     complete(['ada']);
     const files = [...nodes.map(({ name }) => `nodes/${name}.pem`), 'users/ada.pem'].map(path);
     const words = ['verify', '-x509_strict', '-CAfile', path('authority.crt'), ...files];

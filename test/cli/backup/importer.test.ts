@@ -18,6 +18,7 @@ import type { ImportMode, ImportOutcome } from '../../../src/client/transport/no
 import type { EntryResult, ImportedEntry } from '../../../src/client/transport/responses.ts';
 import { sleep } from '../../../src/runtime/clock.ts';
 import { temporaryFolder } from '../../support/processes.ts';
+import { skipWithoutLinux } from '../../support/requirements.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const entryOf = (key: string): EntryResult => ({
@@ -105,7 +106,7 @@ describe('an export file', () => {
     );
   });
 
-  it('names the file when the disk is full', { skip: !existsSync('/dev/full') }, async () => {
+  it('names the file when the disk is full', { skip: skipWithoutLinux }, async () => {
     symlinkSync('/dev/full', partialOf(path));
     await assert.rejects(write(['a']), {
       code: 'CONFIGURATION',

@@ -18,6 +18,7 @@ import { ClientListener } from '../../../src/server/api/client-listener.ts';
 import { createServer } from '../../../src/server/api/grpc/create-server.ts';
 import { RequestQuota } from '../../../src/server/api/request/request-quota.ts';
 import { until } from '../../support/processes.ts';
+import { skipWithoutLinux } from '../../support/requirements.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const asIs = (bytes: Buffer): Buffer => bytes;
@@ -193,7 +194,7 @@ describe('the client listener', () => {
     await Promise.all(ends);
   });
 
-  it('enables TCP keepalive', async () => {
+  it('enables TCP keepalive', { skip: skipWithoutLinux }, async () => {
     const socket = await dial();
     const hex = (number = 0) => number.toString(16).toUpperCase().padStart(4, '0');
     const ends = new RegExp(`:${hex(port)} \\w+:${hex(socket.localPort)} 01 \\S+ (\\w+):`);
@@ -216,7 +217,7 @@ describe('the client listener', () => {
     await until('there is room again', async () => (await ask('GET').catch(() => '')) !== '');
   });
 
-  it('listens on every local address of a host', async () => {
+  it('listens on every local address of a host', { skip: skipWithoutLinux }, async () => {
     const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }));
     const elsewhere = { address: '192.0.2.1', family: 4 };
     const lookup = mock.method(dns, 'lookup', async () => [elsewhere, ...addresses, ...addresses]);

@@ -6,6 +6,7 @@ import { describe, it } from 'node:test';
 import { systemResolver } from '../../../src/runtime/host-resolver.ts';
 import { skipWithoutNginx, startNginx } from '../../support/nginx.ts';
 import { freePorts, until } from '../../support/processes.ts';
+import { skipWithoutLinux } from '../../support/requirements.ts';
 import { host, identityOf, LinkFixture } from './link-fixture.ts';
 
 describe('SocketDialer', () => {
@@ -61,6 +62,7 @@ describe('SocketDialer', () => {
   }
 
   it('uses the shared resolver, and any address that accepts the connection', async (context) => {
+    if (skipWithoutLinux) return context.skip(skipWithoutLinux);
     const fixture = new LinkFixture(context);
     await fixture.listen();
     const dialer = fixture.socketDialer(undefined, 'b.test');
@@ -73,6 +75,7 @@ describe('SocketDialer', () => {
 
   for (const tls of ['off', 'require'] as const) {
     it(`skips addresses that accept connections without a node (TLS: ${tls})`, async (context) => {
+      if (skipWithoutLinux) return context.skip(skipWithoutLinux);
       const fixture = new LinkFixture(context);
       await fixture.listen(identityOf('b', tls));
       const stale = {

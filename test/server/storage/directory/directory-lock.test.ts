@@ -17,6 +17,7 @@ import {
   isAlive,
 } from '../../../../src/server/storage/directory/process-identity.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
+import { skipWithoutLinux } from '../../../support/requirements.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 /** Above the maximum pid. */
@@ -111,8 +112,8 @@ describe('DirectoryLock', () => {
     'an earlier process with our id and start, where starts are not known': ownName,
     'a holder that stopped': 'nobody',
   })) {
-    it(`is taken over from ${what}`, async () => {
-      if (process.platform !== 'linux' && what.includes('another one')) return;
+    const skip = what.includes('another one') && skipWithoutLinux;
+    it(`is taken over from ${what}`, { skip }, async () => {
       const { take, read } = setUp({ 1: `${nobody}/`, 7: content });
       const lock = await taken(take());
       assert.equal(read('8'), ownName);
@@ -133,13 +134,14 @@ describe('DirectoryLock', () => {
     assert.ok(longest.length < 60, longest);
   });
 
-  it('distinguishes processes with the same pid', () => {
+  it('detects whether a process is running', () => {
     assert.ok(isAlive(currentProcess()));
     assert.ok(isAlive({ pid: process.pid, start: '' }));
     assert.ok(!isAlive({ pid: nobody, start: '' }));
-    if (process.platform === 'linux') {
-      assert.notEqual(currentProcess().start, '');
-      assert.ok(!isAlive({ pid: process.pid, start: 'earlier' }));
-    }
+  });
+
+  it('detects a reused pid by its start time', { skip: skipWithoutLinux }, () => {
+    assert.notEqual(currentProcess().start, '');
+    assert.ok(!isAlive({ pid: process.pid, start: 'earlier' }));
   });
 });
