@@ -251,6 +251,7 @@ describe('a pipeline', () => {
       await until('it has ended', () => pipeline.endedWith !== undefined);
       assert.deepEqual([pipeline.endedWith, pipeline.answers.size], [0, 200]);
       assert.equal((await exit).code, 0);
+      if (process.env['QUORATE_TEST_LONG'] === undefined) return;
       assert.ok(performance.now() - startMs < 3_000, 'it waited for the 3 s grace period');
     }));
 });

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { until } from '../support/processes.ts';
+import { settlesBeforeTimer } from '../support/timer-order.ts';
 import { PeerNetwork } from './peer-network.ts';
 
 describe('the proxied link from node a to node b', () => {
@@ -121,10 +122,8 @@ describe('the proxied link from node a to node b', () => {
 
   it('delays both directions until the fault ends', async () => {
     network.delay('b', 60);
-    const startMs = performance.now();
-    await say('2');
-    await until('the answer', () => answered === '12');
-    assert.ok(performance.now() - startMs >= 120);
+    const answer = say('2').then(() => until('the answer', () => answered === '12'));
+    assert.equal(await settlesBeforeTimer(answer, 110), false);
     network.heal('b');
     await say('3');
     await until('the next answer', () => answered === '123');

@@ -11,7 +11,6 @@ import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, it, mock } from 'node:test';
 import { Client, credentials, type ServerWritableStream, type ServiceError } from '@grpc/grpc-js';
 import { messageBytesMax, requestBytesInFlightMax } from '../../../src/base/limits.ts';
-import type { Clock } from '../../../src/runtime/clock.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { ClientListener } from '../../../src/server/api/client-listener.ts';
@@ -53,7 +52,7 @@ describe('the client listener', () => {
   let port: number;
   let client: Client;
 
-  const open = (clock: Clock = new SimulatedHost(time)) => {
+  const open = () => {
     const server = createServer({});
     server.addService(service, {
       echo: (call: { request: Buffer }, answer: (error: null, bytes: Buffer) => void) =>
@@ -63,7 +62,7 @@ describe('the client listener', () => {
     return new ClientListener({
       connectionsMax: 10,
       requestQuota: new RequestQuota(),
-      ...{ clock, server, logger: silentLogger },
+      ...{ clock: new SimulatedHost(time), server, logger: silentLogger },
       onRequest: async (incoming, response) => {
         response.end(`${incoming.method} ${incoming.url} ${await text(incoming)}`);
       },
@@ -206,7 +205,7 @@ describe('the client listener', () => {
     await echo('hello');
     assert.equal(listener.connections, 1);
     client.close();
-    await until('the connection is gone', () => listener.connections === 0, 5_000);
+    await until('the connection is gone', () => listener.connections === 0);
   });
 
   it('limits concurrent connections', async () => {
@@ -248,17 +247,15 @@ describe('the client listener', () => {
   });
 
   it('lets calls continue for only the grace period when stopped', async () => {
-    client.close();
-    listener.kill();
-    listener = open(new SystemClock());
-    port = await listener.listen('127.0.0.1', 0, '');
-    client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
     const watching = watch();
     await echo('so that the stream is open');
-    const startMs = performance.now();
-    await listener.stop(300);
-    const tookMs = performance.now() - startMs;
-    assert.ok(tookMs >= 290 && tookMs < 3_000, `${tookMs} ms`);
+    const stopped = listener.stop(300);
+    await time.advance(299);
+    assert.equal(listener.connections, 1);
+    await time.advance(1);
     assert.equal((await watching).code, 14);
+    await until('the connection is gone', () => listener.connections === 0);
+    await time.advance(100);
+    await stopped;
   });
 });

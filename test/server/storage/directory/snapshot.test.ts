@@ -6,17 +6,18 @@ import { SystemRandom } from '../../../../src/runtime/system-random.ts';
 import { DataDirectory } from '../../../../src/server/storage/directory/data-directory.ts';
 import { encodeRecord } from '../../../../src/server/storage/records/record-format.ts';
 import { initialNodeState } from '../../../../src/server/storage/state/node-state.ts';
+import { LmdbTables } from '../../../../src/server/storage/tables/lmdb-tables.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 
 const components = { clock: new SystemClock(), random: new SystemRandom() };
-const records = 150_000;
+const records = 1_000;
 
 describe('a snapshot', () => {
   const { path: folder, remove } = temporaryFolder();
   after(remove);
 
-  it('does not block the node, regardless of the number of records', async () => {
+  it('does not read the records on the main thread, which would block the node', async (context) => {
     const options = { clusterName: 'quorate', node: 'replica0', rebuild: false };
     const opened = await DataDirectory.open(components, join(folder, 'data'), options);
     const changes = Array.from({ length: records }, (_, index) => {
@@ -24,25 +25,15 @@ describe('a snapshot', () => {
       return { table: 'data', key, value: encodeRecord(key, textRecord(versionAt(1))) } as const;
     });
     await opened.tables.write(changes);
-    let beganMs = performance.now();
-    let seen = 0;
-    opened.tables.scan('data', new Uint8Array(), () => ++seen > 0);
-    const readingMs = performance.now() - beganMs;
-    assert.equal(seen, records);
+    const reads = (['get', 'view', 'range', 'scan', 'keys'] as const).map((method) =>
+      context.mock.method(LmdbTables.prototype, method),
+    );
+    const tablesRead = () =>
+      new Set(reads.flatMap(({ mock }) => mock.calls.map((call) => call.arguments[0])));
 
-    let longestMs = 0;
-    let isOver = false;
-    const turn = () => {
-      longestMs = Math.max(longestMs, performance.now() - beganMs);
-      beganMs = performance.now();
-      if (!isOver) setImmediate(turn);
-    };
-    beganMs = performance.now();
-    setImmediate(turn);
     const kept = () => ({ state: initialNodeState, ring: undefined });
     await opened.writeSnapshot(join(folder, 'snapshot'), kept);
-    isOver = true;
+    assert.deepEqual([...tablesRead()], ['meta']);
     await opened.close();
-    assert.ok(longestMs < readingMs, `${longestMs} ms; all is read in ${readingMs} ms`);
   });
 });
