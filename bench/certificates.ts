@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import { host } from '../src/testing/free-ports.ts';
 import { CertificateFolder } from '../src/tls/certificate-folder.ts';
-import { host } from './free-ports.ts';
 import type { RunScope } from './run-scope.ts';
 
 /** Paths of PEM files. Node and client files hold a key, a certificate and the CA certificate. */

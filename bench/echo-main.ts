@@ -9,7 +9,7 @@ import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { type GetResponse, KeyValueServiceService } from '../generated/quorate/v1/key_value.ts';
 import { streamsPerConnectionMax } from '../src/base/limits.ts';
 import { messageLimits } from '../src/server/api/grpc/create-server.ts';
-import { host } from './free-ports.ts';
+import { host } from '../src/testing/free-ports.ts';
 
 const [port, valueBytes] = process.argv.slice(2).map(Number);
 const response: GetResponse = {

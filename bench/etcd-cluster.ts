@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
+import { freePorts, host } from '../src/testing/free-ports.ts';
 import type { Certificates } from './certificates.ts';
-import { freePorts, host } from './free-ports.ts';
 import type { PeerProxy } from './peer-proxy.ts';
 
 /** A local cluster of the `etcd` on `PATH`, with default settings. */

@@ -3,8 +3,8 @@ import { fileURLToPath } from 'node:url';
 import { QuorateError } from '../src/base/quorate-error.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import type { Clock } from '../src/runtime/clock.ts';
+import { freePorts, host } from '../src/testing/free-ports.ts';
 import { type Cluster, type Storage, startCluster } from './cluster.ts';
-import { freePorts, host } from './free-ports.ts';
 import {
   describePhase,
   type GetPutResult,

@@ -6,7 +6,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { sleep } from '../src/runtime/clock.ts';
-import { host } from './free-ports.ts';
+import { host } from '../src/testing/free-ports.ts';
 import type { RunScope } from './run-scope.ts';
 
 const pollMs = 50;

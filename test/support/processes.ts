@@ -7,7 +7,6 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -16,11 +15,11 @@ import type { Credentials } from '../../src/client/transport/credentials.ts';
 import { NodeClient, type NodeClientOptions } from '../../src/client/transport/node-client.ts';
 import { peerPortOffset } from '../../src/model/node-address.ts';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
+import { freePorts, host } from '../../src/testing/free-ports.ts';
 import type { HostedCall, HostedExit } from './cli-host.ts';
 import { ClusterCertificates } from './cluster-certificates.ts';
 
 const mainPath = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
-const host = '127.0.0.1';
 const untilMsDefault = 10_000;
 /** Many nodes that start at once have to share the machine. */
 const readyMsMax = 30_000;
@@ -204,27 +203,7 @@ async function runHosted(words: readonly string[], env: CliOptions['env']) {
   return { code: exit.code, signal: null, stdout: stdoutBytes.toString(), stdoutBytes, stderr };
 }
 
-// Ports start below the ephemeral range, at a per-process offset. Peer ports are 10,000 higher.
-let nextPort = 10_000 + ((process.pid * 61) % 9_000);
-
-/** Finds unused ports whose peer ports are also unused. */
-export async function freePorts(count: number): Promise<readonly number[]> {
-  const ports: number[] = [];
-  while (ports.length < count) {
-    nextPort = nextPort === 19_999 ? 10_000 : nextPort + 1;
-    const isWholeFree = (await isFree(nextPort)) && (await isFree(nextPort + peerPortOffset));
-    if (isWholeFree) ports.push(nextPort);
-  }
-  return ports;
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen(port, host, () => server.close(() => resolve(true)));
-  });
-}
+export { freePorts };
 
 /** Whether a process of this id runs. */
 export function isRunning(pid: number): boolean {
