@@ -12,7 +12,7 @@ export async function runTestFileInBackground(file, { signal, ...options }) {
   const child = fork(thisFile, [file, JSON.stringify(options)]);
   const stop = () => child.kill();
   signal.addEventListener('abort', stop);
-  let counts = { passed: 0, failed: 1, skipped: 0 };
+  let counts = { passed: 0, failed: 1, skips: [] };
   child.on('message', (message) => {
     counts = message;
   });

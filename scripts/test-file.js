@@ -7,7 +7,8 @@ const excerptLength = 1_000;
 /**
  * @param options.label the file's name in the report.
  * @param options.isVerbose also prints passed tests, diagnostics and the file's own output.
- * @returns the counts `passed`, `failed` and `skipped`, and `firstFailure`, an excerpt of that failure.
+ * @returns the counts `passed` and `failed`; `skips`, the reason for each skipped test or suite; and
+ * `firstFailure`, an excerpt of that failure.
  */
 export async function runTestFile(file, { label, timeoutMs, signal, isVerbose }) {
   const report = new FileReport(label, isVerbose);
@@ -21,7 +22,7 @@ export async function runTestFile(file, { label, timeoutMs, signal, isVerbose })
 }
 
 class FileReport {
-  #counts = { passed: 0, failed: 0, skipped: 0 };
+  #counts = { passed: 0, failed: 0, skips: [] };
   #label;
   #isVerbose;
   /** Names of the enclosing suites, by nesting level. */
@@ -60,8 +61,9 @@ class FileReport {
   #addPass(data) {
     const reason = data.skip || data.todo;
     if (reason) {
-      this.#counts.skipped++;
-      console.log(`skip    ${this.#title(data)}${reason === true ? '' : `: ${reason}`}`);
+      const text = reason === true ? 'no reason given' : reason;
+      this.#counts.skips.push(text);
+      console.log(`skip    ${this.#title(data)}: ${text}`);
     } else if (data.details.type !== 'suite') {
       this.#counts.passed++;
       if (this.#isVerbose)

@@ -1,4 +1,6 @@
 /** `npm test` and `npm run test:*`: installs, compiles, runs the static checks and then a suite. */
+import { randomInt } from 'node:crypto';
+import { availableParallelism, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { check } from './check.js';
@@ -24,18 +26,26 @@ const help = `npm test -- [SUITE] [FILTER...] [options]
   long          slow and simulation tests at full length, one file at a time (over an hour)
 
   FILTER        run only files whose path contains this text, with source maps and no static checks
+  --jobs N      run N files at once; by default one per core, with 1 GiB of memory for each
   --times       list the time of each file, slowest first
   --verbose     print every test and its output
   --list        list the selected files without running them
-  --no-build    use dist/ as it is`;
+  --no-build    use dist/ as it is
+
+  QUORATE_TEST_SEED           the seed of generated input: an integer (default 1) or "random"
+  QUORATE_TEST_REQUIRE_TOOLS  if set, a missing tool fails its tests instead of skipping them`;
 
 const progressEveryMs = 15_000;
+/** Enough for a test with a cluster of processes, and a simulation in the background. */
+const bytesPerJob = 2 ** 30;
 const testFolder = join(root, 'dist', 'test');
 const sourceOf = (path) => `test/${path.replace(/\.js$/, '.ts')}`;
 
 const { suite, filters, options } = readArguments();
+const jobs = readJobs();
+const seed = readSeed();
 if (!options['no-build'] && !(await prepare())) {
-  finish({ passed: 0, failed: 1, skipped: 0 }, ['compilation']);
+  finish({ passed: 0, failed: 1, skips: [] }, ['compilation']);
 } else {
   const files = selectFiles();
   if (options.list) console.log(files.map(sourceOf).join('\n'));
@@ -46,7 +56,8 @@ function readArguments() {
   const flags = ['times', 'verbose', 'list', 'no-build', 'help'];
   try {
     const { values, positionals } = parseArgs({
-      options: Object.fromEntries(flags.map((name) => [name, { type: 'boolean' }])),
+      options: {
+...Object.fromEntries(flags.map((name) => [name, { type: 'boolean' }])), jobs: { type: 'string' } },
       allowPositionals: true,
     });
     if (values.help) {
@@ -61,6 +72,23 @@ function readArguments() {
   }
 }
 
+function readJobs() {
+  if (options.jobs === undefined) {
+    const memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
+    return Math.max(1, Math.min(availableParallelism(), Math.floor(memoryBytes / bytesPerJob)));
+  }
+  if (!/^[1-9]\d*$/.test(options.jobs)) fail('--jobs must be a positive integer.', 2);
+  return Number(options.jobs);
+}
+
+/** Chooses one seed for all test files, which read it in test/support/seed.ts. */
+function readSeed() {
+  const given = process.env.QUORATE_TEST_SEED || '1';
+  if (!/^(\d{1,15}|random)$/.test(given)) fail('QUORATE_TEST_SEED must be an integer or "random".', 2);
+  process.env.QUORATE_TEST_SEED = given === 'random' ? String(randomInt(2 ** 30)) : given;
+  return process.env.QUORATE_TEST_SEED;
+}
+
 function selectFiles() {
   const unmatched = filters.find((filter) => findTests(testFolder, suite, [filter]).length === 0);
   if (unmatched !== undefined) fail(`no file of the suite "${suite}" matches "${unmatched}".`, 2);
@@ -71,21 +99,28 @@ function selectFiles() {
 
 async function runSuite(files) {
   const hasChecks = ['fast', 'all'].includes(suite) && filters.length === 0;
-  const failedChecks = hasChecks ? await check({ isCompiled: !options['no-build'] }) : [];
-  const results = await runFiles(files);
+  const [failedChecks, results] = await Promise.all([
+    hasChecks ? check({ isCompiled: !options['no-build'] }) : [],
+    runFiles(files),
+  ]);
   if (options.times) {
     for (const { label, elapsedMs } of results.toSorted((a, b) => b.elapsedMs - a.elapsedMs)) {
       console.log(`${(elapsedMs / 1000).toFixed(1).padStart(6)} s  ${label}`);
     }
   }
   console.log(
-    `Ran ${results.length} of ${files.length} files in ${Math.round(process.uptime())} s.`,
+    `Ran ${results.length} of ${files.length} files in ${Math.round(process.uptime())} s (jobs: ${jobs}, seed: ${seed}).`,
   );
   if (results.length < files.length) process.exitCode = 1;
   const failedFiles = results.filter(({ failed }) => failed > 0);
+  if (failedFiles.length > 0) {
+    const labels = failedFiles.map(({ label }) => label).join(' ');
+    console.log(`To reproduce: QUORATE_TEST_SEED=${seed} npm test -- ${suite} ${labels}`);
+  }
+  const skips = results.flatMap((result) => result.skips);
   const sum = (count) => results.reduce((total, result) => total + result[count], 0);
   finish(
-    { passed: sum('passed'), failed: sum('failed') + failedChecks.length, skipped: sum('skipped') },
+    { passed: sum('passed'), failed: sum('failed') + failedChecks.length, skips },
     [...failedChecks, ...failedFiles.map(({ label, firstFailure }) => firstFailure ?? label)],
   );
 }
@@ -131,20 +166,23 @@ async function runFiles(files) {
   const foreground = files.filter((path) => !background.includes(path));
   const exclusive = foreground.filter((path) => isLong || needsAllCores(path));
   const shared = foreground.filter((path) => !exclusive.includes(path));
+  const workers = (queue, run) => Promise.all(Array.from({ length: jobs }, () => worker(queue, run)));
   const runAll = async () => {
-    await Promise.all([worker(shared), worker(shared)]);
+    await workers(shared);
     await worker(exclusive);
     await worker(background);
   };
-  // One background worker per core, since real nodes often leave both cores idle.
-  const runInBackground = () => worker(background, runTestFileInBackground);
-  await Promise.all([runAll(), runInBackground(), runInBackground()]);
+  // Real nodes often leave the cores idle, so background workers run in addition.
+  await Promise.all([runAll(), workers(background, runTestFileInBackground)]);
   clearInterval(progress);
   return results;
 }
 
-function finish({ passed, failed, skipped }, failures) {
+function finish({ passed, failed, skips }, failures) {
+  for (const reason of new Set(skips)) {
+    console.log(`${skips.filter((other) => other === reason).length} skipped: ${reason}`);
+  }
   for (const name of failures) console.log(`FAILED  ${name}`);
-  console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
+  console.log(`${passed} passed, ${failed} failed, ${skips.length} skipped`);
   if (failed > 0) process.exitCode = 1;
 }
