@@ -9,7 +9,13 @@ import { syncBuiltinESMExports } from 'node:module';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, it, mock } from 'node:test';
-import { Client, credentials, type ServerWritableStream, type ServiceError } from '@grpc/grpc-js';
+import {
+  Client,
+  connectivityState,
+  credentials,
+  type ServerWritableStream,
+  type ServiceError,
+} from '@grpc/grpc-js';
 import { messageBytesMax, requestBytesInFlightMax } from '../../../src/base/limits.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
@@ -250,6 +256,8 @@ describe('the client listener', () => {
     const watching = watch();
     await echo('so that the stream is open');
     const stopped = listener.stop(300);
+    const state = () => client.getChannel().getConnectivityState(false);
+    await until('the client has read GOAWAY', () => state() !== connectivityState.READY);
     await time.advance(299);
     assert.equal(listener.connections, 1);
     await time.advance(1);
