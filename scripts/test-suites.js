@@ -3,12 +3,29 @@ import { existsSync, readdirSync } from 'node:fs';
 
 const smokeTest = 'integration/smoke.test.js';
 
-/** Simulations that would take a third of the fast suite's time. */
-const longSimulations =
-  /^(simulation\/(seeds|liveness|zones)|scenarios\/(quorum-reads|corruption|ring-changes|tombstones|gc-rounds))\./;
+/** Scenarios simulate whole clusters, so the fast suite runs only these short ones. */
+const fastScenarios = [
+  'activity',
+  'clock-skew',
+  'expiry',
+  'forged-messages',
+  'health',
+  'levels',
+  'long-lived-keys',
+  'outcomes',
+  'paxos-shortcuts',
+  'replica-repair',
+  'resumed-watches',
+  'ring-epochs',
+  'traffic-samples',
+  'versions',
+  'watch-permissions',
+].map((name) => `scenarios/${name}.test.js`);
 
 const isIntegration = (path) => path.startsWith('integration/');
-const isMarkedSlow = (path) => path.endsWith('.slow.test.js') || longSimulations.test(path);
+const isLongSimulation = (path) =>
+  /^(scenarios\/|simulation\/(seeds|liveness|zones)\.)/.test(path) && !fastScenarios.includes(path);
+const isMarkedSlow = (path) => path.endsWith('.slow.test.js') || isLongSimulation(path);
 const isSlow = (path) => isMarkedSlow(path) || (isIntegration(path) && path !== smokeTest);
 
 /** These run in virtual time, so they can wait for the CPU while real nodes are idle. */

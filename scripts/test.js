@@ -18,8 +18,8 @@ import {
 
 const help = `npm test -- [SUITE] [FILTER...] [options]
 
-  fast          static checks, unit and simulation tests, and a real-cluster smoke test (default)
-  slow          the remaining tests: test/integration/ and *.slow.test.ts
+  fast          static checks, unit tests, short scenarios and a real-cluster smoke test (default)
+  slow          the remaining tests: test/integration/, long simulations and *.slow.test.ts
   all           fast and slow
   unit          all tests outside test/integration/
   integration   all tests in test/integration/
@@ -57,7 +57,9 @@ function readArguments() {
   try {
     const { values, positionals } = parseArgs({
       options: {
-...Object.fromEntries(flags.map((name) => [name, { type: 'boolean' }])), jobs: { type: 'string' } },
+        ...Object.fromEntries(flags.map((name) => [name, { type: 'boolean' }])),
+        jobs: { type: 'string' },
+      },
       allowPositionals: true,
     });
     if (values.help) {
@@ -84,7 +86,8 @@ function readJobs() {
 /** Chooses one seed for all test files, which read it in test/support/seed.ts. */
 function readSeed() {
   const given = process.env.QUORATE_TEST_SEED || '1';
-  if (!/^(\d{1,15}|random)$/.test(given)) fail('QUORATE_TEST_SEED must be an integer or "random".', 2);
+  if (!/^(\d{1,15}|random)$/.test(given))
+    fail('QUORATE_TEST_SEED must be an integer or "random".', 2);
   process.env.QUORATE_TEST_SEED = given === 'random' ? String(randomInt(2 ** 30)) : given;
   return process.env.QUORATE_TEST_SEED;
 }
@@ -119,10 +122,10 @@ async function runSuite(files) {
   }
   const skips = results.flatMap((result) => result.skips);
   const sum = (count) => results.reduce((total, result) => total + result[count], 0);
-  finish(
-    { passed: sum('passed'), failed: sum('failed') + failedChecks.length, skips },
-    [...failedChecks, ...failedFiles.map(({ label, firstFailure }) => firstFailure ?? label)],
-  );
+  finish({ passed: sum('passed'), failed: sum('failed') + failedChecks.length, skips }, [
+    ...failedChecks,
+    ...failedFiles.map(({ label, firstFailure }) => firstFailure ?? label),
+  ]);
 }
 
 async function runFiles(files) {
@@ -166,7 +169,8 @@ async function runFiles(files) {
   const foreground = files.filter((path) => !background.includes(path));
   const exclusive = foreground.filter((path) => isLong || needsAllCores(path));
   const shared = foreground.filter((path) => !exclusive.includes(path));
-  const workers = (queue, run) => Promise.all(Array.from({ length: jobs }, () => worker(queue, run)));
+  const workers = (queue, run) =>
+    Promise.all(Array.from({ length: jobs }, () => worker(queue, run)));
   const runAll = async () => {
     await workers(shared);
     await worker(exclusive);
