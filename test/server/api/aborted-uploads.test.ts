@@ -72,10 +72,14 @@ async function setUp(context: TestContext, hasWorker: boolean) {
   /** Sends the beginning of a request, and calls `finish` once the engine has received it. */
   const upload = async (beginning: Uint8Array, finish: Finish): Promise<void> => {
     const socket = connect(port, '127.0.0.1').on('error', () => undefined);
-    socket.resume().write(beginning);
+    // Node.js 24 responds to a body that is too short with GOAWAY, and does not close the stream.
+    const goaway = new Promise<void>((resolve) => {
+      socket.on('data', (bytes) => bytes.includes(goawayHeader) && resolve());
+    });
+    socket.write(beginning);
     await once(requestQuota.events, 'received');
     finish(socket);
-    await once(requestQuota.events, 'closed');
+    await Promise.race([once(requestQuota.events, 'closed'), goaway]);
     await setImmediate();
     socket.destroy();
   };
@@ -84,6 +88,8 @@ async function setUp(context: TestContext, hasWorker: boolean) {
 
 type Finish = (socket: Socket) => void;
 
+/** The type, flags and stream id of a GOAWAY frame. */
+const goawayHeader = Buffer.of(7, 0, 0, 0, 0, 0);
 const lastData = (payload: Uint8Array): Buffer => frame(0, 1, 1, payload);
 const reset = (code: number): Buffer => frame(3, 0, 1, Buffer.of(0, 0, 0, code));
 
