@@ -9,15 +9,21 @@ import { syncBuiltinESMExports } from 'node:module';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, it, mock } from 'node:test';
-import { Client, credentials, type ServerWritableStream, type ServiceError } from '@grpc/grpc-js';
+import {
+  Client,
+  connectivityState,
+  credentials,
+  type ServerWritableStream,
+  type ServiceError,
+} from '@grpc/grpc-js';
 import { messageBytesMax, requestBytesInFlightMax } from '../../../src/base/limits.ts';
-import type { Clock } from '../../../src/runtime/clock.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { ClientListener } from '../../../src/server/api/client-listener.ts';
 import { createServer } from '../../../src/server/api/grpc/create-server.ts';
 import { RequestQuota } from '../../../src/server/api/request/request-quota.ts';
 import { until } from '../../support/processes.ts';
+import { skipWithoutLinux } from '../../support/requirements.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const asIs = (bytes: Buffer): Buffer => bytes;
@@ -52,7 +58,7 @@ describe('the client listener', () => {
   let port: number;
   let client: Client;
 
-  const open = (clock: Clock = new SimulatedHost(time)) => {
+  const open = () => {
     const server = createServer({});
     server.addService(service, {
       echo: (call: { request: Buffer }, answer: (error: null, bytes: Buffer) => void) =>
@@ -62,7 +68,7 @@ describe('the client listener', () => {
     return new ClientListener({
       connectionsMax: 10,
       requestQuota: new RequestQuota(),
-      ...{ clock, server, logger: silentLogger },
+      ...{ clock: new SimulatedHost(time), server, logger: silentLogger },
       onRequest: async (incoming, response) => {
         response.end(`${incoming.method} ${incoming.url} ${await text(incoming)}`);
       },
@@ -193,7 +199,7 @@ describe('the client listener', () => {
     await Promise.all(ends);
   });
 
-  it('enables TCP keepalive', async () => {
+  it('enables TCP keepalive', { skip: skipWithoutLinux }, async () => {
     const socket = await dial();
     const hex = (number = 0) => number.toString(16).toUpperCase().padStart(4, '0');
     const ends = new RegExp(`:${hex(port)} \\w+:${hex(socket.localPort)} 01 \\S+ (\\w+):`);
@@ -205,7 +211,7 @@ describe('the client listener', () => {
     await echo('hello');
     assert.equal(listener.connections, 1);
     client.close();
-    await until('the connection is gone', () => listener.connections === 0, 5_000);
+    await until('the connection is gone', () => listener.connections === 0);
   });
 
   it('limits concurrent connections', async () => {
@@ -216,7 +222,7 @@ describe('the client listener', () => {
     await until('there is room again', async () => (await ask('GET').catch(() => '')) !== '');
   });
 
-  it('listens on every local address of a host', async () => {
+  it('listens on every local address of a host', { skip: skipWithoutLinux }, async () => {
     const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }));
     const elsewhere = { address: '192.0.2.1', family: 4 };
     const lookup = mock.method(dns, 'lookup', async () => [elsewhere, ...addresses, ...addresses]);
@@ -247,17 +253,17 @@ describe('the client listener', () => {
   });
 
   it('lets calls continue for only the grace period when stopped', async () => {
-    client.close();
-    listener.kill();
-    listener = open(new SystemClock());
-    port = await listener.listen('127.0.0.1', 0, '');
-    client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
     const watching = watch();
     await echo('so that the stream is open');
-    const startMs = performance.now();
-    await listener.stop(300);
-    const tookMs = performance.now() - startMs;
-    assert.ok(tookMs >= 290 && tookMs < 3_000, `${tookMs} ms`);
+    const stopped = listener.stop(300);
+    const state = () => client.getChannel().getConnectivityState(false);
+    await until('the client has read GOAWAY', () => state() !== connectivityState.READY);
+    await time.advance(299);
+    assert.equal(listener.connections, 1);
+    await time.advance(1);
     assert.equal((await watching).code, 14);
+    await until('the connection is gone', () => listener.connections === 0);
+    await time.advance(100);
+    await stopped;
   });
 });
