@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
+import { isLong } from '../support/long-suite.ts';
 import { byFirstByte, type ProcessCluster, startCluster, until } from '../support/processes.ts';
 
-const isLong = process.env['QUORATE_TEST_LONG'] === '1';
 const keyCount = isLong ? 2_000 : 300;
 
 describe('a real node that lost its disk', () => {
@@ -56,9 +56,8 @@ describe('a real node that lost its disk', () => {
     await cluster.restart('replica2');
     await cluster.untilMet();
     assert.equal(await textOf('replica1', ' 99'), 'before');
-    if (!isLong) return;
-    const isWhole = async () => (await describeNode('replica1')).rebuild === undefined;
-    await until('replica1 is rebuilt', isWhole, 90_000);
+    const isRebuilt = async () => (await describeNode('replica1')).rebuild === undefined;
+    await until('replica1 is rebuilt', isRebuilt, 90_000);
     await cluster.kill('replica2');
     await cluster.untilSeen('replica0', 'replica2', 'down');
     for (const [index, key] of keys.entries()) {

@@ -1,10 +1,10 @@
 /**
- * Runs the `sh` samples of the deployment pages verbatim, as one operator's session. Other tests
- * cover the commands that the maintenance recipes use, so those recipes run only with
- * QUORATE_TEST_LONG.
+ * Runs the `sh` samples of the deployment pages verbatim, as one operator's session. The
+ * recipes that add, restart and retire nodes or renew certificates run only in the long suite.
  */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
+import { skipUnlessLong } from '../support/long-suite.ts';
 import { canMakeMachines, Machines } from '../support/machines.ts';
 import { samplesOf } from '../support/page-samples.ts';
 import { deploymentPages, readPages } from '../support/pages.ts';
@@ -82,69 +82,69 @@ it('rotates an API token and removes the old user', { skip }, async () => {
   );
 });
 
-if (process.env['QUORATE_TEST_LONG'] !== undefined) {
-  it('exports the cluster and restores a deleted key', { skip }, async () => {
-    const output = await asOperator(recipes.export);
-    assert.match(output, /^jsonl +2 +0 +yes$/m);
-    assert.match(output, /^\d{4}-\d\d-\d\d-\d{6}\.ndjson$/m);
-    assert.match(output, greeting);
-  });
+it('exports the cluster and restores a deleted key', { skip }, async () => {
+  const output = await asOperator(recipes.export);
+  assert.match(output, /^jsonl +2 +0 +yes$/m);
+  assert.match(output, /^\d{4}-\d\d-\d\d-\d{6}\.ndjson$/m);
+  assert.match(output, greeting);
+});
 
-  it('keeps serving after a disk is lost, and rebuilds the node', { skip }, async () => {
-    await machines.replace('db2');
-    assert.match(await asOperator('quorate get greeting'), greeting);
-    await asOperator(recipes.rebuild);
-    assert.match(
-      await machines.run("ssh root@db2 'cat /var/lib/quorate.log'"),
-      /rebuilt: serving reads again/,
-    );
-    assert.match(await asOperator('quorate entries -s 10.0.0.2:9090'), /greeting.*price:tea/s);
-  });
+it('keeps serving after a disk is lost, and rebuilds the node', { skip }, async () => {
+  await machines.replace('db2');
+  assert.match(await asOperator('quorate get greeting'), greeting);
+  await asOperator(recipes.rebuild);
+  assert.match(
+    await machines.run("ssh root@db2 'cat /var/lib/quorate.log'"),
+    /rebuilt: serving reads again/,
+  );
+  assert.match(await asOperator('quorate entries -s 10.0.0.2:9090'), /greeting.*price:tea/s);
+});
 
-  it('restores the cluster from snapshots', { skip }, async () => {
-    await asOperator(`${recipes.takeSnapshots}quorate put greeting overwritten`);
-    assert.match(await asOperator(`${recipes.restoreSnapshots}quorate get greeting`), greeting);
-  });
+it('restores the cluster from snapshots', { skip }, async () => {
+  await asOperator(`${recipes.takeSnapshots}quorate put greeting overwritten`);
+  assert.match(await asOperator(`${recipes.restoreSnapshots}quorate get greeting`), greeting);
+});
 
-  it('adds a node that restarts without --join', { skip }, async () => {
-    const plan = await asOperator(recipes.addNode);
-    const [commit] = /quorate ring join db4 --commit \S+/.exec(plan) ?? assert.fail(plan);
-    const restart = "ssh root@db4 'systemctl restart quorate'";
-    const wait = 'until quorate ping -s 10.0.0.4:9090; do sleep 1; done';
-    await asOperator(`${restart}; ${wait}; ${commit}; quorate ring status --watch`);
-    const { ranges } = JSON.parse(await asOperator('quorate ring -o json'));
-    assert.ok(ranges.some(({ owner }: { owner: string }) => owner === 'db4'));
-  });
+const longOnly = { skip: skip || skipUnlessLong };
 
-  it('performs a rolling restart', { skip }, async () => {
-    await asOperator(recipes.restart);
-    assert.match(await asOperator('quorate status'), /All is well/);
-  });
+it('adds a node that restarts without --join', longOnly, async () => {
+  const plan = await asOperator(recipes.addNode);
+  const [commit] = /quorate ring join db4 --commit \S+/.exec(plan) ?? assert.fail(plan);
+  const restart = "ssh root@db4 'systemctl restart quorate'";
+  const wait = 'until quorate ping -s 10.0.0.4:9090; do sleep 1; done';
+  await asOperator(`${restart}; ${wait}; ${commit}; quorate ring status --watch`);
+  const { ranges } = JSON.parse(await asOperator('quorate ring -o json'));
+  assert.ok(ranges.some(({ owner }: { owner: string }) => owner === 'db4'));
+});
 
-  it('retires a machine, whose certificates stop working', { skip }, async () => {
-    const plan = await asOperator('quorate ring leave db4');
-    const [commit] = /quorate ring leave db4 --commit \S+/.exec(plan) ?? assert.fail(plan);
-    await asOperator(`${commit}; quorate ring status --watch
-      mkdir leaked; cp certificates/nodes/db4.pem certificates/users/backup.pem leaked/
-      ${recipes.retire}sleep 2`);
-    const join = 'replica db4 --join 10.0.0.1:9090 --users users.txt --certificate leaked/db4.pem';
-    await assert.rejects(asOperator(`quorate ${join}`), /rejected certificate/);
-    const get = 'quorate get greeting --certificate leaked/backup.pem';
-    await assert.rejects(asOperator(get), /backup has been revoked/);
-    await asOperator('ssh root@db3 systemctl start quorate-backup');
-    assert.match(await asOperator('quorate status --wait 1m'), /All is well/);
-  });
+it('performs a rolling restart', longOnly, async () => {
+  await asOperator(recipes.restart);
+  assert.match(await asOperator('quorate status'), /All is well/);
+});
 
-  it('renews certificates, which the nodes serve without a restart', { skip }, async () => {
-    const serial = `openssl s_client -connect 10.0.0.2:9090 < /dev/null 2> /dev/null |
-      openssl x509 -noout -serial`;
-    const before = await asOperator(serial);
-    // A missing certificate is issued like one that is about to expire.
-    await asOperator(`rm certificates/nodes/*.pem\n${recipes.renew}sleep 2`);
-    assert.notEqual(await asOperator(serial), before);
-    assert.match(await asOperator('quorate status'), /All is well/);
-  });
-}
+it('retires a machine, whose certificates stop working', longOnly, async () => {
+  const plan = await asOperator('quorate ring leave db4');
+  const [commit] = /quorate ring leave db4 --commit \S+/.exec(plan) ?? assert.fail(plan);
+  await asOperator(`${commit}; quorate ring status --watch
+    mkdir leaked; cp certificates/nodes/db4.pem certificates/users/backup.pem leaked/
+    ${recipes.retire}sleep 2`);
+  const join = 'replica db4 --join 10.0.0.1:9090 --users users.txt --certificate leaked/db4.pem';
+  await assert.rejects(asOperator(`quorate ${join}`), /rejected certificate/);
+  const get = 'quorate get greeting --certificate leaked/backup.pem';
+  await assert.rejects(asOperator(get), /backup has been revoked/);
+  await asOperator('ssh root@db3 systemctl start quorate-backup');
+  assert.match(await asOperator('quorate status --wait 1m'), /All is well/);
+});
+
+it('renews certificates, which the nodes serve without a restart', longOnly, async () => {
+  const serial = `openssl s_client -connect 10.0.0.2:9090 < /dev/null 2> /dev/null |
+    openssl x509 -noout -serial`;
+  const before = await asOperator(serial);
+  // A missing certificate is issued like one that is about to expire.
+  await asOperator(`rm certificates/nodes/*.pem\n${recipes.renew}sleep 2`);
+  assert.notEqual(await asOperator(serial), before);
+  assert.match(await asOperator('quorate status'), /All is well/);
+});
 
 it('has a recipe for every sample', () => {
   assert.deepEqual([...pending], []);
