@@ -12,11 +12,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { ImportReport } from '../../src/cli/backup/import-report.ts';
 import { ImportSource } from '../../src/cli/backup/import-source.ts';
 import { checkout } from '../support/installation.ts';
+import { skipUnlessLong } from '../support/long-suite.ts';
 import { temporaryFolder } from '../support/processes.ts';
 import { type OrdinaryFile, ordinaryFiles } from './ordinary-files.ts';
-import { releaseProgram } from './release-build.ts';
+import { releaseProgram, skipWithoutRelease } from './release-build.ts';
 
-const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const releases = ['fbc268d', '93f88da'];
 const recordPath = join(checkout, 'test/fixtures/import/read-by-releases.txt');
 const quickFiles = ordinaryFiles(60, 20);
@@ -83,16 +83,16 @@ describe('a file that an earlier release imported correctly', () => {
     await assertStillRead(quickFiles, results);
   });
 
-  if (!isLong) return;
+  const skip = skipUnlessLong || skipWithoutRelease(...releases);
 
-  it('is recorded as such', async () => {
+  it('is recorded as such', { skip }, async () => {
     let actual = '';
     for (const release of releases) actual += `${await resultsOf(release, quickFiles)}\n`;
     const isCurrent = actual === readFileSync(recordPath, 'utf8');
     assert.ok(isCurrent, `the generated files have changed; put this in ${recordPath}:\n${actual}`);
   });
 
-  it('still imports, according to the releases themselves', async (test) => {
+  it('still imports, according to the releases themselves', { skip }, async (test) => {
     const files = ordinaryFiles(1_000, 100);
     const results: string[] = [];
     for (const release of releases) {

@@ -9,12 +9,12 @@ import { QuorateClient } from '../../src/client/index.ts';
 import type { HeldLock } from '../../src/client/recipes/lease.ts';
 import { freePorts, ProcessCluster, until } from '../support/processes.ts';
 import { runLine } from '../support/run-line.ts';
-import { releaseProgram } from './release-build.ts';
+import { releaseProgram, skipWithoutRelease } from './release-build.ts';
 
-const oldProgram = releaseProgram('fbc268d');
+const oldProgram = () => releaseProgram('fbc268d');
 const rolledBack = new Set<string>();
-const programOf = (node: string) => (rolledBack.has(node) ? oldProgram : undefined);
-const cluster = new ProcessCluster({ isDurable: true, programOf }, await freePorts(3));
+const programOf = (node: string) => (rolledBack.has(node) ? oldProgram() : undefined);
+let cluster: ProcessCluster;
 const targetOf = (nodes: readonly string[]) =>
   `quorate://${nodes.map((node) => cluster.address(node)).join()}`;
 
@@ -33,14 +33,15 @@ async function take(node: string, key: string): Promise<boolean> {
   return status !== 412;
 }
 
-describe('a lock of the 0.2.0 client', () => {
+describe('a lock of the 0.2.0 client', { skip: skipWithoutRelease('fbc268d') }, () => {
   let client: QuorateClient;
   let lock: HeldLock;
 
   before(async () => {
+    cluster = new ProcessCluster({ isDurable: true, programOf }, await freePorts(3));
     await cluster.start();
     const old: { QuorateClient: typeof QuorateClient } = await import(
-      new URL('../client/index.js', pathToFileURL(oldProgram)).href
+      new URL('../client/index.js', pathToFileURL(oldProgram())).href
     );
     client = await old.QuorateClient.connect(targetOf(cluster.names));
     lock = await new Promise((resolve, reject) => {

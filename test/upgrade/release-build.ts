@@ -3,24 +3,47 @@
  * built checkout per commit, such as `f59b9b3/`. Other commits are built from git history, with the
  * runtime dependencies of their own lock file, and cached under node_modules/.cache.
  */
-import { execFileSync } from 'node:child_process';
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
+const cache = join(root, 'node_modules', '.cache', 'quorate-builds');
+
+/**
+ * The `skip` option of a test that runs these commits: `false`, or advice on how to provide them.
+ *
+ * @throws AssertionError instead of skipping if `QUORATE_TEST_REQUIRE_TOOLS` is set, as it is in CI.
+ */
+export function skipWithoutRelease(...commits: readonly string[]): string | false {
+  const isInHistory = (commit: string) =>
+    spawnSync('git', ['-C', root, 'cat-file', '-e', `${commit}^{commit}`]).status === 0;
+  const missing = commits.find((commit) => !builtProgram(commit) && !isInHistory(commit));
+  if (missing === undefined) return false;
+  const reason = `needs commit ${missing}: use a full clone ("git fetch --unshallow"), or set QUORATE_TEST_RELEASES to a directory that contains a built ${missing}/`;
+  assert.ok(!process.env['QUORATE_TEST_REQUIRE_TOOLS'], reason);
+  return reason;
+}
 
 /** The path of the `quorate` entry point of a commit. */
 export function releaseProgram(commit: string): string {
-  const cache = join(root, 'node_modules', '.cache', 'quorate-builds');
-  const entryIn = (folder: string) => resolve(folder, commit, 'dist', 'src', 'cli', 'main.js');
-  const provided = entryIn(process.env['QUORATE_TEST_RELEASES'] ?? cache);
-  if (existsSync(provided)) return provided;
-  if (!existsSync(entryIn(cache))) build(commit, cache);
-  return entryIn(cache);
+  return builtProgram(commit) ?? build(commit);
 }
 
-function build(commit: string, cache: string): void {
+function entryIn(folder: string, commit: string): string {
+  return resolve(folder, commit, 'dist', 'src', 'cli', 'main.js');
+}
+
+function builtProgram(commit: string): string | undefined {
+  const folders = [process.env['QUORATE_TEST_RELEASES'] ?? cache, cache];
+  return folders.map((folder) => entryIn(folder, commit)).find(existsSync);
+}
+
+function build(commit: string): string {
+  const advice = skipWithoutRelease(commit);
+  if (advice) throw new Error(advice);
   mkdirSync(cache, { recursive: true });
   const draft = mkdtempSync(join(cache, 'draft-'));
   const run = (command: string, ...args: readonly string[]) =>
@@ -32,9 +55,7 @@ function build(commit: string, cache: string): void {
     run('npm', 'ci', '--omit=dev', '--ignore-scripts', '--prefer-offline', '--no-audit');
     run(join(root, 'node_modules', '.bin', 'tsc'), '--noCheck', '--declaration', 'false');
     renameSync(draft, join(cache, commit));
-  } catch (cause: unknown) {
-    const advice = `run "git fetch --unshallow", or set QUORATE_TEST_RELEASES to a directory that contains a built ${commit}/`;
-    throw new Error(`cannot build ${commit}: ${advice}`, { cause });
+    return entryIn(cache, commit);
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }

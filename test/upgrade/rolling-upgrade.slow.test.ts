@@ -1,6 +1,7 @@
 /**
  * Real processes of an earlier release and of this build in one cluster. See release-build.ts.
- * QUORATE_TEST_LONG runs both cases from every release, each with and without TLS.
+ * The slow suite upgrades from the latest release. The long suite runs both cases from every release,
+ * each with and without TLS.
  */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync } from 'node:fs';
@@ -16,8 +17,9 @@ import { programVersion } from '../../src/server/process/program-version.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
 import { serverFlags } from '../support/cluster-certificates.ts';
 import { describeLapsedCertificates } from '../support/lapsed-certificates.ts';
+import { skipUnlessLong } from '../support/long-suite.ts';
 import { freePorts, runCli, until } from '../support/processes.ts';
-import { releaseProgram } from './release-build.ts';
+import { releaseProgram, skipWithoutRelease } from './release-build.ts';
 import { RoundRobinCaller } from './round-robin-caller.ts';
 import { type Release, releases, UpgradeCluster } from './upgrade-cluster.ts';
 import { UpgradeTraffic } from './upgrade-traffic.ts';
@@ -28,24 +30,26 @@ const [canary = '', agedCounter = '', ...crashCounters] = Array.from(
   (_, index) => `aged/${index}`,
 ).filter((key) => hashPartitioner.tokenOf(encodeText(key)) === 0);
 
-const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
-
-for (const release of isLong ? releases : releases.slice(-1)) {
-  for (const isUpgradeSecure of isLong ? [true, false] : [true])
-    describeUpgrade(release, isUpgradeSecure);
+for (const release of releases) {
+  for (const isUpgradeSecure of [true, false]) describeUpgrade(release, isUpgradeSecure);
 }
 
 // These cases are in this file so that the release is built only once.
-describeLapsedCertificates({
-  version: '0.3.0',
-  load: () => import(new URL('../client/index.js', pathToFileURL(releaseProgram('93f88da'))).href),
-  rejectedCode: /CONNECTION_FAILED|NO_COORDINATOR/,
+describe('release 93f88da', { skip: skipWithoutRelease('93f88da') }, () => {
+  describeLapsedCertificates({
+    version: '0.3.0',
+    load: () =>
+      import(new URL('../client/index.js', pathToFileURL(releaseProgram('93f88da'))).href),
+    rejectedCode: /CONNECTION_FAILED|NO_COORDINATOR/,
+  });
 });
 
 /** The cases share a cluster, because aging its keys is slow. Exactly one of them uses TLS. */
 function describeUpgrade(release: Release, isUpgradeSecure: boolean): void {
-  describe(`a rolling upgrade from ${release.commit}`, () => {
-    const label = (isSecure: boolean) => (isSecure ? 'with TLS' : 'without TLS');
+  const label = (isSecure: boolean) => (isSecure ? 'with TLS' : 'without TLS');
+  const isInSlowSuite = release === releases.at(-1) && isUpgradeSecure;
+  const skip = (!isInSlowSuite && skipUnlessLong) || skipWithoutRelease(release.commit);
+  describe(`a rolling upgrade from ${release.commit} ${label(isUpgradeSecure)}`, { skip }, () => {
     let cluster: UpgradeCluster;
     before(async () => {
       cluster = new UpgradeCluster(release, await freePorts(3));
@@ -53,7 +57,7 @@ function describeUpgrade(release: Release, isUpgradeSecure: boolean): void {
     });
     after(() => cluster?.stop());
 
-    it(`serves old and new clients throughout, with one rollback, ${label(isUpgradeSecure)}`, async (t) => {
+    it('serves old and new clients throughout, with one rollback', async (t) => {
       await cluster.stopNodes();
       cluster.setTls(isUpgradeSecure);
       await upgradeUnderTraffic(cluster, t);
