@@ -11,11 +11,13 @@ import { keyvStore } from '../../src/client/adapters/keyv.ts';
 import { runCoordinator } from '../../src/client/adapters/node-cron.ts';
 import { unstorageDriver } from '../../src/client/adapters/unstorage.ts';
 import { bytes, json, QuorateClient } from '../../src/client/index.ts';
+import { skipUnlessLong } from '../support/long-suite.ts';
 import { runCli } from '../support/processes.ts';
 import { cronRun, holderHost, lifetimeMs, longLimitKey } from './application-data.ts';
 import { fixtureOpenTimeMs, GoldenFixture, shiftWallClock } from './golden-fixture.ts';
 
-const name = 'format-5-zones';
+/** Oldest first. The slow suite opens the backups of the latest fixture only. */
+const fixtures = ['format-5-zones', 'format-5-change-log'];
 
 const openers: Readonly<Record<string, (fixture: GoldenFixture) => Promise<unknown>>> = {
   'data directories': (fixture) => fixture.start('data'),
@@ -40,22 +42,25 @@ const checks: Readonly<
   'leases stay held, and later fencing tokens are greater': checkLeases,
 };
 
-describe(`keys that adapters and recipes stored in ${name}`, () => {
+describe('keys that adapters and recipes stored', () => {
   // Keyv and the session adapter compare expiry times with the clock of this process.
   before(() => shiftWallClock(fixtureOpenTimeMs));
 
-  for (const [source, open] of Object.entries(openers)) {
-    it(`are usable from the ${source}`, async (t) => {
-      const fixture = new GoldenFixture(t, name);
-      await open(fixture);
-      const client = await QuorateClient.connect(fixture.address, { timeoutMs: 10_000 });
-      try {
-        for (const [title, check] of Object.entries(checks))
-          await t.test(title, () => check(client, fixture));
-      } finally {
-        await client.close();
-      }
-    });
+  for (const name of fixtures) {
+    for (const [source, open] of Object.entries(openers)) {
+      const skip = name !== fixtures.at(-1) && source !== 'data directories' && skipUnlessLong;
+      it(`are usable from the ${source} of ${name}`, { skip }, async (t) => {
+        const fixture = new GoldenFixture(t, name);
+        await open(fixture);
+        const client = await QuorateClient.connect(fixture.address, { timeoutMs: 10_000 });
+        try {
+          for (const [title, check] of Object.entries(checks))
+            await t.test(title, () => check(client, fixture));
+        } finally {
+          await client.close();
+        }
+      });
+    }
   }
 });
 
@@ -132,7 +137,9 @@ async function checkLeases(client: QuorateClient, fixture: GoldenFixture): Promi
   const { stdout } = await runCli(['locks', '-s', fixture.address, '--output=json']);
   const rows: { name: string; holder: string; waiters?: number }[] = JSON.parse(stdout).locks;
   assert.deepEqual(
-    rows.map(({ name, holder, waiters }) => [name, holder.split(':')[0], waiters]),
+    rows
+      .filter(({ name }) => name !== 'service')
+      .map(({ name, holder, waiters }) => [name, holder.split(':')[0], waiters]),
     [
       ['held', holderHost, 1],
       ['mailer', holderHost, undefined],

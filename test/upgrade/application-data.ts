@@ -15,6 +15,7 @@ import type { sessionStore } from '../../src/client/adapters/express-session.ts'
 import type { keyvStore } from '../../src/client/adapters/keyv.ts';
 import type { runCoordinator } from '../../src/client/adapters/node-cron.ts';
 import type { unstorageDriver } from '../../src/client/adapters/unstorage.ts';
+import { AcquireRequest, credentials, LockServiceClient } from '../../src/client/grpc.ts';
 import type { bytes, json, QuorateClient } from '../../src/client/index.ts';
 import { until } from '../support/processes.ts';
 
@@ -63,6 +64,14 @@ export async function writeApplicationData(program: string, target: string) {
   const keys: string[] = [];
   for await (const { key } of client.list({ keysOnly: true })) keys.push(key);
   return { keys, tokens };
+}
+
+/** Takes the lock `service` through LockService, for the longest TTL. @returns the lease. */
+export async function acquireServiceLease(address: string): Promise<string> {
+  const client = new LockServiceClient(address, credentials.createInsecure());
+  const request = AcquireRequest.fromPartial({ name: 'service', ttl: { seconds: 3_600n } });
+  const [{ lease }] = await once(client.acquire(request), 'data');
+  return lease;
 }
 
 async function importLibrary(program: string): Promise<Library> {

@@ -10,8 +10,9 @@ import { startZookeeper, zookeeperInstallation } from '../support/zookeeper.ts';
 import { createSession } from '../support/zookeeper-cluster.ts';
 import { GoldenFixture, type Manifest, type Readings, readAll } from './golden-fixture.ts';
 import { migratedReadings } from './migrated-readings.ts';
+import { catchUp } from './watch-position.ts';
 
-const releases = ['format-1', 'format-5', 'format-5-zones'];
+const releases = ['format-1', 'format-5', 'format-5-zones', 'format-5-change-log'];
 const all = [
   ...releases,
   'format-1-hash',
@@ -26,7 +27,7 @@ const expectedOf = (name: string, readings: Readings) =>
 
 describe('data written by earlier programs', { concurrency: 2 }, () => {
   for (const name of all) {
-    it(`${name}: directories open whole after a kill with hints pending`, async (t) => {
+    it(`${name}: directories open whole with hints pending`, async (t) => {
       const fixture = new GoldenFixture(t, name);
       const { manifest } = fixture;
       if (isLegacy(name)) await succeed('migrate', fixture.path('data'));
@@ -57,6 +58,29 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
       await assertRing(client, fixture.manifest, 'raised');
     });
   }
+
+  it('format-5-change-log: a watch resumes from the saved change logs', async (t) => {
+    const fixture = new GoldenFixture(t, 'format-5-change-log');
+    const client = await fixture.start('data');
+    const { changedKeys, hasRestarted } = await catchUp(client, fixture.manifest.watchPosition);
+    assert.equal(hasRestarted, false);
+    assert.ok(changedKeys.includes('late'), changedKeys.join());
+  });
+
+  it('format-5-change-log: a lease of LockService can be renewed and released', async (t) => {
+    const fixture = new GoldenFixture(t, 'format-5-change-log');
+    await fixture.start('data');
+    const call = async (method: string) => {
+      const response = await fetch(`http://${fixture.address}/quorate.v1.LockService/${method}`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ lease: fixture.manifest.serviceLease }),
+      });
+      return response.text();
+    };
+    assert.match(await call('Renew'), /"held":true/);
+    assert.match(await call('Release'), /"released":true/);
+  });
 
   it('format-5-zones: the checksums of the export detect an edit and a missing line', async (t) => {
     const path = new GoldenFixture(t, 'format-5-zones').path('export.ndjson');

@@ -1,5 +1,5 @@
 /**
- * Golden fixtures: the files of four-node clusters that earlier programs wrote and that were killed with
+ * Golden fixtures: the files of four-node clusters that earlier programs wrote and that ended with
  * hints pending. Never regenerate an existing fixture; add one with `write-fixture-main.ts`.
  *
  *     data/NODE/        data directories      export.ndjson   `quorate export`
@@ -47,6 +47,10 @@ export interface Manifest {
   readonly baselineVersion?: string | undefined;
   /** Present if the fixture has the keys of `application-data.ts`. */
   readonly fencingTokens?: FencingTokens | undefined;
+  /** A lease of LockService that is held for an hour. */
+  readonly serviceLease?: string | undefined;
+  /** A watch position from the time of the backup, if the nodes saved their change logs. */
+  readonly watchPosition?: string | undefined;
 }
 
 export const fixtureNodes = ['replica0', 'replica1', 'replica2', 'replica3'];

@@ -12,7 +12,7 @@ import { formatHexKey, parseKey } from '../../src/server/config/key-spelling.ts'
 import { freePorts, ProcessCluster, until } from '../support/processes.ts';
 import { startZookeeper } from '../support/zookeeper.ts';
 import { ZookeeperCluster } from '../support/zookeeper-cluster.ts';
-import { writeApplicationData } from './application-data.ts';
+import { acquireServiceLease, writeApplicationData } from './application-data.ts';
 import {
   archivePath,
   fixtureTimeMs,
@@ -21,6 +21,7 @@ import {
   shiftWallClock,
 } from './golden-fixture.ts';
 import { releaseProgram } from './release-build.ts';
+import { catchUp } from './watch-position.ts';
 
 interface Recipe {
   readonly commit: string;
@@ -31,6 +32,9 @@ interface Recipe {
   readonly zones?: Manifest['zones'];
   readonly setsBaseline?: true;
   readonly hasApplicationData?: true;
+  readonly hasLockService?: true;
+  /** Stops three nodes gracefully, instead of killing all four. */
+  readonly savesChangeLogs?: true;
 }
 
 const recipes: Readonly<Record<string, Recipe>> = {
@@ -52,6 +56,14 @@ const recipes: Readonly<Record<string, Recipe>> = {
     zones: { replica0: 'a', replica1: 'a', replica2: 'b', replica3: 'c' },
     setsBaseline: true,
     hasApplicationData: true,
+  },
+  'format-5-change-log': {
+    commit: '93f88da',
+    format: 5,
+    setsBaseline: true,
+    hasApplicationData: true,
+    hasLockService: true,
+    savesChangeLogs: true,
   },
 };
 
@@ -76,6 +88,8 @@ try {
   await nodes.start();
   const client = nodes.client('replica0', { timeoutMs: 10_000 });
   if (recipe.setsBaseline) await setBaseline(offsetMs);
+  const serviceLease =
+    recipe.hasLockService && (await acquireServiceLease(nodes.address('replica0')));
   const application =
     recipe.hasApplicationData && (await writeApplicationData(program, nodes.address('replica0')));
   for (const each of application?.keys ?? []) key(each);
@@ -83,12 +97,14 @@ try {
   if (recipe.collectsTombstones) await untilCollected();
   if (recipe.changesRing === true) await changeRing(client);
   const atBackup = await readAll(client, [...keys]);
+  const watchPosition = recipe.savesChangeLogs && (await catchUp(client)).position;
   run('replica0', 'export', join(folder, 'export.ndjson'));
   for (const node of nodes.names) run(node, 'snapshot', join(folder, 'snapshots', node));
   await leaveHints(client);
   const { partitioner, ringEpoch } = await client.describeCluster();
   const [atKill, znodes] = [await readAll(client, [...keys]), await readZnodes()];
-  await Promise.all(nodes.names.map((node) => nodes.kill(node)));
+  const end = (node: string) => (recipe.savesChangeLogs ? nodes.stopNode(node) : nodes.kill(node));
+  await Promise.all(nodes.names.map(end));
   const manifest: Manifest = {
     commit: recipe.commit,
     partitioner,
@@ -99,6 +115,8 @@ try {
     zones: recipe.zones,
     baselineVersion: recipe.setsBaseline && atKill['created']?.version,
     fencingTokens: application?.tokens,
+    serviceLease,
+    watchPosition,
   };
   writeFileSync(join(folder, 'manifest.json'), JSON.stringify(manifest));
   const flags = ['--owner=0', '--group=0', '--mtime=2024-01-01', '--exclude=*lock'];
@@ -116,7 +134,7 @@ function labelZones(zones: NonNullable<Manifest['zones']>): void {
   writeFileSync(nodes.replicasFile, lines.replace(/^(\w+) .*/gm, label));
 }
 
-/** Version 0.2.0 sets the baseline when it imports the export of another cluster. */
+/** Imports the export of another cluster. 0.2.0 then sets the baseline; later releases have one. */
 async function setBaseline(offsetMs: number): Promise<void> {
   const file = join(folder, 'earlier.ndjson');
   const earlier = new ProcessCluster({ programOf: () => program }, await freePorts(1));
