@@ -56,7 +56,11 @@ describe('a real node that lost its disk', () => {
     await cluster.restart('replica2');
     await cluster.untilMet();
     assert.equal(await textOf('replica1', ' 99'), 'before');
-    const isRebuilt = async () => (await describeNode('replica1')).rebuild === undefined;
+    // The coordinator of the final reads learns of the result later than the rebuilt node.
+    const isRebuilt = async () => {
+      const { nodes } = await describeNode('replica0');
+      return nodes.some(({ name, servesReads }) => name === 'replica1' && servesReads);
+    };
     await until('replica1 is rebuilt', isRebuilt, 90_000);
     await cluster.kill('replica2');
     await cluster.untilSeen('replica0', 'replica2', 'down');
