@@ -53,7 +53,7 @@ export const livenessMutants: readonly Mutant[] = [
   {
     name: 'lets a lease be taken over by the wall clock',
     mode: 'liveness',
-    firstSeed: 26,
+    firstSeed: 43,
     edits: [{ file: acceptor, find: 'leases.isRunning(key, record)', replace: 'undefined' }],
     profile: {},
   },

@@ -420,7 +420,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'ignores versions in anti-entropy digests',
-    firstSeed: 947,
+    firstSeed: 992,
     edits: [
       {
         file: 'src/server/storage/records/version-sums.js',
@@ -609,7 +609,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'accepts a proposal older than its stored record',
-    firstSeed: 434,
+    firstSeed: 543,
     edits: [
       {
         file: acceptor,

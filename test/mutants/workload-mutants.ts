@@ -76,7 +76,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'lets lock waiters ignore the tickets of other clients',
-    firstSeed: 8,
+    firstSeed: 16,
     edits: [
       {
         file: 'src/locks/lock-contender.js',
@@ -88,7 +88,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'derives the holder ID of a lock from the waiter ID',
-    firstSeed: 31,
+    firstSeed: 48,
     edits: [
       {
         file: 'src/locks/lock-contender.js',
