@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import { scenarioMutants, simulatorMutants } from './all-mutants.ts';
+import { representatives, scenarioMutants, simulatorMutants } from './all-mutants.ts';
 import { blindness } from './mutants.ts';
 
 function readCompiled(file: string): string {
@@ -27,4 +27,12 @@ describe('every mutant', () => {
   it('names a test file that exists', () => {
     for (const { test } of scenarioMutants) assert.doesNotThrow(() => readCompiled(test[0]));
   });
+});
+
+it('lists only existing mutants as representatives', () => {
+  const names = [...simulatorMutants, ...scenarioMutants].map(({ name }) => name);
+  assert.deepEqual(
+    representatives.filter((name) => !names.includes(name)),
+    [],
+  );
 });

@@ -1,0 +1,78 @@
+/** Runs a mutant and decides whether a check caught it. A crash of the edit proves nothing. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { pathToFileURL } from 'node:url';
+import { Worker } from 'node:worker_threads';
+import type { SeedReport, SeedTask } from '../simulation/seed-worker.ts';
+import { brokenCopy, removeCopy } from './broken-copy.ts';
+import type { Mutant, ScenarioPlant } from './mutants.ts';
+
+export interface Verdict {
+  readonly outcome: 'caught' | 'survived' | 'crashed';
+  /** The failed check, the crash, or the extent of the search. */
+  readonly detail: string;
+}
+
+/** Runs seeds against the mutated code until one fails or `operationsMax` operations have run. */
+export function runInSimulator(mutant: Mutant, operationsMax = 100_000): Promise<Verdict> {
+  const { firstSeed = 0, mode, profile } = mutant;
+  return withCopy(mutant, async (folder, execArgv) => {
+    const program = join(folder, 'test/simulation/seed-worker.js');
+    const worker = new Worker(program, { execArgv, stderr: true });
+    try {
+      let operations = 0;
+      for (let seed = firstSeed; operations < operationsMax; seed++) {
+        assert.ok(seed < firstSeed + 5_000, 'a scenario without calls');
+        const task: SeedTask = { mode, seed, isTwice: false, isShrunk: false, profile };
+        worker.postMessage(task);
+        const [report] = (await once(worker, 'message')) as [SeedReport];
+        operations += report.operations;
+        const [problem] = report.problems;
+        if (problem === undefined) continue;
+        const outcome = problem.startsWith('the run broke off') ? 'crashed' : 'caught';
+        return { outcome, detail: `seed ${seed}, ${operations} operations: ${problem}` };
+      }
+      return { outcome: 'survived', detail: `not found in ${operations} operations` };
+    } catch (error: unknown) {
+      return { outcome: 'crashed', detail: String(error) };
+    } finally {
+      await worker.terminate();
+    }
+  });
+}
+
+/** Runs the test that the mutant names against the mutated code. */
+export function runScenario(mutant: ScenarioPlant): Promise<Verdict> {
+  const [file, words] = mutant.test;
+  return withCopy(mutant, async (folder, execArgv) => {
+    // With this variable set, the child would report to this test runner instead of printing TAP.
+    const { NODE_TEST_CONTEXT: _context, ...env } = process.env;
+    const flags = [...execArgv, '--test-reporter=tap', `--test-name-pattern=${words}`];
+    const child = spawn(process.execPath, [...flags, join(folder, file)], { env });
+    const [report, errors] = await Promise.all([text(child.stdout), text(child.stderr)]);
+    const failure = new RegExp(`not ok .* - .*${words}[^]*?^ *\\.\\.\\.$`, 'm').exec(report)?.[0];
+    if (failure !== undefined) return { outcome: 'caught', detail: failure };
+    const hasRun = new RegExp(`ok .* - .*${words}`).test(report);
+    return { outcome: hasRun ? 'survived' : 'crashed', detail: report + errors };
+  });
+}
+
+async function withCopy(
+  { name, edits }: Mutant | ScenarioPlant,
+  run: (folder: string, execArgv: string[]) => Promise<Verdict>,
+): Promise<Verdict> {
+  const folder = brokenCopy(name, edits);
+  try {
+    const recorder = pathToFileURL(join(folder, 'test/mutants/record-crashes.js'));
+    const verdict = await run(folder, [`--import=${recorder}`]);
+    const crash = join(folder, 'crash.txt');
+    if (!existsSync(crash)) return verdict;
+    return { outcome: 'crashed', detail: readFileSync(crash, 'utf8') };
+  } finally {
+    removeCopy(folder);
+  }
+}
