@@ -18,6 +18,7 @@ export interface TimedCall extends Call {
 }
 
 const tickMs = 2;
+const saturatingClients = 64;
 const keysCount = 300;
 const hotKeysCount = 4;
 /** Percentages of calls on hot keys, of gets and of puts. The other calls are deletes. */
@@ -60,6 +61,21 @@ export class Load {
   start(): void {
     this.#startMs = performance.now();
     this.#timer = setInterval(() => this.#makeDue(), tickMs);
+  }
+
+  /** Calls in a closed loop instead of at the rate. @returns the successful calls per second. */
+  async saturate(durationMs: number): Promise<number> {
+    const startMs = performance.now();
+    let successes = 0;
+    const loop = async (): Promise<void> => {
+      while (performance.now() < startMs + durationMs) {
+        this.#made++;
+        const { outcome } = await this.#make(this.#draw(), performance.now());
+        if (outcome === 'ok') successes++;
+      }
+    };
+    await Promise.all(Array.from({ length: saturatingClients }, loop));
+    return (successes * 1_000) / (performance.now() - startMs);
   }
 
   /** Settles when the last call has ended. */

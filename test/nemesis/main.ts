@@ -1,10 +1,11 @@
 /** The command line of `npm run nemesis`; see {@link help}. */
 import { parseArgs } from 'node:util';
+import { calibrate } from './calibrate.ts';
 import { type FaultKind, faultKinds } from './faults.ts';
 import { allProcedures } from './procedures.ts';
 import { formatReport, problemsOf } from './report.ts';
 import { allRingSteps } from './ring-operator.ts';
-import { runNemesis } from './run-nemesis.ts';
+import { type NemesisOptions, runNemesis } from './run-nemesis.ts';
 
 /** A run of this length has time for every procedure. */
 const everyProcedureMinutes = 15;
@@ -12,7 +13,7 @@ const help = `npm run nemesis -- [options]: real nodes, real faults, and a check
 
   --minutes N    how long faults go on; 5
   --seed N       what is drawn follows from it; 1
-  --rate N       calls a second; 2000
+  --rate N       calls per second; by default, a 10 s calibration chooses and prints a rate
   --plain        unary calls of single nodes instead of the published client
   --zookeeper    membership in a ZooKeeper, which is killed too
   --tls          mutual TLS for clients and between peers
@@ -32,7 +33,7 @@ const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '5' },
     seed: { type: 'string', default: '1' },
-    rate: { type: 'string', default: '2000' },
+    rate: { type: 'string' },
     plain: { type: 'boolean', default: false },
     zookeeper: { type: 'boolean', default: false },
     tls: { type: 'boolean', default: false },
@@ -53,10 +54,9 @@ async function run(): Promise<void> {
   const usual: readonly FaultKind[] = values.zookeeper
     ? [...faultKinds, 'ZooKeeper kill']
     : faultKinds;
-  const report = await runNemesis({
+  const options: Omit<NemesisOptions, 'rate'> = {
     seed: number('seed'),
     durationMs: number('minutes') * 60_000,
-    rate: number('rate'),
     warmUpMs: 10_000,
     faultMs: [3_000, 6_000],
     quietMs: [2_000, 4_000],
@@ -73,12 +73,23 @@ async function run(): Promise<void> {
     isDurable,
     faults: isDurable ? usual : ['kill three'],
     log: (line) => process.stderr.write(`${line}\n`),
-  });
+  };
+  const rate = values.rate === undefined ? await chooseRate(options) : number('rate');
+  const report = await runNemesis({ ...options, rate });
   process.stdout.write(values.json ? `${JSON.stringify(report)}\n` : formatReport(report));
   const needsEveryProcedure = number('minutes') >= everyProcedureMinutes;
   const problems = problemsOf(report, { successPercentMin, needsEveryProcedure });
   for (const problem of problems) process.stderr.write(`nemesis: ${problem}\n`);
   process.exitCode = problems.length === 0 ? 0 : 1;
+}
+
+async function chooseRate(options: Omit<NemesisOptions, 'rate'>): Promise<number> {
+  options.log('Calibrating the rate...');
+  const { capacity, rate } = await calibrate(options);
+  options.log(
+    `A healthy cluster serves ${capacity} calls/s here. Repeat this run with --seed ${options.seed} --rate ${rate}.`,
+  );
+  return rate;
 }
 
 function number(name: 'minutes' | 'seed' | 'rate'): number {

@@ -37,6 +37,8 @@ export type RecordPhase = <Result>(
 
 export interface Report {
   readonly seed: number;
+  /** Offered calls per second. */
+  readonly rate: number;
   readonly seconds: number;
   readonly membership: 'static' | 'zookeeper';
   /** The number of injected faults of each kind. */
@@ -189,7 +191,7 @@ export function formatReport(report: Report): string {
   );
   const procedures = Object.entries(report.procedures).map(([kind, count]) => `${kind} x${count}`);
   return [
-    `seed ${report.seed}, ${report.seconds.toFixed(0)} s, ${report.membership} membership`,
+    `seed ${report.seed}, rate ${report.rate}, ${report.seconds.toFixed(0)} s, ${report.membership} membership`,
     table,
     `procedures completed: ${procedures.join(', ') || 'none scheduled'}`,
     `races to create a key ${report.races}, failed procedures ${report.procedureFailures.length}`,

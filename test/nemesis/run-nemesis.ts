@@ -63,7 +63,11 @@ export async function runNemesis(options: NemesisOptions): Promise<Report> {
   }
 }
 
-async function callerOf(cluster: NemesisCluster, options: NemesisOptions): Promise<Caller> {
+/** Connects the kind of client that the options name. */
+export async function callerOf(
+  cluster: NemesisCluster,
+  options: Pick<NemesisOptions, 'client' | 'seed'>,
+): Promise<Caller> {
   const { nodes, names } = cluster;
   const { credentials } = nodes;
   if (options.client === 'typed') {
@@ -191,7 +195,7 @@ class NemesisRun {
 
   /** Runs the final checks, after faults and load have stopped. */
   async #conclude(): Promise<Report> {
-    const { seed, zookeeper } = this.#options;
+    const { seed, rate, zookeeper } = this.#options;
     await this.#cluster.untilWhole();
     const calls = [...this.#load.calls];
     const owed = await untilEmpty(() => this.#cluster.owed());
@@ -204,6 +208,7 @@ class NemesisRun {
     }
     return {
       seed,
+      rate,
       seconds: (performance.now() - this.#startMs) / 1_000,
       membership: zookeeper ? 'zookeeper' : 'static',
       faults,
