@@ -9,6 +9,8 @@ interface FileComponents {
 }
 
 const checkEveryMs = 1_000;
+/** How long an empty file may be one that `cp` or `scp` has truncated and not yet written. */
+const copyMsMax = 1_000;
 /** A load can fail for reasons that pass without a file change, such as an I/O error. */
 const retryEveryMs = 10_000;
 
@@ -58,8 +60,9 @@ export class FollowedFile<Content> {
     const state = this.#paths.map(stateOf).join();
     const isChanged = state !== this.#state;
     if (!isChanged && nowMs - (this.#failure?.atMs ?? nowMs) < retryEveryMs) return;
+    const { clock, logger } = this.#components;
+    if (this.#paths.some((each) => wasJustTruncated(each, clock.realtimeMs()))) return;
     this.#state = state;
-    const { logger } = this.#components;
     const path = this.#paths.join(', ');
     try {
       this.#content = this.#load(this.#content);
@@ -72,6 +75,15 @@ export class FollowedFile<Content> {
       }
       this.#failure = { reason, atMs: nowMs };
     }
+  }
+}
+
+function wasJustTruncated(path: string, realtimeMs: number): boolean {
+  try {
+    const { size, ctimeMs } = statSync(path);
+    return size === 0 && Math.abs(realtimeMs - ctimeMs) < copyMsMax;
+  } catch {
+    return false;
   }
 }
 
