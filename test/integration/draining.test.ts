@@ -6,10 +6,9 @@ import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
+import { isLong } from '../support/long-suite.ts';
 import { startCluster, until } from '../support/processes.ts';
 import { RawRpc } from '../support/raw-rpc.ts';
-
-const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 
 describe('SIGTERM to one node under load', () => {
   it('drains it with exit code 0, and every call succeeds within one retry on another node', async (t) => {

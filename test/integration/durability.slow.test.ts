@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KillLoad } from '../support/kill-load.ts';
+import { isLong } from '../support/long-suite.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import { testSeed } from '../support/seed.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
-const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const cycles = Number(process.env['QUORATE_TEST_CYCLES'] ?? (isLong ? 300 : 6));
 
 describe('a cluster with its data on disk', () => {

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import type { EntryResult } from '../../src/client/transport/responses.ts';
+import { isLong } from '../support/long-suite.ts';
 import { byFirstByte, type ProcessCluster, startCluster, until } from '../support/processes.ts';
 
-const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const missed = isLong ? 100_000 : 1_500;
 const replayMsMax = 60_000;
 const coordinators = ['replica0', 'replica2', 'replica3'];

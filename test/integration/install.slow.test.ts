@@ -3,6 +3,7 @@
  * result is used from each module system. Needs the npm registry. The git and global routes repeat
  * the build or the download of every dependency, so they run only with QUORATE_TEST_LONG.
  */
+
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import { after, before, describe, it } from 'node:test';
 import { TestCluster } from '../../src/testing/index.ts';
 import { consumerPrograms } from '../support/consumer-programs.ts';
 import { checkout, execute, launchCluster, outputOf } from '../support/installation.ts';
+import { skipUnlessLong } from '../support/long-suite.ts';
 import { freePorts, temporaryFolder } from '../support/processes.ts';
 import { skipWithoutTool } from '../support/requirements.ts';
 
@@ -81,7 +83,7 @@ describe('installation', { skip: skipWithoutTool('git') }, () => {
     await assertServerWorks(binOf(projects.quorate, 'quorate'), projects.quorate);
   });
 
-  if (process.env['QUORATE_TEST_LONG'] !== undefined) {
+  describe('by other routes', { skip: skipUnlessLong }, () => {
     before(commitWorkingTree);
 
     it('runs a cluster and the client from a git URL', async () => {
@@ -103,7 +105,7 @@ describe('installation', { skip: skipWithoutTool('git') }, () => {
       await outputOf(prefix, [...install, '--global', '--prefix', prefix, `./${packed}`]);
       await assertServerWorks(join(prefix, 'bin/quorate'), prefix);
     });
-  }
+  });
 
   it('adds at most 5 packages and 6 MB to grpc-js for quorate-client', async (context) => {
     const project = projects['quorate-client'];

@@ -1,4 +1,5 @@
 /** Startup time and memory use of a node with a large data directory. */
+
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
@@ -9,6 +10,7 @@ import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
 import { DurableStorage } from '../../src/server/storage/records/durable-storage.ts';
+import { isLong } from '../support/long-suite.ts';
 import {
   type CliProcess,
   freePorts,
@@ -18,7 +20,6 @@ import {
 } from '../support/processes.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
 
-const isLong = process.env['QUORATE_TEST_LONG'] === '1';
 const keyCount = isLong ? 1_000_000 : 50_000;
 const readyMsMax = 5_000;
 const anonymousMiBMax = 300;

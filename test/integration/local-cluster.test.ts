@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { after, afterEach, describe, it } from 'node:test';
+import { isLong } from '../support/long-suite.ts';
 import {
   type CliOptions,
   CliProcess,
@@ -17,7 +18,6 @@ import {
 } from '../support/processes.ts';
 import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 
-const isLong = process.env['QUORATE_TEST_LONG'] === '1';
 const skip = skipWithoutZookeeper();
 
 function isListening(address: string): Promise<boolean> {

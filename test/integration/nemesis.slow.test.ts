@@ -5,8 +5,8 @@ import { allProcedures } from '../nemesis/procedures.ts';
 import { formatReport, type Report } from '../nemesis/report.ts';
 import { allRingSteps } from '../nemesis/ring-operator.ts';
 import { type NemesisOptions, runNemesis } from '../nemesis/run-nemesis.ts';
+import { isLong } from '../support/long-suite.ts';
 
-const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 /** A short `npm run nemesis` that can share a small machine with other tests. */
 const shortForm = {
   seed: 1,

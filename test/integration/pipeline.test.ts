@@ -1,4 +1,5 @@
 /** The pipeline RPC against real nodes through the generated gRPC client. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -16,6 +17,7 @@ import {
 } from '../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { errorFromStatus } from '../../src/wire/error-status.ts';
+import { isLong } from '../support/long-suite.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import { RawRpc } from '../support/raw-rpc.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
@@ -251,7 +253,7 @@ describe('a pipeline', () => {
       await until('it has ended', () => pipeline.endedWith !== undefined);
       assert.deepEqual([pipeline.endedWith, pipeline.answers.size], [0, 200]);
       assert.equal((await exit).code, 0);
-      if (process.env['QUORATE_TEST_LONG'] === undefined) return;
+      if (!isLong) return;
       assert.ok(performance.now() - startMs < 3_000, 'it waited for the 3 s grace period');
     }));
 });

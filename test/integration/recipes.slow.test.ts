@@ -4,6 +4,7 @@
  *
  * Throughput depends on the machine, so only correctness is checked.
  */
+
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,11 +12,11 @@ import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { QuorateClient, QuorateError } from '../../src/client/index.ts';
+import { isLong } from '../support/long-suite.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import type { WorkerOrder, WorkerReport } from '../support/recipe-worker.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
-const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const runMs = isLong ? 300_000 : 15_000;
 const worker = fileURLToPath(new URL('../support/recipe-worker.js', import.meta.url));
 const urlOf = (cluster: ProcessCluster) =>

@@ -2,16 +2,18 @@
  * Lifecycle of worker processes. Their responses are tested in
  * test/server/api/grpc/direct-calls.test.ts.
  */
+
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateClient } from '../../src/client/index.ts';
+import { isLong } from '../support/long-suite.ts';
 import { NumberLoad } from '../support/number-load.ts';
 import { isRunning, type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
 
-const kills = process.env['QUORATE_TEST_LONG'] ? 60 : 3;
+const kills = isLong ? 60 : 3;
 
 describe('the worker processes of a node', { skip: skipWithoutLinux }, () => {
   let cluster: ProcessCluster;

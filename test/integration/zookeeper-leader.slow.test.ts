@@ -9,12 +9,12 @@ import { silentLogger } from '../../src/runtime/logger.ts';
 import { LeaderElection } from '../../src/server/membership/leader-election.ts';
 import { ZookeeperError } from '../../src/zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
+import { isLong } from '../support/long-suite.ts';
 import { until } from '../support/processes.ts';
 import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import {
   createSession,
   describeTimes,
-  isLong,
   logEvents,
   ZookeeperCluster,
 } from '../support/zookeeper-cluster.ts';

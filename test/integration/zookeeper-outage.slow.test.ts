@@ -6,9 +6,10 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/quorate-error.ts';
+import { isLong } from '../support/long-suite.ts';
 import { until } from '../support/processes.ts';
 import { skipWithoutZookeeper } from '../support/zookeeper.ts';
-import { isLong, logEvents, ZookeeperCluster } from '../support/zookeeper-cluster.ts';
+import { logEvents, ZookeeperCluster } from '../support/zookeeper-cluster.ts';
 
 const skip = skipWithoutZookeeper();
 const sessionMs = isLong ? 6_000 : 2_000;

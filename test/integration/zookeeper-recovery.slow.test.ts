@@ -7,13 +7,13 @@ import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
 import { encodeMember } from '../../src/zookeeper/znode-data.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
+import { isLong } from '../support/long-suite.ts';
 import { contextOf, ringOf } from '../support/node-context.ts';
 import { byFirstByte, until } from '../support/processes.ts';
 import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import {
   createSession,
   describeTimes,
-  isLong,
   type LogEvent,
   ZookeeperCluster,
 } from '../support/zookeeper-cluster.ts';

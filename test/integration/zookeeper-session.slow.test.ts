@@ -3,6 +3,7 @@
  * is not installed; test/zookeeper/zookeeper-session.test.ts covers the same cases on the fake
  * server.
  */
+
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
@@ -22,6 +23,7 @@ import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { zookeeperSessionConformance } from '../conformance/zookeeper-session.ts';
 import { FakeZookeeper } from '../support/fake-zookeeper.ts';
+import { isLong } from '../support/long-suite.ts';
 import { contextOf, ringOf } from '../support/node-context.ts';
 import { until } from '../support/processes.ts';
 import { settlesBeforeTimer } from '../support/timer-order.ts';
@@ -31,7 +33,6 @@ const sessionTimeoutMs = 2_000;
 const skip = skipWithoutZookeeper();
 const clock = new SystemClock();
 const random = new SystemRandom();
-const isLong = process.env['QUORATE_TEST_LONG'] === '1';
 /** How often sessions are made to expire. */
 const rounds = isLong ? 100 : 4;
 /** The server expires a session on the first 500 ms tick after its timeout. */

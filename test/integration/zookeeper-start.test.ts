@@ -4,9 +4,10 @@ import { afterEach, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
+import { isLong } from '../support/long-suite.ts';
 import { until } from '../support/processes.ts';
 import { skipWithoutZookeeper } from '../support/zookeeper.ts';
-import { isLong, ZookeeperCluster } from '../support/zookeeper-cluster.ts';
+import { ZookeeperCluster } from '../support/zookeeper-cluster.ts';
 
 const skip = skipWithoutZookeeper();
 /** A long window ensures that no node becomes ready before all have registered. */

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { Call } from '../checkers/history.ts';
 import { CallRecorder } from '../support/call-recorder.ts';
+import { isLong } from '../support/long-suite.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { checkpointMs } from '../support/simulated-disk.ts';
 import type { FileKind } from '../support/simulated-file-system.ts';
@@ -10,7 +11,7 @@ import type { FileKind } from '../support/simulated-file-system.ts';
 const victim = 'replica0';
 const operations = 100;
 /** The distance between the failure points that are tried. The long suite tries all. */
-const stride = process.env['QUORATE_TEST_LONG'] === undefined ? 3 : 1;
+const stride = isLong ? 1 : 3;
 const keys = [1, 2, 3, 70, 130, 131, 200, 201, 202];
 /** A key that the victim replicates and the script does not use. */
 const otherKey = 4;

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { type RepairMode, repairModes } from '../../src/model/repair-mode.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import { CallRecorder } from '../support/call-recorder.ts';
+import { isLong } from '../support/long-suite.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 /** Simulates a partial write: a version stored on only one replica. */
@@ -16,8 +17,6 @@ async function storePartialWrite(
   const record = { version: { clock, node: 'replica9' }, value: textValue(text) };
   await cluster.give(node, Uint8Array.of(key), record);
 }
-
-const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 
 describe('a get at QUORUM', () => {
   for (const mode of repairModes) {

@@ -6,10 +6,10 @@ import { callsByKey, problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
 import { isThreshold } from '../checkers/values.ts';
 import { CallRecorder, type WantedCall } from '../support/call-recorder.ts';
+import { isLong } from '../support/long-suite.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 const holders = ['replica0', 'replica1', 'replica2'] as const;
-const isLong = process.env['QUORATE_TEST_LONG'] === '1';
 /** With seed 3 a disk is lost. */
 const seeds = isLong ? Array.from({ length: 60 }, (_, index) => index + 1) : [2, 3, 4];
 const durationMs = isLong ? 240_000 : 150_000;

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
+import { isLong } from '../support/long-suite.ts';
 import { powerCutHistory } from '../support/power-cut-history.ts';
 import { testSeed } from '../support/seed.ts';
 
-const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const cyclesPerRun = 10;
 const runs = isLong ? 100 : 14;
 const seeds = Array.from({ length: runs }, (_, run) => testSeed + run);

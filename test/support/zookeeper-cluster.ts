@@ -16,9 +16,6 @@ import { freePorts, ProcessCluster, until } from './processes.ts';
 import { RawRpc } from './raw-rpc.ts';
 import { startZookeeper } from './zookeeper.ts';
 
-/** Whether to run the full-length tests. */
-export const isLong = process.env['QUORATE_TEST_LONG'] === '1';
-
 const rootDefault = '/quorate';
 
 export interface ZookeeperClusterOptions {

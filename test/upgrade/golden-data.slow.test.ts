@@ -6,7 +6,7 @@ import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { formatHexKey, parseKey } from '../../src/server/config/key-spelling.ts';
 import { runCli, until } from '../support/processes.ts';
-import { startZookeeper, zookeeperInstallation } from '../support/zookeeper.ts';
+import { skipWithoutZookeeper, startZookeeper } from '../support/zookeeper.ts';
 import { createSession } from '../support/zookeeper-cluster.ts';
 import { GoldenFixture, type Manifest, type Readings, readAll } from './golden-fixture.ts';
 import { migratedReadings } from './migrated-readings.ts';
@@ -93,7 +93,7 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
   });
 });
 
-const skip = zookeeperInstallation() === undefined && 'ZooKeeper is not installed';
+const skip = skipWithoutZookeeper();
 
 describe('ZooKeeper roots of earlier releases', { skip, concurrency: 2 }, () => {
   let server: LocalZookeeper;
