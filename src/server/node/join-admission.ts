@@ -15,6 +15,7 @@ import { missingRingSupport, requireRingSupport } from '../ring/ring-capabilitie
 import { withNode } from '../ring/ring-nodes.ts';
 import { formatRing } from '../ring/ring-text.ts';
 import type { RingChanges } from '../topology/ring-changes.ts';
+import type { JoinCertificate } from './peer-server.ts';
 
 /** Dependencies of {@link JoinAdmission}. */
 export interface AdmissionComponents extends NodeContext {
@@ -29,12 +30,6 @@ export interface AdmissionComponents extends NodeContext {
   readonly ownData: OwnData;
   readonly probeNonce: (address: NodeAddress, sign: string) => Promise<string | undefined>;
   readonly ringChanges: RingChanges;
-}
-
-/** The certificate that a joining node presented. */
-interface JoinCertificate {
-  readonly node: string;
-  readonly isExpired: boolean;
 }
 
 /**

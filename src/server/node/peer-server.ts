@@ -1,4 +1,5 @@
 import type { RequestListener } from 'node:http';
+import type { JoinRequest, JoinResponse } from '../../../generated/quorate/internal/v1/peer.ts';
 import { formatCertificateName } from '../../model/certificate-name.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
@@ -10,12 +11,19 @@ import { createServer } from '../api/grpc/create-server.ts';
 import { peerOf } from '../api/request/peer-of.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import { serveSocketLink } from './inbound-link.ts';
-import type { JoinAdmission } from './join-admission.ts';
 import type { PeerIdentity } from './peer-identity.ts';
 import { peerHandlers, peerService } from './peer-stream.ts';
 
+/** The certificate that a joining node presented. */
+export interface JoinCertificate {
+  readonly node: string;
+  readonly isExpired: boolean;
+}
+
 interface PeerComponents {
-  readonly admission: Pick<JoinAdmission, 'admit'>;
+  readonly admission: {
+    admit(request: JoinRequest, certificate: JoinCertificate | undefined): Promise<JoinResponse>;
+  };
   readonly links: Pick<LinkSet, 'accept'>;
   readonly logger: Logger;
   readonly transportClock: Clock;
