@@ -346,6 +346,7 @@ const rules: readonly Rule[] = [
         path: 'server/api/bad.ts',
         text: "import type { A } from '../coordinator/coordinator.ts';",
       },
+      { path: 'server/peers/transport/bad.ts', text: "import '../../node/engine.ts';" },
       { path: 'novelty/bad.ts', text: 'export const a = 1;' },
     ],
   },

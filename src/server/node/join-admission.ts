@@ -10,12 +10,12 @@ import type { AddressBook } from '../handlers/address-book.ts';
 import type { OwnData } from '../peers/data-history.ts';
 import { missingUsersMessage, protocolVersion } from '../peers/handshake.ts';
 import type { LinkSet } from '../peers/link-set.ts';
+import type { JoinCertificate } from '../peers/transport/peer-server.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { missingRingSupport, requireRingSupport } from '../ring/ring-capabilities.ts';
 import { withNode } from '../ring/ring-nodes.ts';
 import { formatRing } from '../ring/ring-text.ts';
 import type { RingChanges } from '../topology/ring-changes.ts';
-import type { JoinCertificate } from './peer-server.ts';
 
 /** Dependencies of {@link JoinAdmission}. */
 export interface AdmissionComponents extends NodeContext {

@@ -16,8 +16,8 @@ import { drawId, type Random } from '../../runtime/random.ts';
 import type { SecureCredentials } from '../../tls/secure-credentials.ts';
 import { connectionProblem } from '../../wire/transport-failure.ts';
 import { protocolVersion } from '../peers/handshake.ts';
+import { requestJoin } from '../peers/transport/peer-stream.ts';
 import { parseRing } from '../ring/ring-text.ts';
-import { requestJoin } from './peer-stream.ts';
 
 /** Parameters for joining a running cluster through a seed node. */
 export interface JoinParams

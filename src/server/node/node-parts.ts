@@ -8,6 +8,9 @@ import type { NodeStatus } from '../handlers/cluster-handlers.ts';
 import { NodeEngineService } from '../handlers/engine-service.ts';
 import { StaticMembership } from '../membership/membership.ts';
 import { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
+import { revokedRemedy } from '../peers/transport/peer-identity.ts';
+import { PeerServer, servePeersOnClientPort } from '../peers/transport/peer-server.ts';
+import { SocketDialer } from '../peers/transport/socket-dialer.ts';
 import { lineageOf } from '../protocol/cluster-lineage.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { Disk } from './disk.ts';
@@ -22,9 +25,6 @@ import {
 } from './node-options.ts';
 import type { NodeResources } from './node-resources.ts';
 import { collectWarnings } from './node-warnings.ts';
-import { revokedRemedy } from './peer-identity.ts';
-import { PeerServer, servePeersOnClientPort } from './peer-server.ts';
-import { SocketDialer } from './socket-dialer.ts';
 import { Warnings } from './warnings.ts';
 
 interface NodeParts extends NodeServers {

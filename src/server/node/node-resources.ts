@@ -6,6 +6,7 @@ import { chainExpiryMs } from '../../tls/tls-identity.ts';
 import { followUsers } from '../api/auth/follow-users.ts';
 import type { UsersView } from '../api/auth/users.ts';
 import { AddressBook } from '../handlers/address-book.ts';
+import { PeerIdentity } from '../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { ClusterRestore } from './cluster-restore.ts';
 import type { Disk } from './disk.ts';
@@ -19,7 +20,6 @@ import {
   type TlsOptions,
 } from './node-options.ts';
 import { openNodeStorage } from './open-node-storage.ts';
-import { PeerIdentity } from './peer-identity.ts';
 
 /** Everything that must be loaded before a node can be constructed. */
 export interface NodeResources {

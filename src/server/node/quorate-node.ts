@@ -4,13 +4,13 @@ import type { ApiServer } from '../api/api-server.ts';
 import type { NodeStatus } from '../handlers/cluster-handlers.ts';
 import type { NodeEngineService } from '../handlers/engine-service.ts';
 import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
+import type { PeerServer } from '../peers/transport/peer-server.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { ClusterEntry } from './cluster-entry.ts';
 import type { Engine } from './engine.ts';
 import type { QuorateNodeComponents, QuorateNodeOptions } from './node-options.ts';
 import { createNodeParts } from './node-parts.ts';
 import { type NodeResources, openNodeResources } from './node-resources.ts';
-import type { PeerServer } from './peer-server.ts';
 import type { Warnings } from './warnings.ts';
 
 /** Grace period for in-flight requests during shutdown. */

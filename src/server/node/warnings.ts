@@ -5,9 +5,9 @@ import { parseCertificateTime } from '../../runtime/format-time.ts';
 import { expiryWarning } from '../../tls/expiry.ts';
 import type { TlsIdentity } from '../../tls/tls-identity.ts';
 import type { UsersView } from '../api/auth/users.ts';
+import { revokedRemedy } from '../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { type Warning, warningsOf } from '../status/warning.ts';
-import { revokedRemedy } from './peer-identity.ts';
 
 interface SecuritySettings {
   /** The client address. */

@@ -1,21 +1,21 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { formatHostPort, type NodeAddress } from '../../model/node-address.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { lookupMsMax } from '../../runtime/grpc-resolver.ts';
-import { systemResolver } from '../../runtime/host-resolver.ts';
-import type { Logger } from '../../runtime/logger.ts';
-import { abortWith } from '../../runtime/on-abort.ts';
-import { connectionProblem } from '../../wire/transport-failure.ts';
-import { detectProtocol, peerAlpn, peerPreface } from '../api/detect-protocol.ts';
-import { decodeResponseFrame, encodeRequestFrame } from '../peers/codecs/frame-codec.ts';
+import { formatHostPort, type NodeAddress } from '../../../model/node-address.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { lookupMsMax } from '../../../runtime/grpc-resolver.ts';
+import { systemResolver } from '../../../runtime/host-resolver.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import { abortWith } from '../../../runtime/on-abort.ts';
+import { connectionProblem } from '../../../wire/transport-failure.ts';
+import { detectProtocol, peerAlpn, peerPreface } from '../../api/detect-protocol.ts';
+import { decodeResponseFrame, encodeRequestFrame } from '../codecs/frame-codec.ts';
 import type {
   DialHandlers,
   FrameChannel,
   FrameDialer,
   RequestFrame,
   ResponseFrame,
-} from '../peers/codecs/frames.ts';
+} from '../codecs/frames.ts';
 import type { PeerIdentity } from './peer-identity.ts';
 import { GrpcDialer } from './peer-stream.ts';
 import { SocketChannel } from './socket-channel.ts';

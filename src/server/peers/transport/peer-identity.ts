@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { formatCertificateName } from '../../model/certificate-name.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { connectWithTls, NoTls, type Proof } from '../../tls/proof.ts';
-import { SecureCredentials } from '../../tls/secure-credentials.ts';
-import type { UsersView } from '../api/auth/users.ts';
-import type { PortTls } from '../api/request/tls-sockets.ts';
+import { formatCertificateName } from '../../../model/certificate-name.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { connectWithTls, NoTls, type Proof } from '../../../tls/proof.ts';
+import { SecureCredentials } from '../../../tls/secure-credentials.ts';
+import type { UsersView } from '../../api/auth/users.ts';
+import type { PortTls } from '../../api/request/tls-sockets.ts';
 
 interface TlsTarget {
   /** The node that must answer; `undefined` accepts any node of the cluster. */

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, it, type TestContext } from 'node:test';
-import { peerPreface } from '../../../src/server/api/detect-protocol.ts';
-import { withLength } from '../../../src/server/node/frame-reader.ts';
-import { encodeRequestFrame } from '../../../src/server/peers/codecs/frame-codec.ts';
-import type { RequestFrame } from '../../../src/server/peers/codecs/frames.ts';
-import { mutate } from '../../support/fuzzer.ts';
-import { until } from '../../support/processes.ts';
-import { SeededRandom } from '../../support/simulated-time.ts';
-import { helloOf } from '../peers/fake-streams.ts';
+import { peerPreface } from '../../../../src/server/api/detect-protocol.ts';
+import { encodeRequestFrame } from '../../../../src/server/peers/codecs/frame-codec.ts';
+import type { RequestFrame } from '../../../../src/server/peers/codecs/frames.ts';
+import { withLength } from '../../../../src/server/peers/transport/frame-reader.ts';
+import { mutate } from '../../../support/fuzzer.ts';
+import { until } from '../../../support/processes.ts';
+import { SeededRandom } from '../../../support/simulated-time.ts';
+import { helloOf } from '../fake-streams.ts';
 import { LinkFixture } from './link-fixture.ts';
 
 const framed = (frame: RequestFrame) => withLength(encodeRequestFrame(frame));

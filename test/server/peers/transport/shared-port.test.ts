@@ -1,14 +1,14 @@
 /** Opt-ins for deployments of the first release: one port per node, and number keys in listings. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { JoinRequest } from '../../../generated/quorate/internal/v1/peer.ts';
-import { QuorateClient } from '../../../src/client/index.ts';
-import { Channel } from '../../../src/client/transport/channel.ts';
-import { channelCredentials } from '../../../src/client/transport/credentials.ts';
-import { parseReplicas } from '../../../src/server/config/replicas-file.ts';
-import { GrpcDialer, requestJoin } from '../../../src/server/node/peer-stream.ts';
-import { methods } from '../../../src/wire/methods.ts';
-import { SecureCluster } from '../../support/secure-cluster.ts';
+import { JoinRequest } from '../../../../generated/quorate/internal/v1/peer.ts';
+import { QuorateClient } from '../../../../src/client/index.ts';
+import { Channel } from '../../../../src/client/transport/channel.ts';
+import { channelCredentials } from '../../../../src/client/transport/credentials.ts';
+import { parseReplicas } from '../../../../src/server/config/replicas-file.ts';
+import { GrpcDialer, requestJoin } from '../../../../src/server/peers/transport/peer-stream.ts';
+import { methods } from '../../../../src/wire/methods.ts';
+import { SecureCluster } from '../../../support/secure-cluster.ts';
 
 describe('nodes whose peer port is their client port', () => {
   let cluster: SecureCluster;

@@ -1,12 +1,12 @@
 /** Connects the links that peers open to their sessions. */
 import type { Socket } from 'node:net';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Logger } from '../../runtime/logger.ts';
-import { peerPreface } from '../api/detect-protocol.ts';
-import { decodeRequestFrame, encodeResponseFrame } from '../peers/codecs/frame-codec.ts';
-import type { RequestFrame } from '../peers/codecs/frames.ts';
-import type { LinkSet } from '../peers/link-set.ts';
-import type { PeerSession } from '../peers/peer-session.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import { peerPreface } from '../../api/detect-protocol.ts';
+import { decodeRequestFrame, encodeResponseFrame } from '../codecs/frame-codec.ts';
+import type { RequestFrame } from '../codecs/frames.ts';
+import type { LinkSet } from '../link-set.ts';
+import type { PeerSession } from '../peer-session.ts';
 import { SocketChannel } from './socket-channel.ts';
 
 interface InboundComponents {

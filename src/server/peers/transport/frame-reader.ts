@@ -1,5 +1,5 @@
 /** The framing of peer sockets: a four-byte big-endian length, then the encoded frame. */
-import { messageBytesMax } from '../../base/limits.ts';
+import { messageBytesMax } from '../../../base/limits.ts';
 
 const lengthBytes = 4;
 

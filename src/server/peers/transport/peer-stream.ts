@@ -14,25 +14,20 @@ import {
   type JoinRequest,
   type JoinResponse,
   PeerServiceService,
-} from '../../../generated/quorate/internal/v1/peer.ts';
-import { QuorateError } from '../../base/quorate-error.ts';
-import { resolvedTarget } from '../../runtime/grpc-resolver.ts';
-import type { Logger } from '../../runtime/logger.ts';
-import { connectionProblem } from '../../wire/transport-failure.ts';
-import { messageLimits } from '../api/grpc/create-server.ts';
+} from '../../../../generated/quorate/internal/v1/peer.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { resolvedTarget } from '../../../runtime/grpc-resolver.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import { connectionProblem } from '../../../wire/transport-failure.ts';
+import { messageLimits } from '../../api/grpc/create-server.ts';
 import {
   decodeRequestFrame,
   decodeResponseFrame,
   encodeRequestFrame,
   encodeResponseFrame,
-} from '../peers/codecs/frame-codec.ts';
-import type {
-  FrameChannel,
-  FrameDialer,
-  RequestFrame,
-  ResponseFrame,
-} from '../peers/codecs/frames.ts';
-import type { LinkSet } from '../peers/link-set.ts';
+} from '../codecs/frame-codec.ts';
+import type { FrameChannel, FrameDialer, RequestFrame, ResponseFrame } from '../codecs/frames.ts';
+import type { LinkSet } from '../link-set.ts';
 import { deliverFrame } from './inbound-link.ts';
 
 /** The gRPC transport of PeerService: joins, and links on which a socket is not possible. */

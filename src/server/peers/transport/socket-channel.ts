@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
-import { connectionProblem } from '../../wire/transport-failure.ts';
-import type { FrameChannel, FrameHandlers } from '../peers/codecs/frames.ts';
+import { connectionProblem } from '../../../wire/transport-failure.ts';
+import type { FrameChannel, FrameHandlers } from '../codecs/frames.ts';
 import { FrameReader, withLength } from './frame-reader.ts';
 
 /**

@@ -1,14 +1,14 @@
 /** The conformance suite of peer links, run over every transport. */
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { messageBytesMax } from '../../../src/base/limits.ts';
+import { messageBytesMax } from '../../../../src/base/limits.ts';
 import type {
   FrameChannel,
   RequestFrame,
   ResponseFrame,
-} from '../../../src/server/peers/codecs/frames.ts';
-import { until } from '../../support/processes.ts';
-import { helloOf } from '../peers/fake-streams.ts';
+} from '../../../../src/server/peers/codecs/frames.ts';
+import { until } from '../../../support/processes.ts';
+import { helloOf } from '../fake-streams.ts';
 import { certificateOf, identityOf, LinkFixture, type TlsMode } from './link-fixture.ts';
 
 type Transport = 'sockets' | 'gRPC' | 'the fallback to gRPC';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http2';
 import { describe, it } from 'node:test';
-import { GrpcDialer } from '../../../src/server/node/peer-stream.ts';
+import { GrpcDialer } from '../../../../src/server/peers/transport/peer-stream.ts';
 
 describe('GrpcDialer', () => {
   it('reports a refused connection concisely', async () => {

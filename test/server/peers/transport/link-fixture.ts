@@ -4,31 +4,35 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { after, type TestContext } from 'node:test';
-import type { Clock } from '../../../src/runtime/clock.ts';
-import type { LogData } from '../../../src/runtime/logger.ts';
-import { SystemClock } from '../../../src/runtime/system-clock.ts';
-import { SystemRandom } from '../../../src/runtime/system-random.ts';
-import { readTextFile } from '../../../src/runtime/text-file.ts';
-import { ClientListener } from '../../../src/server/api/client-listener.ts';
-import { createServer } from '../../../src/server/api/grpc/create-server.ts';
-import { PeerIdentity } from '../../../src/server/node/peer-identity.ts';
-import { PeerServer } from '../../../src/server/node/peer-server.ts';
-import { GrpcDialer, peerHandlers, peerService } from '../../../src/server/node/peer-stream.ts';
-import { SocketDialer } from '../../../src/server/node/socket-dialer.ts';
+import type { Clock } from '../../../../src/runtime/clock.ts';
+import type { LogData } from '../../../../src/runtime/logger.ts';
+import { SystemClock } from '../../../../src/runtime/system-clock.ts';
+import { SystemRandom } from '../../../../src/runtime/system-random.ts';
+import { readTextFile } from '../../../../src/runtime/text-file.ts';
+import { ClientListener } from '../../../../src/server/api/client-listener.ts';
+import { createServer } from '../../../../src/server/api/grpc/create-server.ts';
 import type {
   FrameChannel,
   FrameDialer,
   RequestFrame,
   ResponseFrame,
-} from '../../../src/server/peers/codecs/frames.ts';
-import { PeerSession } from '../../../src/server/peers/peer-session.ts';
-import { ProxiedLink } from '../../../src/testing/proxied-link.ts';
-import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
-import { parseIdentity } from '../../../src/tls/tls-identity.ts';
-import { keeperOf, ringOf } from '../../support/node-context.ts';
-import { temporaryFolder, until } from '../../support/processes.ts';
-import { SimulatedTime } from '../../support/simulated-time.ts';
-import { healthyStatus, helloOf, sampleStats } from '../peers/fake-streams.ts';
+} from '../../../../src/server/peers/codecs/frames.ts';
+import { PeerSession } from '../../../../src/server/peers/peer-session.ts';
+import { PeerIdentity } from '../../../../src/server/peers/transport/peer-identity.ts';
+import { PeerServer } from '../../../../src/server/peers/transport/peer-server.ts';
+import {
+  GrpcDialer,
+  peerHandlers,
+  peerService,
+} from '../../../../src/server/peers/transport/peer-stream.ts';
+import { SocketDialer } from '../../../../src/server/peers/transport/socket-dialer.ts';
+import { ProxiedLink } from '../../../../src/testing/proxied-link.ts';
+import { CertificateFolder } from '../../../../src/tls/certificate-folder.ts';
+import { parseIdentity } from '../../../../src/tls/tls-identity.ts';
+import { keeperOf, ringOf } from '../../../support/node-context.ts';
+import { temporaryFolder, until } from '../../../support/processes.ts';
+import { SimulatedTime } from '../../../support/simulated-time.ts';
+import { healthyStatus, helloOf, sampleStats } from '../fake-streams.ts';
 
 export const host = '127.0.0.1';
 const realClock = new SystemClock();

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { createServer as createHttp2Server } from 'node:http2';
 import { createServer } from 'node:net';
 import { describe, it } from 'node:test';
-import { systemResolver } from '../../../src/runtime/host-resolver.ts';
-import { skipWithoutNginx, startNginx } from '../../support/nginx.ts';
-import { freePorts, until } from '../../support/processes.ts';
+import { systemResolver } from '../../../../src/runtime/host-resolver.ts';
+import { skipWithoutNginx, startNginx } from '../../../support/nginx.ts';
+import { freePorts, until } from '../../../support/processes.ts';
 import { host, identityOf, LinkFixture } from './link-fixture.ts';
 
 describe('SocketDialer', () => {
