@@ -21,6 +21,7 @@ import type {
   ResponseFrame,
   RingFrame,
 } from './codecs/frames.ts';
+import { cancelTimers, hasStream, isWelcomed, type LinkState, type Up } from './link-state.ts';
 import { OpenRequests } from './open-requests.ts';
 import { RingGate } from './ring-gate.ts';
 
@@ -82,8 +83,7 @@ interface PeerLinkListener {
 /**
  * The outbound stream to one peer, across reconnections.
  *
- * States: waiting → connecting → met → up → waiting. The link is `met` once the peer has welcomed
- * this node, and `up` once both have the same cluster ID, which is immediate except for new nodes.
+ * See LinkState for its states. Only a new node stays in `met`, until it has a cluster ID.
  * Timeouts cover every connected state, because a peer can accept a connection and then hang.
  *
  * Requests queued in one event loop iteration are batched. When the stream breaks, in-flight
@@ -96,31 +96,17 @@ export class PeerLink {
   readonly #requests = new OpenRequests();
   readonly #warnings: RepeatedWarnings;
   readonly #connectFailures: ConnectFailureLog;
-  readonly #pings = new Map<number, ClockReading>();
   /** The streams that the peer has yet to confirm. */
   readonly #toConfirm = new Map<bigint, (isOwn: boolean) => void>();
-  #state: 'waiting' | 'connecting' | 'met' | 'up' | 'stopped' = 'waiting';
-  #channel: FrameChannel<RequestFrame> | undefined;
-  #stream = 0n;
-  #welcome: Hello | undefined;
-  #mark = 0n;
-  /** The highest ring epoch that the peer announced or was sent on this stream. */
-  #peerEpoch = 0;
-  #nextId = 1;
-  #isBlocked = false;
-  #flush: Timer | undefined;
-  #flushDelayMs = 0;
-  #timer: Timer | undefined;
+  #state: LinkState = { name: 'idle', problem: 'not connected yet' };
+  // The remaining fields outlive a stream.
   #backoffMs = backoffMsMin;
-  #lastHeardMs = 0;
   #wasLive = false;
   #roundTripMs: number | undefined;
   #refusal: Refusal | undefined;
   #isPeerAtFault = false;
   #replicaStatus: ReplicaStatus = { servesReads: true, takesWrites: true };
   #heartbeatStats: HeartbeatStats | undefined;
-  #problem = 'not connected yet';
-  #isStopping = false;
 
   constructor(context: PeerLinkContext, options: PeerLinkOptions) {
     this.#context = context;
@@ -134,15 +120,14 @@ export class PeerLink {
   }
 
   stop(): void {
-    this.#isStopping = true;
-    this.#disconnect('the link was stopped');
-    this.#state = 'stopped';
-    this.#timer?.cancel();
+    if (hasStream(this.#state)) return this.#disconnect('the link was stopped', 'stopped');
+    cancelTimers(this.#state);
+    this.#state = { name: 'stopped', problem: this.problem };
   }
 
   /** Whether the peer can be reached now. */
   isLive(): boolean {
-    return this.#state === 'up' && this.#silenceMs() <= liveSilenceMsMax;
+    return this.#state.name === 'up' && this.#silenceMs() <= liveSilenceMsMax;
   }
 
   /** Whether the peer is responding; see FailureDetector. */
@@ -150,30 +135,29 @@ export class PeerLink {
     if (!this.isLive()) return false;
     const silenceMs = this.#silenceMs();
     if (silenceMs <= probeAfterMs) return true;
-    const [oldest] = this.#pings.values();
-    if (oldest === undefined) this.ping();
-    const waitedMs = oldest ? this.#context.clock.monotonicMs() - oldest.monotonicMs : 0;
-    return Math.min(waitedMs, silenceMs) <= 2 * (this.#roundTripMs ?? 0) + probeLateMs;
+    const waitedMs = this.#oldestPingAgeMs();
+    if (waitedMs === undefined) this.ping();
+    return Math.min(waitedMs ?? 0, silenceMs) <= 2 * (this.#roundTripMs ?? 0) + probeLateMs;
   }
 
   /** Whether this is the current stream of the link. */
   isStream(stream: bigint): boolean {
-    return this.#channel !== undefined && this.#stream === stream;
+    return hasStream(this.#state) && this.#state.stream === stream;
   }
 
   /** The peer's hello on the current stream; `undefined` without a welcome. */
   get welcome(): Hello | undefined {
-    return this.#welcome;
+    return isWelcomed(this.#state) ? this.#state.welcome : undefined;
   }
 
   /** Asks the peer whether it opened `stream`. The request is repeated after a reconnect. */
   confirm(stream: bigint, onConfirmed: (isOwn: boolean) => void): void {
     this.#toConfirm.set(stream, onConfirmed);
-    const isSilent = this.#welcome !== undefined && this.#silenceMs() > liveSilenceMsMax;
-    // The peer has just connected, so this silent stream must belong to its previous run.
-    if (isSilent) this.#disconnect('silent');
-    if (this.#channel === undefined) this.#connectNow();
-    else this.#channel.send({ kind: 'confirm', stream });
+    // The peer has just connected, so a silent stream must belong to its previous run.
+    if (this.#silenceMs() > liveSilenceMsMax) this.#disconnect('silent');
+    if (hasStream(this.#state)) this.#state.channel.send({ kind: 'confirm', stream });
+    // Skip the backoff, because the peer is known to be up.
+    else if (this.#state.name === 'waiting') this.#connect();
   }
 
   /** Cancels a pending confirmation. */
@@ -183,12 +167,12 @@ export class PeerLink {
 
   /** Moves the link from `met` to `up` if both nodes now have the same cluster ID. */
   join(): void {
-    const welcome = this.#welcome;
-    if (this.#state !== 'met' || welcome === undefined) return;
-    const refusal = this.#options.judge(welcome);
+    const state = this.#state;
+    if (state.name !== 'met') return;
+    const refusal = this.#options.judge(state.welcome);
     if (refusal !== undefined) return this.#refuse(refusal);
-    if (!this.#options.isSameCluster(welcome)) return;
-    this.#state = 'up';
+    if (!this.#options.isSameCluster(state.welcome)) return;
+    this.#state = { ...state, name: 'up', isBlocked: false, flush: undefined, flushDelayMs: 0 };
     this.#reportLiveness();
   }
 
@@ -207,17 +191,18 @@ export class PeerLink {
    * `undefined` before the first ping, and when a ping is so late that the peer may be down.
    */
   get roundTripMs(): number | undefined {
-    const [oldest] = this.#pings.size === 0 ? [] : this.#pings.values();
-    if (oldest === undefined) return this.#roundTripMs;
+    const waitedMs = this.#oldestPingAgeMs();
+    if (waitedMs === undefined) return this.#roundTripMs;
     const lastMs = this.#roundTripMs ?? 0;
-    const waitedMs = this.#context.clock.monotonicMs() - oldest.monotonicMs;
     return waitedMs > lastMs + pingLateMs ? undefined : Math.max(lastMs, waitedMs);
   }
 
   /** A human-readable reason why the peer is unreachable; empty while it is live. */
   get problem(): string {
-    if (this.isLive()) return '';
-    return this.#state === 'up' ? `silent for ${Math.round(this.#silenceMs())} ms` : this.#problem;
+    const state = this.#state;
+    if (state.name === 'met') return 'running, but not in a cluster with this node yet';
+    if (state.name !== 'up') return state.problem;
+    return this.isLive() ? '' : `silent for ${Math.round(this.#silenceMs())} ms`;
   }
 
   /** Why the handshake was refused; `undefined` if this node rejected the peer's data. */
@@ -241,63 +226,59 @@ export class PeerLink {
     onReply: (reply: ReplicaReply) => void,
     urgency: 'urgent' | 'linger' = 'urgent',
   ): void {
-    if (this.#state !== 'up') {
+    const state = this.#state;
+    if (state.name !== 'up') {
       onReply(refused('not-sent'));
       return;
     }
-    if (!this.#requests.add(this.#nextId++, request, deadlineMs, onReply)) return;
-    this.#scheduleFlush(urgency === 'linger' ? lingerMs : 0);
+    if (!this.#requests.add(state.nextId++, request, deadlineMs, onReply)) return;
+    this.#scheduleFlush(state, urgency === 'linger' ? lingerMs : 0);
   }
 
   /** Sends the current ring if the peer's ring is older. */
   sendRingIfNewer(): void {
+    const state = this.#state;
     const ring = this.#context.ring.current;
-    const hasMet = this.#state === 'met' || this.#state === 'up';
-    if (!hasMet || ring.epoch <= this.#peerEpoch || !this.#options.maySendRing()) return;
-    this.#peerEpoch = ring.epoch;
-    this.#channel?.send({ kind: 'ring', ring });
+    if (!isWelcomed(state) || ring.epoch <= state.peerEpoch || !this.#options.maySendRing()) return;
+    state.peerEpoch = ring.epoch;
+    state.channel.send({ kind: 'ring', ring });
   }
 
   /** Pings the peer now, which also measures its clock. */
   ping(): void {
-    if (this.#state !== 'met' && this.#state !== 'up') return;
-    const id = this.#nextId++;
-    this.#pings.set(id, readClock(this.#context.clock));
-    this.#channel?.send({ kind: 'ping', id });
+    const state = this.#state;
+    if (!isWelcomed(state)) return;
+    const id = state.nextId++;
+    state.pings.set(id, readClock(this.#context.clock));
+    state.channel.send({ kind: 'ping', id });
   }
 
-  /** Skips the backoff, because the peer is known to be up. */
-  #connectNow(): void {
-    if (this.#state !== 'waiting' || this.#timer === undefined) return;
-    this.#timer.cancel();
-    this.#connect();
-  }
-
-  #scheduleFlush(delayMs: number): void {
-    if (this.#flush !== undefined) {
-      if (delayMs >= this.#flushDelayMs) return;
-      this.#flush.cancel();
+  #scheduleFlush(state: Up, delayMs: number): void {
+    if (state.flush !== undefined) {
+      if (delayMs >= state.flushDelayMs) return;
+      state.flush.cancel();
     }
-    this.#flushDelayMs = delayMs;
-    this.#flush = this.#context.clock.schedule(delayMs, () => this.#sendQueue());
+    state.flushDelayMs = delayMs;
+    state.flush = this.#context.clock.schedule(delayMs, () => this.#sendQueue(state));
   }
 
-  #sendQueue(): void {
-    this.#flush?.cancel();
-    this.#flush = undefined;
+  #sendQueue(state: Up): void {
+    state.flush?.cancel();
+    state.flush = undefined;
     const nowMs = this.#context.clock.monotonicMs();
-    while (!this.#isBlocked) {
+    while (!state.isBlocked) {
       const requests = this.#requests.takeFrame(nowMs);
-      if (requests.length === 0) break;
-      this.#isBlocked = this.#channel?.send({ kind: 'requests', requests }) === false;
+      // The callback of an expired request may have stopped the link.
+      if (requests.length === 0 || this.#state !== state) break;
+      state.isBlocked = !state.channel.send({ kind: 'requests', requests });
     }
-    if (this.#nextId > requestIdMax) this.#disconnect('request IDs are exhausted');
+    if (state.nextId > requestIdMax) this.#disconnect('request IDs are exhausted');
   }
 
   #connect(): void {
-    this.#state = 'connecting';
-    this.#stream = this.#context.random.uint64();
-    this.#restartHandshakeTimer();
+    cancelTimers(this.#state);
+    const stream = this.#context.random.uint64();
+    const timeout = this.#scheduleHandshakeTimeout();
     const gate = new RingGate<ResponseFrame>(this.#context.ring, (frame) => {
       if (this.#isCurrent(channel)) this.#onFrame(frame);
     });
@@ -305,34 +286,39 @@ export class PeerLink {
       onFrame: (frame) => this.#isCurrent(channel) && gate.take(frame),
       onDrain: () => this.#isCurrent(channel) && this.#onDrain(),
       onClosed: (reason) => this.#isCurrent(channel) && this.#disconnect(reason),
-      // On a slow link, connecting and the peer's call back do not fit into one timeout.
-      onNegotiated: () => this.#isCurrent(channel) && this.#restartHandshakeTimer(),
+      onNegotiated: () => this.#isCurrent(channel) && this.#onNegotiated(),
     });
-    this.#channel = channel;
-    channel.send({ kind: 'hello', hello: this.#options.hello(), stream: this.#stream });
-    for (const stream of this.#toConfirm.keys()) channel.send({ kind: 'confirm', stream });
+    this.#state = { name: 'connecting', problem: this.problem, stream, channel, timeout };
+    channel.send({ kind: 'hello', hello: this.#options.hello(), stream });
+    for (const other of this.#toConfirm.keys()) channel.send({ kind: 'confirm', stream: other });
   }
 
-  #restartHandshakeTimer(): void {
-    this.#timer?.cancel();
-    this.#timer = this.#context.clock.schedule(connectingMsMax, () =>
-      this.#disconnect('the handshake timed out'),
-    );
+  #scheduleHandshakeTimeout(): Timer {
+    const { clock } = this.#context;
+    return clock.schedule(connectingMsMax, () => this.#disconnect('the handshake timed out'));
   }
 
   #isCurrent(channel: FrameChannel<RequestFrame>): boolean {
-    return this.#channel === channel;
+    return hasStream(this.#state) && this.#state.channel === channel;
+  }
+
+  /** On a slow link, connecting and the peer's call back do not fit into one timeout. */
+  #onNegotiated(): void {
+    if (this.#state.name !== 'connecting') return;
+    this.#state.timeout.cancel();
+    this.#state.timeout = this.#scheduleHandshakeTimeout();
   }
 
   #onDrain(): void {
-    this.#isBlocked = false;
-    this.#sendQueue();
+    if (this.#state.name !== 'up') return;
+    this.#state.isBlocked = false;
+    this.#sendQueue(this.#state);
   }
 
   #onFrame(frame: Exclude<ResponseFrame, RingFrame>): void {
     // Report a liveness timeout before this frame resets it.
     this.#reportLiveness();
-    this.#lastHeardMs = this.#context.clock.monotonicMs();
+    if (isWelcomed(this.#state)) this.#state.lastHeardMs = this.#context.clock.monotonicMs();
     if (frame.kind === 'welcome') this.#onWelcome(frame.hello, frame.replaced);
     else if (frame.kind === 'refusal') this.#onRefusal(frame.refusal);
     else if (frame.kind === 'pong') this.#onPong(frame);
@@ -350,7 +336,8 @@ export class PeerLink {
     }
     // Until the next heartbeat, writes would keep landing on too few replicas.
     const isFull = reply.outcome === 'refused' && reply.reason === 'read-only';
-    if (isFull && this.#replicaStatus.takesWrites && this.#pings.size === 0) this.ping();
+    if (isFull && this.#replicaStatus.takesWrites && this.#oldestPingAgeMs() === undefined)
+      this.ping();
     this.#requests.end(id, reply);
   }
 
@@ -360,7 +347,7 @@ export class PeerLink {
     this.#wasLive = isLive;
     const { logger } = this.#context;
     if (isLive) logger.info('peer is live', { peer: this.#options.peer });
-    else if (!this.#isStopping)
+    else if (this.#state.name !== 'stopped')
       logger.warn('peer is not live', { peer: this.#options.peer, reason: this.problem });
     if (isLive) this.#options.listener.onLive(this.#options.peer);
     else this.#options.listener.onNotLive(this.#options.peer);
@@ -373,7 +360,9 @@ export class PeerLink {
   }
 
   #onWelcome(welcome: Hello, replaced: readonly string[]): void {
-    if (this.#state === 'up') return this.#disconnect('duplicate welcome frame');
+    const state = this.#state;
+    if (state.name !== 'connecting' && state.name !== 'met')
+      return this.#disconnect('duplicate welcome frame');
     const refusal =
       welcome.node === this.#options.peer
         ? this.#options.judge(welcome, replaced)
@@ -383,22 +372,27 @@ export class PeerLink {
           } as const);
     this.#isPeerAtFault = refusal?.reason === 'data';
     if (refusal !== undefined) return this.#refuse(refusal);
-    const isFirst = this.#state === 'connecting';
-    this.#state = 'met';
-    this.#problem = 'running, but not in a cluster with this node yet';
-    this.#welcome = welcome;
-    this.#mark = welcome.data.marks.at(-1) ?? 0n;
+    const announced = { welcome, mark: welcome.data.marks.at(-1) ?? 0n, peerEpoch: welcome.epoch };
+    if (state.name === 'met') this.#state = { ...state, ...announced };
+    else {
+      cancelTimers(state);
+      this.#state = {
+        name: 'met',
+        stream: state.stream,
+        channel: state.channel,
+        ...announced,
+        nextId: 1,
+        lastHeardMs: this.#context.clock.monotonicMs(),
+        heartbeat: this.#scheduleHeartbeat(),
+        pings: new Map(),
+      };
+    }
     this.#replicaStatus = welcome.status;
-    this.#peerEpoch = welcome.epoch;
     this.sendRingIfNewer();
     this.#refusal = undefined;
     this.#connectFailures.connected();
     this.#backoffMs = backoffMsMin;
-    if (isFirst) {
-      this.#timer?.cancel();
-      this.ping();
-      this.#scheduleHeartbeat();
-    }
+    if (state.name === 'connecting') this.ping();
     this.#options.listener.onWelcome(welcome, replaced);
     this.join();
     this.#options.listener.onAttempted(this.#options.peer);
@@ -422,26 +416,28 @@ export class PeerLink {
     const { id, clockMs, mark } = pong;
     this.#replicaStatus = pong.status;
     this.#heartbeatStats = pong.heartbeatStats;
-    if (this.#welcome !== undefined && mark !== this.#mark) {
-      this.#mark = mark;
+    const state = this.#state;
+    if (!isWelcomed(state)) return;
+    if (mark !== state.mark) {
+      state.mark = mark;
       this.#options.listener.onMark(this.#options.peer, mark);
     }
-    const sent = this.#pings.get(id);
+    const sent = state.pings.get(id);
     if (sent === undefined) return;
-    this.#pings.delete(id);
+    state.pings.delete(id);
     const received = readClock(this.#context.clock);
     this.#roundTripMs = received.monotonicMs - sent.monotonicMs;
     this.#options.listener.onClock(this.#options.peer, clockMs, sent, received);
   }
 
   /** Aligns the timers of all links. One shared wakeup costs a third less than one per link. */
-  #scheduleHeartbeat(): void {
+  #scheduleHeartbeat(): Timer {
     const { clock } = this.#context;
     const phaseMs = this.#options.pingPhase * pingEveryMs;
     const remainingMs = pingEveryMs - ((clock.monotonicMs() + pingEveryMs - phaseMs) % pingEveryMs);
     // Skip a tick that is too close, as on a new link or after a timer fired early.
     const delayMs = remainingMs < pingEveryMs / 2 ? remainingMs + pingEveryMs : remainingMs;
-    this.#timer = clock.schedule(delayMs, () => this.#heartbeat());
+    return clock.schedule(delayMs, () => this.#heartbeat());
   }
 
   #heartbeat(): void {
@@ -449,35 +445,41 @@ export class PeerLink {
     this.#reportLiveness();
     this.#requests.endOverdue(this.#context.clock.monotonicMs());
     this.ping();
-    this.#scheduleHeartbeat();
+    if (isWelcomed(this.#state)) this.#state.heartbeat = this.#scheduleHeartbeat();
   }
 
-  /** Closes the stream and reconnects after a backoff, unless the link is stopped. */
-  #disconnect(reason: string): void {
-    if (this.#state === 'waiting' || this.#state === 'stopped') return;
-    if (this.#state === 'connecting' && !this.#isStopping && reason !== this.#refusal?.message) {
-      this.#connectFailures.failed({ peer: this.#options.peer, reason });
+  /** Closes the stream, if there is one, and fails its requests. */
+  #disconnect(problem: string, next: 'waiting' | 'stopped' = 'waiting'): void {
+    const { clock, random } = this.#context;
+    const state = this.#state;
+    if (!hasStream(state)) return;
+    if (state.name === 'connecting' && next === 'waiting' && problem !== this.#refusal?.message) {
+      this.#connectFailures.failed({ peer: this.#options.peer, reason: problem });
     }
-    this.#state = 'waiting';
-    this.#welcome = undefined;
-    this.#problem = reason;
-    this.#timer?.cancel();
-    this.#flush?.cancel();
-    this.#flush = undefined;
-    this.#channel?.close();
-    this.#channel = undefined;
-    this.#isBlocked = false;
-    this.#pings.clear();
-    this.#nextId = 1;
-    const delayMs = this.#backoffMs * (0.75 + this.#context.random.fraction() / 4);
+    cancelTimers(state);
+    const delayMs = this.#backoffMs * (0.75 + random.fraction() / 4);
     this.#backoffMs = Math.min(backoffMsMax, this.#backoffMs * 2);
-    this.#timer = this.#context.clock.schedule(delayMs, () => this.#connect());
+    this.#state =
+      next === 'stopped'
+        ? { name: next, problem }
+        : { name: next, problem, backoff: clock.schedule(delayMs, () => this.#connect()) };
+    state.channel.close();
     this.#reportLiveness();
     this.#requests.endAll();
     this.#options.listener.onAttempted(this.#options.peer);
   }
 
+  /** The time since the peer's last frame; 0 without a welcome. */
   #silenceMs(): number {
-    return this.#context.clock.monotonicMs() - this.#lastHeardMs;
+    const state = this.#state;
+    return isWelcomed(state) ? this.#context.clock.monotonicMs() - state.lastHeardMs : 0;
+  }
+
+  /** `undefined` if no ping is outstanding. */
+  #oldestPingAgeMs(): number | undefined {
+    const state = this.#state;
+    if (!isWelcomed(state) || state.pings.size === 0) return undefined;
+    const [oldest] = state.pings.values();
+    return oldest && this.#context.clock.monotonicMs() - oldest.monotonicMs;
   }
 }
