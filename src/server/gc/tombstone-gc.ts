@@ -3,6 +3,7 @@ import type { RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { readClock } from '../../runtime/clock.ts';
 import { BackgroundTask } from '../process/background-task.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import { type GcParticipant, ringChangeProblem } from './gc-participant.ts';
 import { availabilityProblem, GcRound, type GcRoundContext } from './gc-round.ts';
@@ -180,7 +181,7 @@ export class TombstoneGc {
       2 * shortLivedAgeMs(tombstoneAgeMs),
     );
     const tokens = ring.current.nodes
-      .filter((node) => replicas.takesWrites(node, true) && !replicas.takesWrites(node))
+      .filter((node) => takesOnlyDeletes(replicas, node))
       .flatMap((node) => ring.current.tokensHeld(node).tokens());
     return TokenSet.of(tokens.filter((token) => gcThresholds.gcThresholdOf(token) < recent));
   }
@@ -235,6 +236,11 @@ export class TombstoneGc {
     if (clockMonitor.isConfirmedByMajority(readClock(clock))) return undefined;
     return `a majority of the nodes has not confirmed the clock of ${node}; start the missing nodes or correct the clocks`;
   }
+}
+
+/** Whether a node is up and its disk is full, except for the reserve. */
+function takesOnlyDeletes(replicas: ReplicaDirectory, node: string): boolean {
+  return replicas.takesWrites(node, true) && !replicas.takesWrites(node);
 }
 
 /** The copy step cannot complete while a replica has a corrupt record. */
