@@ -53,6 +53,7 @@ export async function proposeCommit(
   round: bigint,
   acceptors: readonly string[],
 ): Promise<boolean> {
+  assert(acceptors[0] === context.node, 'only the leader proposes without promises');
   const request = { operation: 'gc-commit', round, clock: leaderBallot } as const;
   return (await askMajority(context, acceptors, request)) !== undefined;
 }

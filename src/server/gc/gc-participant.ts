@@ -1,4 +1,4 @@
-import { rethrowIfBug } from '../../base/assert.ts';
+import { assert, rethrowIfBug } from '../../base/assert.ts';
 import { bytesToMapKey, decodeText, encodeText, mapKeyToBytes } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
@@ -276,16 +276,21 @@ export class GcParticipant {
       return this.#rejectUnknownThreshold();
     round.state = 'open';
     round.before = before;
-    await Promise.all([
-      this.#reopenTimestamp(round),
-      gcThresholds.raise(tokens, (token) => before.of(token)),
-    ]);
+    const reopened = this.#reopenTimestamp(round);
+    const raised = gcThresholds.raise(tokens, (token) => before.of(token));
+    assert(
+      tokens.every((one) => gcThresholds.closedTimestampOf(one) === gcThresholds.newest.of(one)),
+      'a round opens with each closed timestamp at its GC threshold',
+    );
+    await Promise.all([reopened, raised]);
     return true;
   }
 
   /** Resets the closed timestamps to the thresholds at which the round was opened. */
-  #reopenTimestamp({ before, tokens }: Round): Promise<void> {
+  #reopenTimestamp(round: Round): Promise<void> {
     const { gcThresholds } = this.#context;
+    const { before, tokens } = round;
+    this.#assertOwnsTokens(round);
     // A closed timestamp below the local threshold would make this disk look outdated.
     const clockOf = (token: Token) => laterClock(before.of(token), gcThresholds.newest.of(token));
     return gcThresholds.setClosedTimestamps(tokens.tokens(), clockOf);
@@ -351,6 +356,7 @@ export class GcParticipant {
     const { clock, gcThresholds, gcVotes } = this.#context;
     // Check again: a lease may have arrived since the round began.
     if (round.state !== 'open' || this.#wouldCollectLease(round.tokens, round.clock)) return false;
+    this.#assertOwnsTokens(round);
     round.state = 'closed';
     round.wait = new Promise((resolve) => {
       round.endWait = () => {
@@ -372,6 +378,10 @@ export class GcParticipant {
     const voted =
       hasVote && gcVotes.set({ ...subject, promised: 0n, accepted: 0n, isCommit: false });
     const closed = gcThresholds.setClosedTimestamps(tokens, () => round.clock);
+    assert(
+      round.tokens.tokens().every((token) => gcThresholds.closedTimestampOf(token) >= round.clock),
+      'a replica refuses writes below the target as soon as it stops tracking them',
+    );
     this.recovery.wake();
     await Promise.all([voted, closed]);
     return this.#rounds.get(round.id) === round;
@@ -390,6 +400,7 @@ export class GcParticipant {
   async #raise(round: Round): Promise<boolean> {
     const { gcThresholds, onRaised } = this.#context;
     if (round.state !== 'closed') return false;
+    this.#assertOwnsTokens(round);
     await gcThresholds.raise(round.tokens.tokens(), () => round.clock);
     this.#forget(round);
     onRaised();
@@ -440,6 +451,15 @@ export class GcParticipant {
       // The disk is full or has failed, which is reported elsewhere.
     }
     clock.schedule(leaderTimeoutMs, () => void this.#resolveWithoutLeader(round));
+  }
+
+  /** Called before a round changes the closed timestamps or GC thresholds of its tokens. */
+  #assertOwnsTokens(round: Round): void {
+    assert(this.#rounds.get(round.id) === round, 'a round that has ended changes no GC clock');
+    for (const other of this.#rounds.values()) {
+      const isDisjoint = other === round || other.tokens.common(round.tokens).isEmpty;
+      assert(isDisjoint, 'a token is in at most one round');
+    }
   }
 
   #forget(round: Round): void {

@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { reached } from '../../base/rare-paths.ts';
 import type { CapabilityGate } from '../../model/capabilities.ts';
+import type { Token } from '../../model/partitioner.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import type { Pause } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
@@ -65,6 +66,12 @@ export class GcRound {
     this.#lastMove = context.ring.current.lastMove;
     this.#target = target;
     this.#tokens = tokens;
+    const replicasOf = (token: Token) => context.ring.current.preferenceList(token).join(' ');
+    assert(this.#replicas[0] === context.node, 'the first replica of the tokens leads their round');
+    assert(
+      tokens.tokens().every((token) => replicasOf(token) === replicasOf(first)),
+      'the tokens of a round have the same replicas',
+    );
   }
 
   /** Runs the round. Whichever step fails before the commit, all replicas are told to end it. */
@@ -232,6 +239,10 @@ export class GcRound {
   }
 
   async #ask(node: string, request: ReplicaRequest): Promise<GcThresholds | undefined> {
+    assert(
+      (request.operation === 'gc-raise') === (this.#phase === 'committing'),
+      'the leader raises thresholds only when it commits, and then sends no other step',
+    );
     const reply = await askReplica(this.#context, node, request);
     if (reply.outcome === 'thresholds') return GcThresholds.fromBytes(reply.thresholds);
     this.#problem = `${node} did not complete a step of the round; check its warnings and log, and use one --tombstone-age on all nodes`;
