@@ -215,6 +215,7 @@ export class ConditionalCore {
 
   /** Proposes the new record as the successor of `base`. */
   #write(base: Base, { value, keyAbsentSince }: WriteOutcome): Phase {
+    assert(this.#own === undefined, 'a request that is bound to a version proposes no other');
     const made = this.#writeTimeAfter(base);
     if (made === undefined) return backoff;
     const origin = { madeAt: made, requestId: this.#request.requestId, keyAbsentSince };

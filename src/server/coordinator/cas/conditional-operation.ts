@@ -136,6 +136,7 @@ export class ConditionalOperation {
     }
     const clock = nextPaxosClock(this.#context, this.#greaterBallot?.clock);
     if (clock === undefined) return this.#retry();
+    assert(clock > (this.#greaterBallot?.clock ?? 0n), 'a new ballot exceeds the preempting one');
     const { key, ringEpoch: epoch, token } = this.#plan;
     const { nodes } = this.#acceptors;
     const ballot = { clock, node: this.#context.node };
@@ -184,6 +185,10 @@ export class ConditionalOperation {
   #accept(phase: AcceptPhase): void {
     const round = this.#round;
     assert(round !== undefined, 'a proposal has a ballot');
+    assert(
+      round.prepare === undefined || round.proposer.promiseOutcome() === 'reached',
+      'a record is proposed under a cached ballot, or one that a quorum has promised',
+    );
     const isOpen = this.#acceptors.begin();
     // Persist the ballot's clock first, so that a restart cannot reuse it for another record.
     this.#context.writeGuard.cover(this.#plan.token, round.proposer.ballot.clock, (isCovered) => {

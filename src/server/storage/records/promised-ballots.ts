@@ -1,3 +1,4 @@
+import { assert } from '../../../base/assert.ts';
 import { bytesToMapKey, encodeText } from '../../../base/bytes.ts';
 import { boundRenewal } from '../../../base/limits.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
@@ -73,7 +74,9 @@ export class PromisedBallots {
    * none.
    */
   promise(key: Uint8Array, ballot: Version): Promise<void> | undefined {
-    this.#recent.set(bytesToMapKey(key), ballot);
+    const mapKey = bytesToMapKey(key);
+    assert(compareVersions(ballot, this.#recent.get(mapKey)) >= 0, 'a promise never decreases');
+    this.#recent.set(mapKey, ballot);
     // An early renewal would delay the accept that follows, which instead renews in its own flush.
     return ballot.clock < this.#durable ? this.#note(ballot.clock) : this.cover(ballot.clock);
   }
