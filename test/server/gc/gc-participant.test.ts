@@ -13,7 +13,7 @@ import { GcVotes } from '../../../src/server/storage/state/gc-votes.ts';
 import { versionAt } from '../../model/samples.ts';
 import { contextOf, noBootstrap, ringOf } from '../../support/node-context.ts';
 import { PowerCutTables } from '../../support/power-cut-tables.ts';
-import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const none = new Uint8Array();
 const none9 = Uint8Array.of(9);
@@ -24,6 +24,8 @@ describe('GcParticipant', () => {
   let clock: SimulatedHost;
   let disk: PowerCutTables;
   let gcThresholds: GcThresholdStore;
+  let gcVotes: GcVotes;
+  let isLeaseRunning: boolean;
   let member: GcParticipant;
   let status: { servesReads: boolean; takesWrites: boolean };
   let isClear: boolean;
@@ -39,15 +41,16 @@ describe('GcParticipant', () => {
 
   const restart = (isDurable = true, node = 'replica0') => {
     gcThresholds = new GcThresholdStore(disk.tables);
+    gcVotes = new GcVotes(disk.tables);
     member = new GcParticipant({
       ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),
       node,
       gcTiming: gcTimingDefault,
       tombstoneAgeMs: 60_000,
       isDurable,
-      gcVotes: new GcVotes(disk.tables),
+      gcVotes,
       bootstrap: noBootstrap,
-      leases: { isAnyRunningBelow: () => false },
+      leases: { isAnyRunningBelow: () => isLeaseRunning },
       gcThresholds,
       storage: {
         versionOf: ([key = 0]) => versions.get(key),
@@ -96,6 +99,7 @@ describe('GcParticipant', () => {
     disk = new PowerCutTables(clock);
     status = { servesReads: true, takesWrites: true };
     isClear = true;
+    isLeaseRunning = false;
     doubted = [];
     compared = 0;
     raised = 0;
@@ -392,6 +396,123 @@ describe('GcParticipant', () => {
     assert.equal(thresholdIn(await join(2n)), clockWanted);
     await open(2n, clockWanted);
     assert.equal(gcThresholds.gcThresholdOf(7), clockWanted);
+  });
+
+  describe('in a round with a vote', () => {
+    const prepare = (round: bigint) => ask({ operation: 'gc-prepare', round });
+    const vote = (operation: 'gc-promise' | 'gc-commit' | 'gc-abort', ballot: bigint) =>
+      ask({ operation, round: 1n, clock: ballot });
+    const clocks = () => [gcThresholds.closedTimestampOf(7), gcThresholds.gcThresholdOf(7)];
+    const prepareAs = async (node: string) => {
+      restart(true, node);
+      for (const step of [join, open, prepare]) assert.ok(isDone(await step(1n)));
+    };
+
+    it('persists the closed timestamp and its acceptor state before it replies', async () => {
+      await prepareAs('replica1');
+      disk.cut();
+      restart(true, 'replica1');
+      assert.deepEqual(clocks(), [at(-60_000), 0n]);
+      const acceptors = ['replica0', 'replica1', 'replica2'];
+      const subject = { round: 1n, tokens: [7], threshold: at(-60_000), acceptors };
+      assert.deepEqual(gcVotes.all(), [
+        { ...subject, promised: 0n, accepted: 0n, isCommit: false },
+      ]);
+    });
+
+    it('neither prepares nor votes unless the round is open', async () => {
+      assert.deepEqual(await prepare(1n), notNow);
+      await join(1n);
+      assert.deepEqual(await prepare(1n), notNow);
+      assert.deepEqual(await vote('gc-commit', 1n), notNow);
+      assert.deepEqual([clocks(), gcVotes.all()], [[0n, 0n], []]);
+    });
+
+    it('refuses to prepare if a lease has arrived since it joined', async () => {
+      await join(1n);
+      await open(1n);
+      isLeaseRunning = true;
+      assert.deepEqual(await prepare(1n), notNow);
+      assert.deepEqual([clocks(), gcVotes.all()], [[0n, 0n], []]);
+    });
+
+    it('fails to prepare on a full disk', async () => {
+      await join(1n);
+      await open(1n);
+      disk.isFull = true;
+      assert.deepEqual(await prepare(1n), notNow);
+    });
+
+    it('keeps its promise when a prepare is repeated', async () => {
+      await prepareAs('replica1');
+      await vote('gc-promise', 8n);
+      assert.deepEqual(await prepare(1n), notNow);
+      assert.deepEqual(await vote('gc-commit', 1n), notNow);
+      assert.deepEqual(clocks(), [at(-60_000), 0n]);
+    });
+
+    it('raises its threshold as a follower when its vote completes a majority', async () => {
+      await prepareAs('replica1');
+      await vote('gc-commit', 1n);
+      assert.deepEqual([clocks(), raised], [[at(-60_000), at(-60_000)], 1]);
+    });
+
+    it('does not raise its threshold as the leader on its own vote', async () => {
+      await prepareAs('replica0');
+      await vote('gc-commit', 1n);
+      assert.deepEqual(clocks(), [at(-60_000), 0n]);
+      assert.equal(thresholdIn(await raise(1n)), at(-60_000));
+    });
+
+    it('reports an accepted commit to a recovering replica after a restart', async () => {
+      await prepareAs('replica0');
+      await vote('gc-commit', 1n);
+      disk.cut();
+      restart();
+      const reply = await vote('gc-promise', 8n);
+      assert.deepEqual(reply, { outcome: 'gc-vote', ballot: 1n, isCommit: true });
+    });
+
+    it('joins no other round for the token until the outcome is known', async () => {
+      await prepareAs('replica1');
+      assert.deepEqual(await join(2n), notNow);
+      assert.ok(isDone(await join(3n, -60_000, 8)));
+      await ask({ operation: 'gc-end', round: 1n });
+      assert.deepEqual(clocks(), [0n, 0n]);
+      assert.ok(isDone(await join(2n)));
+    });
+
+    it('leaves the outcome to recovery after a leader timeout', async () => {
+      await prepareAs('replica1');
+      await time.advance(4_000);
+      assert.deepEqual(await raise(1n), notNow);
+      assert.ok(!asked.some((request) => request.endsWith('gc-leave')));
+      assert.equal(gcThresholds.gcThresholdOf(7), 0n);
+    });
+  });
+
+  it('trips no assertion, whatever steps arrive and however they overlap', async () => {
+    const random = new SeededRandom(1);
+    const pick = <Item>(...items: Item[]) =>
+      items[Math.floor(random.fraction() * items.length)] as Item;
+    const replies: Promise<ReplicaReply>[] = [];
+    for (let count = 0; count < 5_000; count++) {
+      const round = pick(1n, 2n);
+      const clock = at(time.nowMs - pick(60_000, 90_000));
+      const tokens = TokenSet.of(pick([7], [8], [7, 8], [70], [])).toBytes();
+      const thresholds = pick(noThresholds, gcThresholds.closedTimestamps).toBytes();
+      const request = pick<GcRequest>(
+        { operation: 'gc-join', round, tokens, clock },
+        { operation: 'gc-open', round, thresholds },
+        { operation: pick('gc-close', 'gc-prepare'), round },
+        { operation: pick('gc-raise', 'gc-end', 'gc-leave', 'gc-settle'), round },
+        { operation: pick('gc-promise', 'gc-commit', 'gc-abort'), round, clock: pick(1n, 8n) },
+      );
+      replies.push(member.handle(request));
+      if (pick(true, false)) await time.advance(pick(0, 1, 10, 500));
+    }
+    await time.settle(Promise.all(replies));
+    assert.ok(raised > 0);
   });
 
   it('has no thresholds if their stored form is corrupt', async () => {
