@@ -99,4 +99,15 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: everyKeyOnce,
   },
+  {
+    name: 'lets a list wait for a silent replica until its slice times out',
+    edits: [
+      {
+        file: 'src/server/coordinator/list/silent-replicas.js',
+        find: 'if (node === own)',
+        replace: 'if (true)',
+      },
+    ],
+    test: ['test/scenarios/silent-replicas.test.js', 'turns to another replica promptly'],
+  },
 ];

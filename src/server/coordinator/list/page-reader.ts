@@ -13,13 +13,13 @@ import type { ListQuery } from '../../../model/range-request.ts';
 import type { ReadRequest, ReadResult } from '../../../model/request.ts';
 import { isThresholdVersion } from '../../../model/version.ts';
 import { sleep } from '../../../runtime/clock.ts';
-import { askReplica } from '../../protocol/ask-replica.ts';
 import { isOverdue, isStale } from '../../protocol/replica-messages.ts';
 import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
 import type { CoordinatorContext } from '../plan/context.ts';
 import { expiryUnknown, hadExpired, trustedTimeMs } from '../plan/expiry.ts';
 import { type ComparedKey, compareSlices, ListCore, mergeRecords } from './list-core.ts';
 import { groupByNode, type ListLane, planList } from './list-plan.ts';
+import { SilentReplicas } from './silent-replicas.ts';
 
 /** The dependencies of a {@link PageReader}. */
 export interface PageContext extends CoordinatorContext {
@@ -57,8 +57,6 @@ const pageBytesMax = 256 * 1024;
 /** After a digest mismatch: concurrent gets, and the bytes after which the page is cut short. */
 const concurrentGetsMax = 32;
 const readBytesMax = 1024 * 1024;
-/** Long enough for an unresponsive node to be marked down. */
-const sliceTimeoutMs = 2_000;
 const getTimeoutMs = 2_000;
 /** Retries per page, and the delay between them. */
 const failuresMax = 5;
@@ -72,17 +70,20 @@ const retryDelayMs = 100;
  * mismatch the versions are compared, and each differing key is read with a get, which also
  * completes partial writes. Digests cover tombstones, so a replica that missed a delete mismatches.
  *
- * If a node fails or the ring changes, only the current page is read again, with a new plan.
+ * If a node fails or falls silent, or the ring changes, only the current page is read again, with a
+ * new plan.
  */
 export class PageReader {
   readonly #context: PageContext;
   readonly #query: PageQuery;
   readonly #avoided = new Set<string>();
+  readonly #silent: SilentReplicas;
   #compared: readonly string[] | undefined;
 
   constructor(context: PageContext, query: PageQuery) {
     this.#context = context;
     this.#query = query;
+    this.#silent = new SilentReplicas(context, query.level);
     this.#compared = query.compared;
   }
 
@@ -94,12 +95,18 @@ export class PageReader {
   /** Reads the first page of a range. Errors are those of a get, and are returned, not thrown. */
   read(range: KeyRange, keysMax: number = pageKeysMax): Promise<Page | QuorateError> {
     return this.#context.pageReads.run(async () => {
-      for (let failures = 0; ; failures++) {
+      this.#silent.forgetOld();
+      for (let failures = 0; ; ) {
+        const silentCount = this.#silent.nodes.length;
         try {
           return await this.#readOnce(range, keysMax);
         } catch (error: unknown) {
           const problem = QuorateError.from(error);
-          if (failures === failuresMax || !problem.retryable) return problem;
+          // Other replicas are ready to replace a silent one, so the retry needs no delay.
+          if (this.#silent.nodes.length > silentCount) continue;
+          if (failures++ === failuresMax || !problem.retryable) return problem;
+          // A replica that merely paused is a better choice than one that has failed.
+          this.#silent.clear();
         }
         await sleep(this.#context.clock, retryDelayMs);
       }
@@ -144,11 +151,12 @@ export class PageReader {
     const { refusal, replicas, ring } = this.#context;
     const problem = refusal();
     if (problem !== undefined) throw problem;
+    const avoided = new Set([...this.#avoided, ...this.#silent.nodes]);
     this.#compared = this.#compared?.filter(
-      (node) => replicas.servesReads(node) && !this.#avoided.has(node),
+      (node) => replicas.servesReads(node) && !avoided.has(node),
     );
     const { level } = this.#query;
-    return planList(ring.current, replicas, { range, level }, this.#avoided, this.#compared);
+    return planList(ring.current, replicas, { range, level }, avoided, this.#compared);
   }
 
   /** @param askedAtMs the monotonic time at which the replicas were queried. */
@@ -230,10 +238,14 @@ export class PageReader {
   ): Promise<SliceReply> {
     const { isReverse } = this.#query;
     const request = { operation: 'read-slice', isReverse, ...slice } as const;
-    const reply = await askReplica(this.#context, node, request, 'urgent', sliceTimeoutMs);
-    if (reply.outcome === 'slice') return reply;
-    if (!isStale(reply)) this.#avoided.add(node);
-    const code = isOverdue(reply) ? 'READ_TIMEOUT' : 'REPLICA_FAILURE';
+    // A comparison that loses a compared node is useful only if the others satisfy the level.
+    const substitutes = this.#compared?.includes(node) ? this.#compared : undefined;
+    const mayReplace = (other: string) =>
+      !this.#avoided.has(other) && (substitutes?.includes(other) ?? true);
+    const reply = await this.#silent.ask(node, request, mayReplace);
+    if (reply?.outcome === 'slice') return reply;
+    if (reply !== undefined && !isStale(reply)) this.#avoided.add(node);
+    const code = reply === undefined || isOverdue(reply) ? 'READ_TIMEOUT' : 'REPLICA_FAILURE';
     throw new QuorateError(code, { node, mayHaveApplied: false });
   }
 }
