@@ -591,7 +591,15 @@ export const paxosMutants: readonly Mutant[] = [
   {
     name: 'accepts under a ballot below the one it has promised',
     firstSeed: 13,
-    edits: [{ file: acceptor, find: 'if (!mayAccept(promised, ballot))', replace: 'if (false)' }],
+    edits: [
+      { file: acceptor, find: 'if (!mayAccept(promised, ballot))', replace: 'if (false)' },
+      // An assertion would stop the node before the checkers see a wrong response.
+      {
+        file: 'src/server/storage/records/promised-ballots.js',
+        find: 'compareVersions(ballot, this.#recent.get(mapKey)) >= 0',
+        replace: 'true',
+      },
+    ],
     profile: votingWithCuts,
   },
   {
