@@ -10,6 +10,7 @@ import type { AddressBook } from '../handlers/address-book.ts';
 import type { OwnData } from '../peers/data-history.ts';
 import { missingUsersMessage, protocolVersion } from '../peers/handshake.ts';
 import type { LinkSet } from '../peers/link-set.ts';
+import type { JoinCertificate } from '../peers/transport/peer-server.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { missingRingSupport, requireRingSupport } from '../ring/ring-capabilities.ts';
 import { withNode } from '../ring/ring-nodes.ts';
@@ -29,12 +30,6 @@ export interface AdmissionComponents extends NodeContext {
   readonly ownData: OwnData;
   readonly probeNonce: (address: NodeAddress, sign: string) => Promise<string | undefined>;
   readonly ringChanges: RingChanges;
-}
-
-/** The certificate that a joining node presented. */
-interface JoinCertificate {
-  readonly node: string;
-  readonly isExpired: boolean;
 }
 
 /**
