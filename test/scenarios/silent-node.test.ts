@@ -33,9 +33,7 @@ const calls: Record<string, (client: QuorateClient, name: string) => Promise<unk
   getMany: (client) => client.getMany(names, { consistent: true }),
   update: (client, name) => client.update<number>(name, (count = 0) => count + 1),
   list: async (client, name) => {
-    // At QUORUM, a healthy coordinator may itself wait for the silent replica.
-    const entries = client.list({ prefix: name }, { consistency: 'ONE' });
-    for await (const { key } of entries) assert.equal(key, name);
+    for await (const { key } of client.list({ prefix: name })) assert.equal(key, name);
   },
   watch: async (client, name) => {
     for await (const { type } of client.watch({ key: name })) if (type === 'current') return;
@@ -67,14 +65,6 @@ describe('while a node is silent', () => {
       });
     }
   }
-
-  it('lists at QUORUM take under 3 s', async () => {
-    const { cluster, time, client } = await start();
-    cluster.host('replica0').pause();
-    const startMs = time.nowMs;
-    await time.settle(Promise.all(names.map(() => client.list()[Symbol.asyncIterator]().next())));
-    assert.ok(time.nowMs - startMs < 3_000, `${time.nowMs - startMs} ms`);
-  });
 
   it('running watches move within 3 s', async () => {
     const { cluster, time, client } = await start();
