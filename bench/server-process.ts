@@ -7,7 +7,7 @@ interface ServerOptions {
   /** The script and its arguments. */
   readonly args: readonly string[];
   readonly cwd?: string;
-  /** Added to the environment of this process. */
+  /** Added to the environment of this process. `NODE` selects another Node.js executable. */
   readonly env?: Readonly<Record<string, string>>;
   /** Receives each line of the server's stderr. */
   readonly onLog?: (line: string) => void;
@@ -39,7 +39,7 @@ export class ServerProcess {
     const { args, cwd, env, onLog, onCrash } = this.#options;
     // Settings in the user's environment would silently replace the defaults being measured.
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('QUORATE_'));
-    const child = spawn(process.execPath, [...args, ...extraArgs], {
+    const child = spawn(env?.['NODE'] ?? process.execPath, [...args, ...extraArgs], {
       cwd,
       env: { ...Object.fromEntries(inherited), ...env },
       // Ctrl-C must reach only the benchmark, which then stops its servers.

@@ -32,7 +32,8 @@ const help = `npm run bench:workloads -- [options]: compares Quorate with etcd o
   --workers N        worker processes per node of this build (alias --doors); 0
   --variant="FLAGS"  also measure a Quorate cluster with these node flags, such as
                      --variant="--workers 2". Environment assignments may come first, as in
-                     --variant="MALLOC_ARENA_MAX=1 --workers 2"; repeatable
+                     --variant="MALLOC_ARENA_MAX=1 --workers 2". NODE=PATH selects another Node.js.
+                     Repeatable
   --baseline DIR     also measure the built checkout in DIR; repeatable
   --out DIR          write DIR/benchmark.md and DIR/images/benchmark.svg
   --json             print the result as JSON
