@@ -116,6 +116,24 @@ describe('a node that resumes with a request that the client has given up on', (
     });
   }
 
+  for (const isReplaced of [false, true]) {
+    it(`revives no registration that was ${isReplaced ? 'replaced' : 'closed'}`, async () => {
+      for (const isClosedFirst of [false, true]) {
+        const { cluster, time, client } = await start();
+        const host = cluster.host(cluster.replicasOf(Buffer.from('a'))[0] ?? '');
+        host.pause();
+        const registration = await time.settle(client.register('a', 'old', { ttlMs: 60_000 }));
+        if (!isClosedFirst) host.resume();
+        await time.advance(100);
+        await time.settle(registration.close());
+        if (isReplaced) await time.settle(client.register('a', 'new', { ttlMs: 60_000 }));
+        host.resume();
+        await time.advance(1_000);
+        assert.equal(await time.settle(client.get('a')), isReplaced ? 'new' : undefined);
+      }
+    });
+  }
+
   it('applies an increment once', async () => {
     const { cluster, time, client } = await start();
     cluster.host('replica0').pause();

@@ -1,46 +1,59 @@
 /**
- * Limits the writes that a bulk job has in flight to what the link and the cluster handle without
- * queueing, so that neither these writes nor the client's other calls time out. Like LEDBAT
- * (RFC 6817), the window grows while latency stays near its minimum, and shrinks otherwise.
+ * Limits the writes that a bulk job has in flight to what the link and the cluster handle with little
+ * queueing, so that neither these writes nor the client's other calls time out.
+ *
+ * The window is adjusted after each round, that is, once a window's worth of writes has succeeded. It
+ * follows the round's mean latency, because single writes vary with their replicas and with each fsync.
  */
 export class BulkWindow {
-  /** In slots. A write takes one slot for each `slotBytes` of its value. */
-  #size = sizeInitial;
-  #used = 0;
-  #latencyMsMin = Number.POSITIVE_INFINITY;
+  #bytes = bytesMin;
+  #usedBytes = 0;
+  #writes = 0;
+  #round = { bytes: 0, writes: 0, totalMs: 0, wasFull: false };
+  /** The mean latency without queueing. */
+  #baseMs = Number.POSITIVE_INFINITY;
 
   get isFull(): boolean {
-    return this.#used >= this.#size;
+    return this.#usedBytes >= this.#bytes || this.#writes >= writesMax;
   }
 
   noteSent(bytes: number): void {
-    this.#used += slotsOf(bytes);
+    this.#usedBytes += costOf(bytes);
+    this.#writes++;
+    this.#round.wasFull ||= this.#usedBytes >= this.#bytes;
   }
 
   /** @param latencyMs `undefined` if the write failed. */
   noteEnded(bytes: number, latencyMs: number | undefined): void {
-    const slots = slotsOf(bytes);
-    const wasInUse = this.#used >= this.#size / 2;
-    const wasMinimal = this.#size === sizeMin && this.#used - slots < sizeMin;
-    this.#used -= slots;
+    this.#usedBytes -= costOf(bytes);
+    this.#writes--;
     if (latencyMs === undefined) return;
-    // The smallest window causes no queue, so a higher latency means that the cluster has become slower.
-    this.#latencyMsMin = wasMinimal ? latencyMs : Math.min(this.#latencyMsMin, latencyMs);
-    if (latencyMs > this.#latencyMsMin + delayMsMax) {
-      this.#size = Math.max(this.#size - slots / 2, sizeMin);
-    } else if (wasInUse) this.#size = Math.min(this.#size + slots / 2, sizeMax);
+    const round = this.#round;
+    round.bytes += costOf(bytes);
+    round.writes++;
+    round.totalMs += latencyMs;
+    if (round.bytes < this.#bytes && round.writes < writesMax) return;
+    this.#round = { bytes: 0, writes: 0, totalMs: 0, wasFull: false };
+    this.#adjust(round.totalMs / round.writes, round.wasFull);
+  }
+
+  #adjust(meanMs: number, wasFull: boolean): void {
+    // The smallest window causes hardly any queue, so its latency shows whether the cluster has slowed.
+    this.#baseMs = this.#bytes === bytesMin ? meanMs : Math.min(this.#baseMs, meanMs);
+    // The square root damps the change, whose effect shows only one round later.
+    const factor = Math.sqrt((2 * this.#baseMs + delayMsMax) / meanMs);
+    const bytes = this.#bytes * Math.min(factor, wasFull ? 2 : 1);
+    this.#bytes = Math.min(Math.max(bytes, bytesMin), bytesMax);
   }
 }
 
-const sizeInitial = 16;
-const sizeMin = 2;
 /** Enough to saturate a cluster. */
-const sizeMax = 512;
-/** Limits the values in flight to about 8 MiB. */
-const slotBytes = 16 * 1024;
-/** Tolerated queueing delay. A renewal of the shortest lease times out after 325 ms. */
-const delayMsMax = 150;
+const writesMax = 512;
+const bytesMin = 64 * 1024;
+const bytesMax = 8 * 1024 * 1024;
+const delayMsMax = 100;
 
-function slotsOf(bytes: number): number {
-  return Math.max(1, Math.ceil(bytes / slotBytes));
+/** A small write counts as 2 KiB, so the smallest window holds 32. */
+function costOf(bytes: number): number {
+  return Math.max(bytes, 2 * 1024);
 }

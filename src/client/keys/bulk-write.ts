@@ -48,8 +48,8 @@ export class BulkWrite<Item> {
   readonly #window = new BulkWindow();
   #written = 0;
   #isStopped = false;
-  /** The failures since the latest success. */
-  #outage: { readonly sinceMs: number; failures: number } | undefined;
+  /** The retryable failures since the latest success. */
+  #outage: { readonly sinceMs: number; failures: number; isLong: boolean } | undefined;
   /** Resumes the reading of the input after a write has ended. */
   #wake: () => void = () => undefined;
   #onIdle: () => void = () => undefined;
@@ -120,7 +120,7 @@ export class BulkWrite<Item> {
           error: new QuorateError('CANCELLED', { mayHaveApplied: false }),
         });
       } else if (write !== undefined) void this.#write(key, write);
-      this.#isStopped ||= this.#isHopeless;
+      this.#isStopped ||= this.#outage?.isLong || this.#failures.length >= failuresMax;
       if (this.#isStopped) return;
     }
   }
@@ -156,15 +156,12 @@ export class BulkWrite<Item> {
 
   #noteFailure(failure: KeyFailure, nowMs: number): void {
     this.#failures.push(failure);
-    this.#outage ??= { sinceMs: nowMs, failures: 0 };
-    this.#outage.failures++;
-  }
-
-  get #isHopeless(): boolean {
-    const { sinceMs = 0, failures = 0 } = this.#outage ?? {};
-    const outageMs = this.#machine.clock.monotonicMs() - sinceMs;
-    if (failures >= outageFailuresMin && outageMs >= this.#init.timeoutMs) return true;
-    return this.#failures.length >= failuresMax;
+    if (!failure.error.retryable) return;
+    this.#outage ??= { sinceMs: nowMs, failures: 0, isLong: false };
+    const outage = this.#outage;
+    outage.failures++;
+    outage.isLong =
+      outage.failures >= outageFailuresMin && nowMs - outage.sinceMs >= this.#init.timeoutMs;
   }
 
   async #sendWithRetries({ send }: KeyWrite): Promise<QuorateError | undefined> {

@@ -3,7 +3,7 @@ import type { RecipeContext } from '../../locks/context.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
 import { anyKind } from '../keys/codec.ts';
-import type { KeyView } from '../keys/key-view.ts';
+import type { KeyView, WriteOptions } from '../keys/key-view.ts';
 
 /** Options of `QuorateClient.register`. */
 export interface RegisterOptions {
@@ -28,8 +28,9 @@ const ttlMsDefault = 10_000;
 const renewalMsMax = 2_000;
 
 /**
- * Implements `QuorateClient.register`. Unlike a lease, a registration excludes no other process. Each
- * renewal is therefore a plain put, which also recreates a key that has expired or was lost.
+ * Implements `QuorateClient.register`. Unlike a lease, a registration excludes no other process, so each
+ * write replaces whatever the key holds. The writes are conditional nevertheless: they can then leave
+ * a silent node, and a node that resumes cannot apply them over a later write or delete.
  */
 export async function register(
   context: RegistrationContext,
@@ -46,7 +47,7 @@ export async function register(
   let problem: QuorateError | undefined;
   let sentAtMs = clock.monotonicMs();
   /** The version of the latest write; `undefined` if a later one may have been applied. */
-  let version: string | undefined = (await keys.put(key, value, { ttlMs })).version;
+  let version: string | undefined = await overwrite(keys, key, value, undefined, { ttlMs });
 
   const renewUntilClosed = async (): Promise<void> => {
     for (let failures = 0; ; ) {
@@ -56,7 +57,7 @@ export async function register(
       if (closing.signal.aborted) return;
       sentAtMs = clock.monotonicMs();
       try {
-        ({ version } = await keys.put(key, value, { ttlMs, timeoutMs }));
+        version = await overwrite(keys, key, value, version, { ttlMs, timeoutMs });
         problem = undefined;
         failures = 0;
       } catch (thrown: unknown) {
@@ -94,4 +95,21 @@ export async function register(
     close,
     [Symbol.asyncDispose]: close,
   };
+}
+
+/** @param guess the key's probable version; `undefined` if it is absent. @returns the new version. */
+async function overwrite(
+  keys: RegistrationContext['keys'],
+  key: string,
+  value: unknown,
+  guess: string | undefined,
+  options: WriteOptions,
+): Promise<string> {
+  for (let ifVersion = guess; ; ) {
+    const outcome = await (ifVersion === undefined
+      ? keys.put(key, value, { ...options, ifAbsent: true })
+      : keys.put(key, value, { ...options, ifVersion }));
+    if (outcome.applied) return outcome.version;
+    ifVersion = outcome.current.value === undefined ? undefined : outcome.current.version;
+  }
 }

@@ -8,8 +8,6 @@
  * The frozen node may resume after the lock was released, and create the key again without a holder.
  * Its late response then causes that key to be deleted. If the connection has ended by then, the key
  * remains until it expires.
- *
- * The unconditional puts of a registration are copied too, because repeating them is harmless.
  */
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { OpenWork } from '../../runtime/open-work.ts';
@@ -34,7 +32,7 @@ export function withCreateFailover(
 }
 
 function isCreate({ kind, conditional }: OutgoingRequest): boolean {
-  return kind === 'put' && conditional?.version === undefined;
+  return kind === 'put' && conditional !== undefined && conditional.version === undefined;
 }
 
 function create<Result>(
@@ -51,7 +49,6 @@ function create<Result>(
   let open = 0;
   return new Promise((resolve, reject) => {
     const onOutcome = (response: CallResponse): Promise<void> | undefined => {
-      if (put.conditional === undefined) return void resolve(take(response));
       const outcome = response.outcome();
       const { version } = outcome.applied ? outcome : outcome.current;
       if (reported === undefined) resolve(take(response));
