@@ -64,6 +64,7 @@ export function timeoutMinutes(path) {
 
 const cpuBound = [
   'benchmarks',
+  'certificate-lifecycle',
   'export',
   'greedy-clients',
   'nemesis',
