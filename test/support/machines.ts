@@ -99,7 +99,12 @@ export class Machines {
     const place = ['-t', String(computer?.pid), '-n', '-u', '-m', '--'];
     const shell = spawn('timeout', [String(patienceSeconds), 'nsenter', ...place, 'bash', '-e'], {
       cwd: '/',
-      env: { PATH: process.env['PATH'], HOME: '/var/lib/home', NO_COLOR: '1', ...patience },
+      env: {
+        PATH: `/usr/local/bin:${process.env['PATH']}`,
+        HOME: '/var/lib/home',
+        NO_COLOR: '1',
+        ...patience,
+      },
       stdio: ['pipe', 'pipe', 'pipe'],
     });
     let output = '';

@@ -44,6 +44,11 @@ export const exceptions: readonly Exception[] = [
     matches: [/^type \S+ QuorateClient extended view\.(exists|expire|ttl)$/],
   },
   {
+    releases: ['6d6c023', 'f59b9b3', 'fbc268d', '93f88da'],
+    reason: 'This metric has samples only while a libuv request is pending during the scrape.',
+    matches: [/^metric nodejs_active_requests label type$/],
+  },
+  {
     releases: ['f59b9b3'],
     reason: 'Programs for 0.2.0 rely on these methods of the adapters.',
     matches: [
