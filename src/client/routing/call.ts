@@ -79,8 +79,6 @@ export class Call<Result> implements CallAttempt, OpenCall {
   /** Links on which the call has failed in this round of retries. */
   #failed = noLinks;
   #tries = 0;
-  /** The time that was left when the call first abandoned a frozen node; 0 until then. */
-  #movedWithMs = 0;
   #lastError: QuorateError | undefined;
   /** The error of an earlier attempt that may have been applied. */
   #uncertainError: QuorateError | undefined;
@@ -180,12 +178,8 @@ export class Call<Result> implements CallAttempt, OpenCall {
   #abandon(link: NodeLink, attempt: CallAttempt): boolean {
     const { clock, links } = this.#context;
     const nowMs = clock.monotonicMs();
-    const leftMs = this.deadlineMs - nowMs;
-    // If every node only seems frozen because the network is slow, the last attempt needs time.
-    if (leftMs < this.#movedWithMs / 2) return false;
     const other = links.choose(this, [link], nowMs);
-    if (other === undefined || other.isTooBusyFor(leftMs)) return false;
-    this.#movedWithMs ||= leftMs;
+    if (other === undefined || other.isTooBusyFor(this.deadlineMs - nowMs)) return false;
     link.forget(attempt);
     return true;
   }
