@@ -39,7 +39,7 @@ export const suites = {
   all: () => true,
   unit: (path) => !isIntegration(path),
   integration: isIntegration,
-  long: (path) => isSlow(path) || path.startsWith('simulation/'),
+  long: (path) => isSlow(path) || /^(simulation|upgrade)\//.test(path),
 };
 
 /** Lists a suite's files, cheapest kind first. With filters, a path must contain one of them. */

@@ -1,10 +1,12 @@
 /** Smoke tests for `npm run bench` and the `npm run bench:*` programs. */
+
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { skipUnlessLong } from '../support/long-suite.ts';
 
 const mainOf = (name: string) =>
   fileURLToPath(new URL(`../../bench/${name}-main.js`, import.meta.url));
@@ -15,7 +17,7 @@ async function run<Report>(name: string, args: readonly string[]): Promise<Repor
   return JSON.parse(stdout) as Report;
 }
 
-describe('npm run bench', () => {
+describe('npm run bench', { skip: skipUnlessLong }, () => {
   const brief = ['--seconds', '0.1', '--rounds', '1', '--keys', '20', '--levels', 'QUORUM'];
 
   it('measures its own clusters and the echo server in closed loops and under overload', async () => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { skipUnlessLong } from '../support/long-suite.ts';
 import { type Edit, type Mutant, mutants } from './mutants.ts';
 import { runInSimulator, runScenario } from './run-mutant.ts';
 
@@ -9,7 +10,7 @@ function editOf(statement: string): Edit {
   return { file: 'src/base/bytes.js', find, replace: `${find} ${statement}` };
 }
 
-describe('a scenario mutant', () => {
+describe('a scenario mutant', { skip: skipUnlessLong }, () => {
   const test = ['test/base/bytes.test.js', 'sort by the first differing'] as const;
 
   for (const [expected, name, statement] of [
@@ -28,7 +29,7 @@ describe('a scenario mutant', () => {
   }
 });
 
-describe('a simulator mutant that also violates a guarantee', () => {
+describe('a simulator mutant that also violates a guarantee', { skip: skipUnlessLong }, () => {
   const [mutant] = mutants as readonly [Mutant];
 
   for (const [name, statement, crash] of [
