@@ -2,12 +2,13 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { ConditionalChange } from '../../src/model/request.ts';
+import { skipUnlessLong } from '../support/long-suite.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 const minuteMs = 60_000;
 const everyMs = 1_000;
 
-describe('a steady stream of short-lived keys', () => {
+describe('a steady stream of short-lived keys', { skip: skipUnlessLong }, () => {
   it('uses about as many records after an hour as after 15 minutes', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, nodes: 3 });
     const { names, random, time } = cluster;
