@@ -1,18 +1,52 @@
 /** A FIFO queue. `Array.shift` takes linear time for thousands of items. */
 export class Queue<Item> {
-  #back: Item[] = [];
-  #front: Item[] = [];
+  /** The slots before `#head` are empty. */
+  #items: (Item | undefined)[] = [];
+  #head = 0;
+
+  get size(): number {
+    return this.#items.length - this.#head;
+  }
 
   get isEmpty(): boolean {
-    return this.#front.length === 0 && this.#back.length === 0;
+    return this.size === 0;
+  }
+
+  get oldest(): Item | undefined {
+    return this.#items[this.#head];
+  }
+
+  get newest(): Item | undefined {
+    return this.#items.at(-1);
   }
 
   push(item: Item): void {
-    this.#back.push(item);
+    this.#items.push(item);
   }
 
+  /** Removes and returns the oldest item. */
   shift(): Item | undefined {
-    if (this.#front.length === 0) [this.#front, this.#back] = [this.#back.reverse(), this.#front];
-    return this.#front.pop();
+    if (this.isEmpty) return undefined;
+    const item = this.#items[this.#head];
+    this.#items[this.#head++] = undefined;
+    // Compacting once half of the slots are empty keeps the amortized cost constant.
+    if (this.#head >= this.size) {
+      this.#items = this.#items.slice(this.#head);
+      this.#head = 0;
+    }
+    return item;
+  }
+
+  /** Removes and returns the newest item. */
+  pop(): Item | undefined {
+    return this.isEmpty ? undefined : this.#items.pop();
+  }
+
+  /** Removes and returns all items, oldest first. */
+  takeAll(): Item[] {
+    const items = this.#items.slice(this.#head) as Item[];
+    this.#items = [];
+    this.#head = 0;
+    return items;
   }
 }

@@ -1,4 +1,5 @@
 import { ChurnMap } from '../../base/churn-map.ts';
+import { Queue } from '../../base/queue.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { PipelineMessageWriter } from '../../wire/pipeline-call-codec.ts';
 import { PipelineResponseReader } from '../../wire/pipeline-response-codec.ts';
@@ -17,8 +18,6 @@ import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attem
 import { InFlightWindow } from './in-flight-window.ts';
 import { UnarySender } from './unary-sender.ts';
 
-/** The queue is compacted once it retains more than this many sent calls. */
-const trimmedAfter = 4_096;
 /** A message is sent once it has this many bytes. */
 const messageBytes = 256 * 1024;
 
@@ -36,9 +35,7 @@ export class PipelineSender implements Sender {
   readonly #fallback: UnarySender;
   readonly #writer = new PipelineMessageWriter();
   readonly #window = new InFlightWindow();
-  /** Calls to send; those before `#next` were sent already. */
-  #queue: CallAttempt[] = [];
-  #next = 0;
+  readonly #queue = new Queue<CallAttempt>();
   readonly #open = new ChurnMap<number, CallAttempt>();
   #abandoned = 0;
   #lastId = 0;
@@ -62,7 +59,7 @@ export class PipelineSender implements Sender {
   }
 
   get pending(): number {
-    return this.#open.size + this.#queue.length - this.#next + this.#fallback.pending;
+    return this.#open.size + this.#queue.size + this.#fallback.pending;
   }
 
   get givenUp(): number {
@@ -74,10 +71,7 @@ export class PipelineSender implements Sender {
   }
 
   takeQueued(): readonly CallAttempt[] {
-    const queued = this.#queue.slice(this.#next).filter(({ state }) => state === 'queued');
-    this.#queue = [];
-    this.#next = 0;
-    return queued;
+    return this.#queue.takeAll().filter(({ state }) => state === 'queued');
   }
 
   send(attempt: CallAttempt): void {
@@ -111,14 +105,13 @@ export class PipelineSender implements Sender {
 
   #writeQueued(): void {
     const nowMs = this.#init.clock.monotonicMs();
-    while (this.#next < this.#queue.length && !this.#isBlocked && !this.#isOver) {
+    while (!this.#queue.isEmpty && !this.#isBlocked && !this.#isOver) {
       while (
         this.#writer.bytes < messageBytes &&
         this.#open.size + this.#abandoned < this.#window.size
       ) {
-        const attempt = this.#queue[this.#next];
+        const attempt = this.#queue.shift();
         if (attempt === undefined) break;
-        this.#next++;
         if (attempt.state !== 'queued' || this.#isTooLate(attempt, nowMs)) continue;
         this.#write(attempt, nowMs);
       }
@@ -126,8 +119,7 @@ export class PipelineSender implements Sender {
       this.#isBlocked = !this.#stream.write(this.#writer.finish());
     }
     // With no calls in flight the client could not learn that the node is fast again.
-    this.#isBacklogged = this.#next < this.#queue.length && this.#open.size + this.#abandoned > 0;
-    this.#trimQueue();
+    this.#isBacklogged = !this.#queue.isEmpty && this.#open.size + this.#abandoned > 0;
   }
 
   /**
@@ -137,12 +129,6 @@ export class PipelineSender implements Sender {
    */
   #isTooLate(attempt: CallAttempt, nowMs: number): boolean {
     return attempt.deadlineMs <= nowMs + (this.#isBacklogged ? this.#window.latencyMs : 0);
-  }
-
-  #trimQueue(): void {
-    if (this.#next < this.#queue.length && this.#next <= trimmedAfter) return;
-    this.#queue = this.#queue.slice(this.#next);
-    this.#next = 0;
   }
 
   #write(attempt: CallAttempt, nowMs: number): void {
@@ -199,7 +185,7 @@ export class PipelineSender implements Sender {
 
   /** Sends queued calls after responses have freed space in the window. */
   #flushQueued(): void {
-    if (this.#next < this.#queue.length && !this.#isFlushing) this.flush();
+    if (!this.#queue.isEmpty && !this.#isFlushing) this.flush();
   }
 
   #onEnd(error: QuorateError | undefined): void {

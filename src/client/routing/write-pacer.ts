@@ -10,6 +10,7 @@
  * Reads are not paced, because their timeouts leave nothing unknown. Each class of writes has its own
  * pacer, so that a bulk job or writes waiting for a failed replica cannot delay the renewal of a lock.
  */
+import { Queue } from '../../base/queue.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
 import type { CallAttempt } from './call-attempt.ts';
@@ -30,8 +31,6 @@ const growthMax = 8;
 const roundTripsMin = 4;
 /** After this time the node may have become slower. */
 const sampleAgeMsMax = 1_000;
-/** The queue is compacted once it retains more than this many sent writes. */
-const trimmedAfter = 4_096;
 
 /** @returns the index of the request's pacer, or `undefined` for a read. */
 export function writeClassOf({ kind, conditional, level }: OutgoingRequest): number | undefined {
@@ -48,9 +47,8 @@ export function pacersByClass(init: WritePacerInit): readonly WritePacer[] {
 /** Paces one class of writes to one node. */
 export class WritePacer {
   readonly #init: WritePacerInit;
-  /** Writes in arrival order. Those before `#next` have left, and abandoned ones are skipped. */
-  #queue: CallAttempt[] = [];
-  #next = 0;
+  /** Held writes, and abandoned ones that have not reached either end yet. */
+  readonly #queue = new Queue<CallAttempt>();
   #held = 0;
   #inFlight = 0;
   #responses = 0;
@@ -91,15 +89,13 @@ export class WritePacer {
       this.#sample.responses = ++this.#responses - responsesBefore;
       this.#noteLatency(attempt, respondedAtMs);
     }
-    if (this.#queue.length > 0) this.#sendHeld(respondedAtMs ?? this.#init.clock.monotonicMs());
+    if (!this.#queue.isEmpty) this.#sendHeld(respondedAtMs ?? this.#init.clock.monotonicMs());
   }
 
   /** Removes and returns the writes that are held back. */
   takeHeld(): readonly CallAttempt[] {
-    const held = this.#queue.slice(this.#next).filter(({ pacer }) => pacer === this);
+    const held = this.#queue.takeAll().filter(({ pacer }) => pacer === this);
     for (const attempt of held) attempt.pacer = undefined;
-    this.#queue = [];
-    this.#next = 0;
     this.#held = 0;
     return held;
   }
@@ -119,26 +115,23 @@ export class WritePacer {
   }
 
   #sendHeld(nowMs: number): void {
-    while (this.#next < this.#queue.length && this.#leaves(this.#queue[this.#next], nowMs)) {
-      this.#next++;
-    }
+    const queue = this.#queue;
+    while (this.#mayLeave(queue.oldest, nowMs)) this.#leave(queue.shift());
     // The oldest write may have too little time left, which must not stop newer ones.
-    while (this.#next < this.#queue.length && this.#inFlight < inFlightInitial) {
-      if (!this.#leaves(this.#queue.at(-1), nowMs)) break;
-      this.#queue.pop();
+    while (this.#inFlight < inFlightInitial && this.#mayLeave(queue.newest, nowMs)) {
+      this.#leave(queue.pop());
     }
-    if (this.#next < this.#queue.length && this.#next <= trimmedAfter) return;
-    this.#queue = this.#queue.slice(this.#next);
-    this.#next = 0;
   }
 
-  /** Sends a held write if it can finish. @returns whether it is no longer held. */
-  #leaves(attempt: CallAttempt | undefined, nowMs: number): boolean {
-    if (attempt?.pacer !== this) return true;
-    if (!this.#mayStart(attempt, nowMs)) return false;
+  /** Whether a queued write was abandoned or can finish in time. */
+  #mayLeave(attempt: CallAttempt | undefined, nowMs: number): boolean {
+    return attempt !== undefined && (attempt.pacer !== this || this.#mayStart(attempt, nowMs));
+  }
+
+  #leave(attempt: CallAttempt | undefined): void {
+    if (attempt?.pacer !== this) return;
     this.#held--;
     this.#start(attempt);
-    return true;
   }
 
   #mayStart({ deadlineMs, queuedAtMs }: CallAttempt, nowMs: number): boolean {
