@@ -37,6 +37,7 @@ export const rarePaths = [
   'import: version is raised to the GC threshold',
   'lease: peer ends a late timer',
   'lease: timer survives a restart',
+  'list: silent replica is replaced',
   'lock: handed to the next waiter',
   'lock: grant counts its wait',
   'lock: waiter is forwarded',

@@ -1,3 +1,4 @@
+import { reached } from '../../../base/rare-paths.ts';
 import type { ConsistencyLevel } from '../../../model/consistency-level.ts';
 import { TokenSet } from '../../../model/token-set.ts';
 import { askReplica } from '../../protocol/ask-replica.ts';
@@ -63,6 +64,7 @@ export class SilentReplicas {
     return new Promise((resolve, reject) => {
       const onSilent = () => {
         if (this.#hasQuorums(request, (other) => other !== node && mayReplace(other))) {
+          reached('list: silent replica is replaced');
           this.#sinceMs.set(node, clock.monotonicMs());
           resolve(undefined);
         } else unwatch = failures.watch(node, onSilent);
