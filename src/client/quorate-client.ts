@@ -296,7 +296,8 @@ export class QuorateClient implements AsyncDisposable {
    *
    * @param options `timeoutMs` applies to each entry, and defaults to at least 10,000.
    * @returns the number of entries.
-   * @throws BulkWriteError with each key that failed. The call stops after about 1,000 failures.
+   * @throws BulkWriteError with each key that failed. The call stops after about 1,000 failures,
+   * or once every write has failed for a whole timeout.
    */
   putMany(entries: Items<readonly [Key, AnyValue]>, options: PutManyOptions = {}): Promise<number> {
     return putMany(this.#calls, this.#options, entries, options);

@@ -3,7 +3,8 @@
  *
  * Such a put cannot be repeated in general, but a recipe stores a unique holder ID and recognizes it
  * in the outcome of a failed condition. When the put waits for a frozen node, a copy therefore goes to
- * another node, and the first outcome counts.
+ * another node, and the first outcome counts. `register` stores no holder ID and needs none, because
+ * it overwrites any key that it finds.
  *
  * The frozen node may resume after the lock was released, and create the key again without a holder.
  * Its late response then causes that key to be deleted. If the connection has ended by then, the key

@@ -3,7 +3,7 @@ import { FailureDetector, type FailureDetectorInit } from './failure-detector.ts
 /** Dependencies and callbacks of a `StreamMonitor`. */
 export interface StreamMonitorInit extends Omit<FailureDetectorInit, 'silentSinceMs'> {
   /** Whether a stream that is reopened could reach another node. */
-  readonly mayLeave: () => boolean;
+  readonly canReroute: () => boolean;
 }
 
 /**
@@ -28,7 +28,7 @@ export class StreamMonitor {
       },
       onFrozen: () => {
         init.onFrozen();
-        if (init.mayLeave()) for (const leave of [...this.#waits.keys()]) leave();
+        if (init.canReroute()) for (const leave of [...this.#waits.keys()]) leave();
       },
     });
   }

@@ -165,7 +165,7 @@ export class StreamPool {
       receivedBytes: () => connection.receivedBytes ?? 0,
       probe: () => (pooled.isVerified ? connection.describeCluster() : verified),
       onFrozen,
-      mayLeave: () => hasAlternative() || (!isDirect && pooled.isVerified),
+      canReroute: () => hasAlternative() || (!isDirect && pooled.isVerified),
     });
     const pooled: PooledConnection = {
       connection,
