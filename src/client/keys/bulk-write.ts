@@ -48,7 +48,7 @@ export class BulkWrite<Item> {
   readonly #window = new BulkWindow();
   #written = 0;
   #isStopped = false;
-  /** The retryable failures since the latest success. */
+  /** The retryable or slow failures since the latest success. */
   #outage: { readonly sinceMs: number; failures: number; isLong: boolean } | undefined;
   /** Resumes the reading of the input after a write has ended. */
   #wake: () => void = () => undefined;
@@ -147,16 +147,18 @@ export class BulkWrite<Item> {
     if (error === undefined) {
       this.#written++;
       this.#outage = undefined;
-    } else this.#noteFailure({ key, error }, clock.monotonicMs());
+    } else this.#noteFailure({ key, error }, startMs);
     this.#inFlight.delete(write.id);
     this.#window.noteEnded(write.bytes, error ? undefined : clock.monotonicMs() - startMs);
     this.#wake();
     if (this.#inFlight.size === 0) this.#onIdle();
   }
 
-  #noteFailure(failure: KeyFailure, nowMs: number): void {
+  #noteFailure(failure: KeyFailure, startMs: number): void {
+    const nowMs = this.#machine.clock.monotonicMs();
     this.#failures.push(failure);
-    if (!failure.error.retryable) return;
+    // A node rejects a bad key at once, whereas a call with rejected credentials waits for a connection.
+    if (!failure.error.retryable && nowMs - startMs < this.#init.timeoutMs / 2) return;
     this.#outage ??= { sinceMs: nowMs, failures: 0, isLong: false };
     const outage = this.#outage;
     outage.failures++;

@@ -180,6 +180,16 @@ describe('putMany', () => {
     assert.deepEqual([failures.length, input.isClosed], [input.read, true]);
   });
 
+  it('stops when every write fails slowly with a permanent error', async () => {
+    const { time, node, client, failureOf } = await start();
+    node.habit = new QuorateError('UNAUTHENTICATED');
+    node.latencyMs = 9_000;
+    const startMs = time.nowMs;
+    const { code, isStopped } = await failureOf(client.putMany(source(5_000).entries));
+    assert.deepEqual([code, isStopped], ['UNAUTHENTICATED', true]);
+    assert.ok(time.nowMs - startMs < 40_000, `${time.nowMs - startMs} ms`);
+  });
+
   it('stops when the client closes', async () => {
     const { time, client, failureOf } = await start();
     const input = source(Number.POSITIVE_INFINITY);
