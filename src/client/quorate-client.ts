@@ -65,7 +65,6 @@ export class QuorateClient implements AsyncDisposable {
   readonly #calls: Calls;
   readonly #options: Omit<ClientKeyViewInit<unknown>, 'codec' | 'prefix'>;
   readonly #values: ClientKeyView<unknown>;
-  readonly #recipeKeys: ClientKeyView<unknown>;
   readonly #recipes: LimitedContext;
   /** Puts of recipes that may outlive them, and then need a cleanup. */
   readonly #creates = new OpenWork();
@@ -82,11 +81,10 @@ export class QuorateClient implements AsyncDisposable {
     this.#values = this.#view(anyKind, {});
     const openWork = new OpenWork();
     const quorum = { ...this.#options, codec: anyKind, prefix: '', consistency: 'QUORUM' } as const;
-    this.#recipeKeys = new ClientKeyView(withCreateFailover(calls, this.#creates), quorum);
     this.#recipes = withLimiter({
       clock: calls.clock,
       random: calls.random,
-      keys: this.#recipeKeys,
+      keys: new ClientKeyView(withCreateFailover(calls, this.#creates), quorum),
       openWork,
       process: `${hostname()}:${process.pid}`,
     });
@@ -444,9 +442,9 @@ export class QuorateClient implements AsyncDisposable {
    * @throws QuorateError if the first write fails. The client then does not renew the key.
    */
   async register(key: string, value: AnyValue, options?: RegisterOptions): Promise<Registration> {
-    const context = { ...this.#recipes, keys: this.#recipeKeys };
     const checked = checkOptions(options ?? {}, registerOptions, '{ ttlMs: 10_000 }');
-    return context.openWork.add(register(context, key, value, checked));
+    const registering = register(this.#recipes, key, value, checked, this.#options.timeoutMs);
+    return this.#recipes.openWork.add(registering);
   }
 
   /**

@@ -9,8 +9,8 @@ import { SimulatedHost } from '../support/simulated-time.ts';
 
 const key = 'service:a';
 
-async function start<T = unknown>(prefix = 'service:') {
-  const cluster = await SimulatedCluster.start();
+async function start<T = unknown>(prefix = 'service:', isDurable = false) {
+  const cluster = await SimulatedCluster.start({ isDurable });
   const { time } = cluster;
   const host = new SimulatedHost(time);
   const client = await time.settle(connectClient(cluster, {}, host));
@@ -109,6 +109,19 @@ describe('a registered key', () => {
     await time.settle(registration.close(), 5_000);
     for (const node of cluster.names) cluster.host(node).resume();
     await untilSeen(undefined, 15_000);
+  });
+
+  it('times out while a lease that outlasts its expiry time blocks the key', async () => {
+    const { cluster, time, reader } = await start('lead:', true);
+    await time.settle(reader.put('lead:a', 'old', { ifAbsent: true, ttlMs: 20_000 }));
+    await time.advance(18_000);
+    for (const node of cluster.names) cluster.kill(node);
+    await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+    await time.advance(6_000);
+    const registering = time.settle(reader.register('lead:a', 'up'), 3_000);
+    await assert.rejects(registering, { code: 'WRITE_TIMEOUT', mayHaveApplied: false });
+    await time.advance(20_000);
+    await time.settle(reader.register('lead:a', 'up'));
   });
 
   it('is not stored after invalid arguments, a failed first write or a close', async () => {

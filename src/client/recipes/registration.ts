@@ -1,9 +1,10 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { RecipeContext } from '../../locks/context.ts';
+import type { PutCondition } from '../../locks/context.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
+import { cancelled } from '../../runtime/cancelled.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
 import { anyKind } from '../keys/codec.ts';
-import type { KeyView, WriteOptions } from '../keys/key-view.ts';
+import type { LimitedContext } from './recipe-limiter.ts';
 
 /** Options of `QuorateClient.register`. */
 export interface RegisterOptions {
@@ -19,9 +20,12 @@ export interface Registration extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-interface RegistrationContext extends Pick<RecipeContext, 'clock' | 'random' | 'openWork'> {
-  /** Must write at QUORUM, because watches may miss weaker writes. */
-  readonly keys: Pick<KeyView<unknown>, 'put' | 'delete'>;
+interface RegisteredKey {
+  readonly key: string;
+  readonly value: unknown;
+  readonly ttlMs: number;
+  /** Aborted when the registration closes. */
+  readonly signal: AbortSignal;
 }
 
 const ttlMsDefault = 10_000;
@@ -31,23 +35,36 @@ const renewalMsMax = 2_000;
  * Implements `QuorateClient.register`. Unlike a lease, a registration excludes no other process, so each
  * write replaces whatever the key holds. The writes are conditional nevertheless: they can then leave
  * a silent node, and a node that resumes cannot apply them over a later write or delete.
+ *
+ * @param firstTimeoutMs the timeout of the first write.
  */
 export async function register(
-  context: RegistrationContext,
+  context: LimitedContext,
   key: string,
   given: unknown,
   { ttlMs = ttlMsDefault }: RegisterOptions,
+  firstTimeoutMs: number,
 ): Promise<Registration> {
-  const { clock, keys, openWork } = context;
+  const { clock, keys, limiter, openWork } = context;
   openWork.signal.throwIfAborted();
   // A copy, so that later changes to the caller's object cannot make renewals fail.
   const value = anyKind.decode(anyKind.encode(given));
   const timeoutMs = Math.min(ttlMs / 4, renewalMsMax);
   const closing = new AbortController();
   let problem: QuorateError | undefined;
-  let sentAtMs = clock.monotonicMs();
-  /** The version of the latest write; `undefined` if a later one may have been applied. */
-  let version: string | undefined = await overwrite(keys, key, value, undefined, { ttlMs });
+  const registered = { key, value, ttlMs, signal: closing.signal };
+  let sentAtMs = 0;
+  /** The version of the latest acknowledged write. */
+  let version = await limiter.admit(() => {
+    sentAtMs = clock.monotonicMs();
+    return overwrite(
+      context,
+      { ...registered, signal: openWork.signal },
+      undefined,
+      firstTimeoutMs,
+    );
+  });
+  let mayHaveLaterWrite = false;
 
   const renewUntilClosed = async (): Promise<void> => {
     for (let failures = 0; ; ) {
@@ -57,13 +74,14 @@ export async function register(
       if (closing.signal.aborted) return;
       sentAtMs = clock.monotonicMs();
       try {
-        version = await overwrite(keys, key, value, version, { ttlMs, timeoutMs });
+        version = await overwrite(context, registered, version, timeoutMs);
+        mayHaveLaterWrite = false;
         problem = undefined;
         failures = 0;
       } catch (thrown: unknown) {
         // Retry after any error: an operator may fix even a missing permission.
         problem = QuorateError.from(thrown);
-        if (problem.mayHaveApplied) version = undefined;
+        mayHaveLaterWrite ||= problem.mayHaveApplied;
         failures++;
       }
     }
@@ -71,10 +89,11 @@ export async function register(
   const remove = async (): Promise<void> => {
     problem = new QuorateError('CANCELLED', {}, 'the registration is closed');
     // The condition spares the key of a successor, such as a new process on the same address.
-    const deletion =
-      version === undefined
-        ? keys.delete(key, { timeoutMs })
-        : keys.delete(key, { timeoutMs, ifVersion: version });
+    const deletion = limiter.release(async () => {
+      const outcome = await keys.delete(key, { ifVersion: version });
+      if (outcome.applied || !mayHaveLaterWrite || outcome.current.value === undefined) return;
+      await keys.delete(key, { ifVersion: outcome.current.version });
+    });
     await deletion.catch(() => undefined);
   };
 
@@ -97,19 +116,32 @@ export async function register(
   };
 }
 
-/** @param guess the key's probable version; `undefined` if it is absent. @returns the new version. */
+/**
+ * Repeats a conditional put until it applies.
+ *
+ * @param guess the key's probable version; `undefined` if it is absent.
+ * @returns the new version.
+ * @throws QuorateError WRITE_TIMEOUT if the condition still fails after `timeoutMs`.
+ */
 async function overwrite(
-  keys: RegistrationContext['keys'],
-  key: string,
-  value: unknown,
+  context: LimitedContext,
+  { key, value, ttlMs, signal }: RegisteredKey,
   guess: string | undefined,
-  options: WriteOptions,
+  timeoutMs: number,
 ): Promise<string> {
-  for (let ifVersion = guess; ; ) {
-    const outcome = await (ifVersion === undefined
-      ? keys.put(key, value, { ...options, ifAbsent: true })
-      : keys.put(key, value, { ...options, ifVersion }));
+  const deadlineMs = context.clock.monotonicMs() + timeoutMs;
+  for (let ifVersion = guess, conflicts = 0; ; conflicts++) {
+    const condition: PutCondition = ifVersion === undefined ? { ifAbsent: true } : { ifVersion };
+    const outcome = await context.keys.put(key, value, { ...condition, ttlMs, timeoutMs });
     if (outcome.applied) return outcome.version;
     ifVersion = outcome.current.value === undefined ? undefined : outcome.current.version;
+    // A backoff makes the version stale, so it precedes only every second attempt.
+    if (conflicts % 2 === 1)
+      await pause(context, jitteredBackoffMs(context, conflicts >> 1), signal);
+    if (signal.aborted) throw cancelled(signal);
+    if (context.clock.monotonicMs() >= deadlineMs) {
+      const message = `other writers or a lease kept the key from being registered for ${timeoutMs} ms`;
+      throw new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }, message);
+    }
   }
 }

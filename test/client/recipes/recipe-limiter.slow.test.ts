@@ -7,6 +7,7 @@ import { claim } from '../../../src/client/recipes/claim.ts';
 import { lead } from '../../../src/client/recipes/lead.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
 import type { LimitedContext } from '../../../src/client/recipes/recipe-limiter.ts';
+import { type Registration, register } from '../../../src/client/recipes/registration.ts';
 import { runOnce } from '../../../src/client/recipes/run-once.ts';
 import { pause } from '../../../src/runtime/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
@@ -65,6 +66,19 @@ describe('a burst of recipe calls', () => {
     await time.settle(held, 4_300);
     assert.equal(keys.valueOf('lock:short'), undefined);
     assert.deepEqual(await time.settle(outcomes), { ok: 1_000 });
+  });
+
+  it('registers and deletes every key beside a short lease', async () => {
+    const { keys, time, process } = start();
+    const held = lock(process, 'short', { ttlMs: 2_000 }, () => pause(process, 8_000));
+    const registrations: Registration[] = [];
+    const outcomes = burst(1_000, async (name) => {
+      registrations.push(await register(process, name, 'up', { ttlMs: 60_000 }, 2_000));
+    });
+    const stored = () => names(1_000).filter((name) => keys.valueOf(name) === 'up').length;
+    assert.deepEqual([await time.settle(outcomes), stored()], [{ ok: 1_000 }, 1_000]);
+    await time.settle(Promise.all([held, ...registrations.map((each) => each.close())]));
+    assert.equal(stored(), 0);
   });
 
   it('releases locks that are all held together and all end together', async () => {
