@@ -39,7 +39,7 @@ const help = `npm run bench:workloads -- [options]: compares Quorate with etcd o
   --json             print the result as JSON
 
 Requires "etcd" on the path, and "go" for the grpc-go clients. Data is stored under TMPDIR.
-Takes about 15 minutes, or 6 with --rounds 3 --seconds 1.
+Takes about 20 minutes, or 9 with --rounds 3 --seconds 1.
 
 npm run bench:compare is an alias with --tools all --keys 1000 --nodes 4 --seconds 3:
 

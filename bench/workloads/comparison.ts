@@ -20,8 +20,11 @@ import type { Scenario } from './scenarios.ts';
 import { type Contender, fill, type Job, scatteredKeys, workloads } from './workload.ts';
 
 const pageKeysMax = 1_000;
-/** Warm-up time as a multiple of `--seconds`. Locks make few calls, so their JIT needs longer. */
-const warmUpFactors = { mix: 3, cas: 3, create: 3, increment: 3, list: 3, lock: 15 };
+/**
+ * Warm-up time as a multiple of `--seconds`. The mix warms up the code that all calls share, which
+ * Node.js 24 keeps optimizing for about 100,000 calls. Locks make few calls, so they also need longer.
+ */
+const warmUpFactors = { mix: 30, cas: 3, create: 3, increment: 3, list: 3, lock: 15 };
 
 /** Runs the comparison. @throws QuorateError */
 export async function compareWorkloads(
