@@ -1,6 +1,6 @@
 /**
  * Sessions with a real ZooKeeper that is paused, killed, restarted and wiped. Skipped if ZooKeeper
- * is not installed; test/zookeeper/zookeeper-session.test.ts covers the same cases on the fake
+ * is not installed; test/zookeeper/zookeeper-session.slow.test.ts covers the same cases on the fake
  * server.
  */
 

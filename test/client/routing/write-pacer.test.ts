@@ -1,4 +1,4 @@
-/** Bursts of writes, in virtual time. `keys/overload.test.ts` covers those that cannot finish. */
+/** Bursts of writes, in virtual time. `keys/overload.slow.test.ts` covers those that cannot finish. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { FakeCluster } from '../../support/fake-cluster.ts';
