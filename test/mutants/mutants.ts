@@ -839,6 +839,11 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
   },
   {
+    name: 'acknowledges a chosen create that a GC threshold has discarded',
+    edits: [{ file: prepare, find: ' && answers.some(isInChain)', replace: '' }],
+    test: ['test/scenarios/gc-rounds.test.js', "after a rival's create and a put"],
+  },
+  {
     name: 'assumes an earlier attempt failed while its votes are in flight',
     edits: [{ file: prepare, find: "(isLost && known === 'acc", replace: "(known === 'acc" }],
     test: [

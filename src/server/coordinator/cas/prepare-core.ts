@@ -1,6 +1,6 @@
 import { reached } from '../../../base/rare-paths.ts';
 import { requiredAcks } from '../../../model/consistency-level.ts';
-import { compareVersions, isThresholdVersion, type Version } from '../../../model/version.ts';
+import { compareVersions, haveSameRoot, type Version } from '../../../model/version.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { Proposer } from '../../paxos/proposer.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
@@ -178,11 +178,11 @@ export class PrepareCore {
 
   /** Resolves an earlier attempt whose version is taken; `undefined` if it never took effect. */
   #resolve(own: Version, fate: Fate, answers: readonly Prepared[]): PrepareStep | undefined {
-    // A GC threshold that passes an uncommitted record discards it, even if it was chosen.
-    const isCovered = answers.some(
-      ({ version }) => isThresholdVersion(version) && compareVersions(version, own) > 0,
-    );
-    const isChosen = fate === 'chosen' && !isCovered;
+    // A GC threshold that passes an uncommitted record discards it, even if it was chosen. A later
+    // write can hide that threshold, so only the record's own chain proves that it took effect.
+    const isInChain = ({ version }: Prepared) =>
+      version !== undefined && haveSameRoot(version, own) && compareVersions(version, own) >= 0;
+    const isChosen = fate === 'chosen' && answers.some(isInChain);
     if (isChosen || answers.some(({ known }) => known === 'chosen')) return { kind: 'applied' };
     if (answers.some(({ known }) => known === 'other')) return undefined;
     if (this.#isExcluded(own, fate === 'lost')) return undefined;

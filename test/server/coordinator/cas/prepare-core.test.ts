@@ -141,7 +141,19 @@ describe('PrepareCore', () => {
       assert.equal(core.step(next, 'lost').kind, 'judge');
       assert.equal(core.step(next, 'open').kind, 'again');
       assert.equal(core.step(next, 'unknown').kind, 'wait');
+    });
+
+    it('reports a chosen record as applied if its chain has continued', () => {
+      core.add('a', holding(versionAfter(next), { known: 'forgotten' }));
+      core.add('b', holding(v1, { known: 'forgotten' }));
       assert.equal(core.step(next, 'chosen').kind, 'applied');
+    });
+
+    it('does not report a chosen record as applied if a later write may hide a GC threshold', () => {
+      core.add('a', holding(v2, { known: 'accepted-from-asker' }));
+      core.add('b', holding(v2, { known: 'accepted-from-asker' }));
+      core.add('c', holding(v2, { known: 'never' }));
+      assert.equal(core.step(next, 'chosen').kind, 'forgotten');
     });
 
     it('reevaluates a chosen record that a GC threshold passed before its commit', () => {
