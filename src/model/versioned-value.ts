@@ -52,7 +52,10 @@ export interface Origin {
   readonly madeAt: bigint;
   /** The unique id of the request. */
   readonly requestId: string;
-  /** The hybrid clock since which the key had been absent, if the write depended on its absence. */
+  /**
+   * The hybrid clock from which the key would be absent without this write, unless it replaces a value
+   * without a TTL. A GC threshold above this clock discards the write if no replica has stored it.
+   */
   readonly keyAbsentSince: bigint | undefined;
 }
 

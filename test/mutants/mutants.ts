@@ -524,6 +524,7 @@ const conditional = 'src/server/coordinator/cas/conditional-operation.js';
 const conditionalCore = 'src/server/coordinator/cas/conditional-core.js';
 const acceptance = 'src/server/coordinator/cas/acceptance.js';
 const conditionalTest = 'test/server/coordinator/cas/conditional-operation.test.js';
+const discardedTest = 'test/scenarios/discarded-writes.test.js';
 const shortcutsTest = 'test/scenarios/paxos-shortcuts.test.js';
 const prepare = 'src/server/coordinator/cas/prepare-core.js';
 const acceptor = 'src/server/replica/key-acceptor.js';
@@ -841,7 +842,18 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
   {
     name: 'acknowledges a chosen create that a GC threshold has discarded',
     edits: [{ file: prepare, find: ' && answers.some(isInChain)', replace: '' }],
-    test: ['test/scenarios/gc-rounds.test.js', "after a rival's create and a put"],
+    test: [discardedTest, 'a create, if a put follows'],
+  },
+  {
+    name: 'lets GC pass a create that a put hides from its only replica',
+    edits: [
+      {
+        file: 'src/server/replica/write-admission.js',
+        find: '!haveSameRoot(held.version, record.version))',
+        replace: 'false)',
+      },
+    ],
+    test: [discardedTest, 'a create that a put hides'],
   },
   {
     name: 'assumes an earlier attempt failed while its votes are in flight',

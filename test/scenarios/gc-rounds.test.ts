@@ -61,48 +61,6 @@ async function createUntil(cluster: SimulatedCluster, group: number, isOver: () 
   return { created, failures };
 }
 
-describe('a create that a GC round discards before its commit', () => {
-  for (const isOverwritten of [false, true]) {
-    it(`is not acknowledged after a rival's create${isOverwritten ? ' and a put' : ''}`, async () => {
-      const cluster = await startWithThresholds();
-      const { network, time } = cluster;
-      // The first creator is far away, so its rival finishes before it learns of the new threshold.
-      network.delayMs = (from, to) => ([from, to].includes('replica3') ? 20 : 1);
-      const before = cluster.gcThresholdOf('replica0', 7);
-      const request = { level: 'QUORUM', timeoutMs: 2_000, isExplained: false } as const;
-      const create = async (node: string, key: Uint8Array) => {
-        const condition = { kind: 'absent' } as const;
-        const change = { kind: 'write', condition, value: textValue(node) } as const;
-        const { coordinator } = cluster.engine(node).parts;
-        return (await coordinator.writeIf({ ...request, key, change })).isApplied;
-      };
-      const rival = async (key: Uint8Array) => {
-        const isApplied = await create('replica1', key);
-        const { coordinator } = cluster.engine('replica1').parts;
-        if (isOverwritten) await coordinator.write({ ...request, key, value: textValue('put') });
-        return isApplied;
-      };
-      const firsts: { key: Uint8Array; outcome: Promise<boolean | 'unknown'> }[] = [];
-      for (let number = 0; cluster.gcThresholdOf('replica1', 7) === before; number++) {
-        const key = Uint8Array.of(7, 1, number >> 8, number & 255);
-        firsts.push({ key, outcome: create('replica3', key).catch(() => 'unknown') });
-        await time.advance(2);
-      }
-      const races = firsts
-        .slice(-100)
-        .map(({ key, outcome }) => Promise.all([outcome, rival(key)]));
-      const outcomes = await time.settle(Promise.all(races));
-      assert.deepEqual(
-        outcomes.filter(([first, second]) => first === second),
-        [],
-        'exactly one create of each key applies',
-      );
-      assert.ok(outcomes.some(([first]) => first === true));
-      assert.ok(outcomes.some(([, second]) => second));
-    });
-  }
-});
-
 describe('a GC round with concurrent creates', () => {
   it('completes, loses none of them, and no create fails', async () => {
     const cluster = await startWithThresholds(40);

@@ -110,9 +110,9 @@ export class PaxosRepair {
   #isSmallCreate(key: Uint8Array): boolean {
     try {
       const record = this.#context.storage.proposalOf(key)?.record;
-      return (
-        record?.origin?.keyAbsentSince !== undefined && recordBytes(key, record) <= smallBytesMax
-      );
+      if (record?.origin?.keyAbsentSince === undefined) return false;
+      const { keyAbsentSince, madeAt } = record.origin;
+      return keyAbsentSince <= madeAt && recordBytes(key, record) <= smallBytesMax;
     } catch (error: unknown) {
       rethrowIfBug(error);
       // CorruptionRepair handles corrupt proposals.

@@ -240,8 +240,6 @@ export class ReplicaWrites {
     const realtimeMs = this.#context.clock.realtimeMs();
     for (const { key, record } of stores) {
       this.#context.hybridClock.observe(record.version.clock, realtimeMs);
-      // A conditional record is stored only after Paxos has chosen it.
-      if (record.origin !== undefined && !isImport) this.#context.outcomes.noteChosen(key, record);
       this.#context.leases.note(key, record);
     }
     const batch = this.#context.storage.applyBatch(stores, isImport).then(
@@ -249,6 +247,8 @@ export class ReplicaWrites {
         assert(versions.length === stores.length, 'storage returns one version per record');
         const clockMs = this.#context.clock.realtimeMs();
         for (const [index, { key, record }] of stores.entries()) {
+          // Retries take this as proof that the write applied, so a failed store must not count.
+          if (!isImport) this.#context.outcomes.noteChosen(key, record);
           if (versions[index] === record.version) this.#context.changes.note(key, record.version);
         }
         for (let index = 0; index < versions.length; index++) {

@@ -50,7 +50,6 @@ export class WriteAdmission {
     const { gcThresholds, gcRounds } = this.#context;
     const closedTimestamp = gcThresholds.closedTimestampOf(token);
     const roundTarget = gcRounds.trackedBelow(token);
-    // Set if the write required the key to be absent: the clock since which it had been absent.
     const keyAbsentSince = record.origin?.keyAbsentSince;
     const reliesOnClosedAbsence = keyAbsentSince !== undefined && keyAbsentSince < closedTimestamp;
     if (record.version.clock >= laterClock(closedTimestamp, roundTarget) && !reliesOnClosedAbsence)
@@ -60,6 +59,9 @@ export class WriteAdmission {
     if (held === undefined || isOlder(held, record)) {
       if (!isTrusted && isFrozen(record, held, closedTimestamp)) return false;
       if (isFrozen(record, held, roundTarget)) gcRounds.trackWrite(token, key);
+    } else if (keyAbsentSince !== undefined && keyAbsentSince < roundTarget) {
+      // The write counts as applied and overwritten, so no replica may report the key as absent.
+      if (!haveSameRoot(held.version, record.version)) gcRounds.trackWrite(token, key);
     }
     return isTrusted || !reliesOnClosedAbsence || this.#wasSeenBeforeGc(key, record, held);
   }

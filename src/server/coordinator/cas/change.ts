@@ -9,7 +9,7 @@ export type Outcome =
   | {
       readonly kind: 'write';
       readonly value: Value | undefined;
-      /** The clock of the absence that the write relies on, if any; see Origin. */
+      /** See `Origin.keyAbsentSince`. */
       readonly keyAbsentSince: bigint | undefined;
       /** The result of an increment. */
       readonly sum: bigint | undefined;
@@ -40,11 +40,10 @@ export function applyChange(
   const isAllowed = isMet && (!change.requiresLiveValue || isPresent(record, judgedAtMs));
   if (isAllowed === undefined) return { kind: 'expiry-unknown' };
   if (!isAllowed) return { kind: 'unmet' };
-  const isOnAbsence = condition.kind === 'absent' || record?.value === undefined;
   return {
     kind: 'write',
     value: value && expiringValue(value, expireTimeMs),
-    keyAbsentSince: isOnAbsence ? absenceOf(base) : undefined,
+    keyAbsentSince: absenceOf(base),
     sum: undefined,
   };
 }
@@ -98,7 +97,7 @@ export function numberValue(number: bigint, kind: Value['kind']): Value {
   return { kind, bytes: encodeText(String(number)) };
 }
 
-/** The clock since which the key has been absent, according to `base`. */
-function absenceOf({ version, record }: Base): bigint {
-  return (record && absentSince(record)) ?? version?.clock ?? 0n;
+/** The clock from which the key is absent, according to `base`; `undefined` for a value without a TTL. */
+export function absenceOf({ version, record }: Base): bigint | undefined {
+  return record === undefined ? (version?.clock ?? 0n) : absentSince(record);
 }

@@ -2,13 +2,19 @@ import { assert } from '../../../base/assert.ts';
 import { reached } from '../../../base/rare-paths.ts';
 import { isPresent } from '../../../model/condition.ts';
 import type { ConditionalRequest, Explanation, ReadResult } from '../../../model/request.ts';
-import { compareVersions, versionAfter } from '../../../model/version.ts';
+import { compareVersions, laterClock, versionAfter } from '../../../model/version.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
 import type { VoteRequest } from '../../protocol/paxos-messages.ts';
 import { expectsStaleVersion, raiseRecord } from '../../protocol/version-baseline.ts';
 import { expiryUnknown } from '../plan/expiry.ts';
 import { attemptOf, earlierAttemptOf, recordOfAttempt } from './attempts.ts';
-import { applyChange, incrementProblem, type Outcome, type WriteOutcome } from './change.ts';
+import {
+  absenceOf,
+  applyChange,
+  incrementProblem,
+  type Outcome,
+  type WriteOutcome,
+} from './change.ts';
 import { forgottenMessage } from './conditional-error.ts';
 import type { Phase, ReadPhase } from './conditional-phase.ts';
 import { requiresLiveValue, withdrawalOf } from './expire.ts';
@@ -38,6 +44,13 @@ type PrepareRequest = Extract<VoteRequest, { readonly operation: 'prepare' }>;
 
 const prepare: Phase = { kind: 'prepare' };
 const backoff: Phase = { kind: 'backoff', cause: 'ballot' };
+/** Omits the attempt, because a retry cannot learn more. */
+const forgotten: Phase = {
+  kind: 'failed',
+  code: 'WRITE_TIMEOUT',
+  details: { attempt: '' },
+  message: forgottenMessage,
+};
 
 /**
  * Selects the phases and the outcome of one conditional write. Pure: ConditionalOperation does the
@@ -160,13 +173,7 @@ export class ConditionalCore {
         return this.#confirm(this.#own);
       case 'forgotten':
         reached('cas: outcome of an attempt is forgotten');
-        // Omit the attempt, because a retry cannot learn more.
-        return {
-          kind: 'failed',
-          code: 'WRITE_TIMEOUT',
-          details: { attempt: '' },
-          message: forgottenMessage,
-        };
+        return forgotten;
       case 'judge':
         return this.#evaluate(step.base);
     }
@@ -241,12 +248,17 @@ export class ConditionalCore {
     if (own?.origin === undefined) return prepare;
     const isExpired = isPresent(base.record, this.#clocks.trustedMs) === false;
     if (isExpired && requiresLiveValue(change)) return this.#accept(withdrawalOf(own));
-    // A client that got no response does not know the write time and sends the version's clock.
-    // With that time the record would seem older than its base, and a GC threshold could reject it.
+    // A client that got no response assumes an attempt, with the version's clock as its write time.
     if (own.origin.madeAt <= own.version.clock) {
+      // The condition may never have held, or a replica that has not replied may hold the proposal.
+      if (this.#outcomeOn(base).kind === 'unmet') return forgotten;
+      // GC would reject the assumed write time, and needs to know when the base becomes absent.
       const made = this.#writeTimeAfter(base);
       if (made === undefined) return backoff;
-      this.#own = { ...own, origin: { ...own.origin, madeAt: made } };
+      const absence = absenceOf(base);
+      const keyAbsentSince =
+        absence === undefined ? undefined : laterClock(absence, own.version.clock);
+      this.#own = { ...own, origin: { ...own.origin, madeAt: made, keyAbsentSince } };
     }
     reached('cas: repeats an earlier attempt');
     return this.#accept(this.#own ?? own);
