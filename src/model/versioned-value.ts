@@ -53,8 +53,8 @@ export interface Origin {
   /** The unique id of the request. */
   readonly requestId: string;
   /**
-   * The hybrid clock from which the key would be absent without this write, unless it replaces a value
-   * without a TTL. A GC threshold above this clock discards the write if no replica has stored it.
+   * The hybrid clock from which the key would be absent without this write. A GC threshold above it
+   * discards the write if no replica has stored it. Unset if the base has no TTL or passes its TTL on.
    */
   readonly keyAbsentSince: bigint | undefined;
 }

@@ -849,8 +849,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/replica/write-admission.js',
-        find: '!haveSameRoot(held.version, record.version))',
-        replace: 'false)',
+        find: 'endsAbsence && !haveSameRoot',
+        replace: 'false && !haveSameRoot',
       },
     ],
     test: [discardedTest, 'a create that a put hides'],

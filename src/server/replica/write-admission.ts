@@ -56,13 +56,15 @@ export class WriteAdmission {
       return true;
     const held = this.#held(token, key);
     // Only a record that is newer than the local one can change history.
-    if (held === undefined || isOlder(held, record)) {
-      if (!isTrusted && isFrozen(record, held, closedTimestamp)) return false;
-      if (isFrozen(record, held, roundTarget)) gcRounds.trackWrite(token, key);
-    } else if (keyAbsentSince !== undefined && keyAbsentSince < roundTarget) {
-      // The write counts as applied and overwritten, so no replica may report the key as absent.
-      if (!haveSameRoot(held.version, record.version)) gcRounds.trackWrite(token, key);
-    }
+    const isNewer = held === undefined || isOlder(held, record);
+    if (isNewer && !isTrusted && isFrozen(record, held, closedTimestamp)) return false;
+    // Even if this replica lags or has overwritten the record, it now vouches that the write applied.
+    // The others must then not report the key as absent.
+    const endsAbsence = keyAbsentSince !== undefined && keyAbsentSince < roundTarget;
+    const mustSettle = isNewer
+      ? endsAbsence || isFrozen(record, held, roundTarget)
+      : endsAbsence && !haveSameRoot(held.version, record.version);
+    if (mustSettle) gcRounds.trackWrite(token, key);
     return isTrusted || !reliesOnClosedAbsence || this.#wasSeenBeforeGc(key, record, held);
   }
 
