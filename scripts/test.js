@@ -23,7 +23,7 @@ const help = `npm test -- [SUITE] [FILTER...] [options]
   all           fast and slow
   unit          all tests outside test/integration/
   integration   all tests in test/integration/
-  long          slow and simulation tests at full length, one file at a time (over an hour)
+  long          slow and simulation tests at full length, one file at a time (several hours)
 
   FILTER        run only files whose path contains this text, with source maps and no static checks
   --jobs N      run N files at once; by default one per core, with 1 GiB of memory for each

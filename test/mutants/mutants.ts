@@ -856,6 +856,17 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: [discardedTest, 'a create that a put hides'],
   },
   {
+    name: 'lets a full replica skip the put that hides its proposal',
+    edits: [
+      {
+        file: 'src/server/replica/write-admission.js',
+        find: 'return this.#mayHoldProposal(key);',
+        replace: 'return false;',
+      },
+    ],
+    test: [discardedTest, 'a create on a majority that missed'],
+  },
+  {
     name: 'assumes an earlier attempt failed while its votes are in flight',
     edits: [{ file: prepare, find: "(isLost && known === 'acc", replace: "(known === 'acc" }],
     test: [

@@ -6,7 +6,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { assumedAttempt } from '../../src/model/attempt.ts';
 import type { ConditionalRequest } from '../../src/model/request.ts';
-import { thresholdVersion, type Version } from '../../src/model/version.ts';
+import {
+  clockAtMs,
+  thresholdVersion,
+  type Version,
+  versionAfter,
+} from '../../src/model/version.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 const request = { level: 'QUORUM', timeoutMs: 5_000, isExplained: false } as const;
@@ -130,5 +135,49 @@ describe('a resent compare-and-set', () => {
     const writing = cluster.writeIf('replica0', 7, change, options);
     await assert.rejects(writing, { code: 'WRITE_TIMEOUT', mayHaveApplied: true });
     assert.equal(await cluster.get('replica1', 7), 'old');
+  });
+});
+
+describe('after a GC round on full disks', () => {
+  it('a create on a majority that missed a committed create and a later put does not apply', async () => {
+    const options = { nodes: 3, mode: 'HINTED-HANDOFF', isDurable: true } as const;
+    const cluster = await SimulatedCluster.start({ ...options, tombstoneAgeMs: 1_000 });
+    const { time, network } = cluster;
+    const key = Uint8Array.of(7);
+    const majority = ['replica1', 'replica2'];
+    const threshold = () => cluster.gcThresholdOf('replica1', 7);
+    const setSpace = (level: 'reserve-only' | 'ample') => {
+      for (const node of majority) cluster.disk(node).fileSystem.spaceLevel = level;
+      return time.advance(5_000);
+    };
+    const addTombstone = () =>
+      time.settle(
+        cluster
+          .engine('replica0')
+          .parts.coordinator.write({ ...request, key: keyOf(0), value: undefined }),
+      );
+    await addTombstone();
+    await setSpace('reserve-only');
+    await addTombstone();
+    // The records are placed between two rounds, because `give` bypasses tracking.
+    await time.until(() => threshold() > 0n, 120_000, 50);
+
+    const keyAbsentSince = threshold();
+    const ballot = { clock: clockAtMs(cluster.host('replica0').realtimeMs()), node: 'replica0' };
+    const record = {
+      version: versionAfter(thresholdVersion(keyAbsentSince)),
+      value: textValue('first'),
+      origin: { madeAt: ballot.clock, requestId: 'first', keyAbsentSince },
+    };
+    for (const node of majority)
+      await time.settle(cluster.engine(node).parts.storage.propose([{ key, ballot, record }]));
+    await cluster.give('replica0', key, record);
+    await cluster.give('replica0', key, { version: ballot, value: textValue('put') });
+    await time.until(() => threshold() > keyAbsentSince, 30_000, 50);
+
+    network.isolate('replica0');
+    await setSpace('ample');
+    const rival = await cluster.writeIf('replica1', 7, create().change);
+    assert.equal(rival.isApplied, false);
   });
 });

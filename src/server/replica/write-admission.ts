@@ -2,13 +2,13 @@ import type { Token } from '../../model/partitioner.ts';
 import { compareVersions, haveSameRoot, laterClock } from '../../model/version.ts';
 import { isAbsentBefore, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
 import type { OutcomeCache } from '../storage/records/outcome-cache.ts';
-import type { RecordStore } from '../storage/records/storage.ts';
+import type { ProposalStore, RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { isCorruptionError } from './replica-reads.ts';
 
 /** The dependencies of {@link WriteAdmission}. */
 export interface AdmissionContext {
-  readonly storage: RecordStore;
+  readonly storage: RecordStore & Pick<ProposalStore, 'proposalOf'>;
   readonly gcThresholds: GcThresholdStore;
   readonly outcomes: OutcomeCache;
   readonly gcRounds: WriteTracker;
@@ -70,11 +70,13 @@ export class WriteAdmission {
 
   /**
    * Whether a full replica must store a record before the token's GC threshold rises to `threshold`.
-   * A newer record is unaffected by the round, and a collectable one matters only if it shadows a
-   * local value that would otherwise survive.
+   * A collectable record matters only if it shadows a local value that would otherwise survive.
+   *
+   * A newer record matters only if this replica holds a proposal for its key. The record may hide that
+   * proposal at the only replica that committed it, and the threshold would discard the local copy.
    */
   isNeededByGc(token: Token, key: Uint8Array, record: VersionedValue, threshold: bigint): boolean {
-    if (record.version.clock >= threshold) return false;
+    if (record.version.clock >= threshold) return this.#mayHoldProposal(key);
     if (!isAbsentBefore(record, threshold)) return true;
     const held = this.#held(token, key);
     return held !== undefined && !isAbsentBefore(held, threshold);
@@ -107,6 +109,15 @@ export class WriteAdmission {
       origin !== undefined &&
       this.#context.outcomes.knowledgeOf(key, { ...origin, version }) === 'chosen'
     );
+  }
+
+  #mayHoldProposal(key: Uint8Array): boolean {
+    try {
+      return this.#context.storage.proposalOf(key) !== undefined;
+    } catch (error: unknown) {
+      if (!isCorruptionError(error)) throw error;
+      return true;
+    }
   }
 
   /** The key's record, unless it is collected or corrupt. */

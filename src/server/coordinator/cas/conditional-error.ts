@@ -20,7 +20,7 @@ interface Progress {
 
 /** The error message for a write whose outcome no retry can discover. */
 export const forgottenMessage =
-  'cannot determine whether the write was applied: the replicas no longer have its history';
+  'cannot determine whether the write was applied: the replicas that responded do not have its history';
 
 /**
  * Builds the error of a failed conditional write.
