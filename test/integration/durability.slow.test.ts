@@ -38,9 +38,9 @@ describe('a cluster with its data on disk', () => {
       await load.killAndRestart(victims, random.below(200));
       await load.rest();
       await load.check();
-      assert.deepEqual(load.problems(), [], `lost in cycle ${cycle}`);
     }
     await load.stop();
+    assert.deepEqual(load.problems(), []);
     const writes = load.calls.filter(({ kind }) => kind !== 'get');
     const count = (wanted: string) => writes.filter(({ outcome }) => outcome === wanted).length;
     const acknowledged = count('ok');
