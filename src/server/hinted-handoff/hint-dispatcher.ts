@@ -1,5 +1,6 @@
 import { reached } from '../../base/rare-paths.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
+import { sleep } from '../../runtime/clock.ts';
 import type { Pause } from '../process/background-task.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -15,18 +16,21 @@ interface HintDispatcherContext extends NodeContext {
 const batchMin = 16;
 const batchMax = 128;
 const batchBytesMax = 1024 * 1024;
-/** Batch interval: 100,000 hints take 40 s from one node, or 13 s if spread over three. */
+/** A client request may queue behind a burst. One node sends 100,000 hints in 80 s. */
+const burstSize = 16;
+const burstIntervalMs = 12;
 const batchIntervalMs = 50;
 /** Minimum pause between batches. */
 const pauseMsMin = 5;
+/** Counted from the batch's last burst. */
 const slowBatchMs = 100;
 
 /**
  * Delivers hints to one target. A hint is deleted, by exact key and version, only after the target
  * has acknowledged it durably.
  *
- * Delivery is throttled in favor of the target's clients. One batch is in flight at a time. Batches
- * are small, because a client request may queue behind one, and shrink while the target is slow.
+ * Delivery is throttled in favor of the target's clients. One batch is in flight at a time. It is
+ * sent in small bursts, and batches shrink while the target is slow.
  */
 export class HintDispatcher {
   readonly #context: HintDispatcherContext;
@@ -87,18 +91,28 @@ export class HintDispatcher {
       const batch = take(hints, batchSize);
       if (batch.length === 0) break;
       const sentAtMs = clock.monotonicMs();
-      const outcomes = await Promise.all(batch.map((hint) => this.#deliver(hint)));
+      const bursts: Promise<readonly boolean[]>[] = [];
+      for (let from = 0; from < batch.length; from += burstSize)
+        bursts.push(this.#deliverBurst(batch.slice(from, from + burstSize), bursts.length));
+      const outcomes = (await Promise.all(bursts)).flat();
       const settled = outcomes.filter(Boolean).length;
       pass.settled += settled;
       pass.failed += batch.length - settled;
       // Continue after a partial failure, so that one rejected hint does not block the others.
       if (settled === 0) break;
       const tookMs = clock.monotonicMs() - sentAtMs;
-      const isSlow = settled < batch.length / 2 || tookMs > slowBatchMs;
+      const waitedMs = tookMs - (bursts.length - 1) * burstIntervalMs;
+      const isSlow = settled < batch.length / 2 || waitedMs > slowBatchMs;
       batchSize = Math.min(batchMax, Math.max(batchMin, isSlow ? batchSize / 2 : batchSize * 2));
       await this.#pause.sleep(Math.max(pauseMsMin, batchIntervalMs - tookMs));
     }
     return pass;
+  }
+
+  /** Bursts follow a schedule, so that a slow link does not add a round trip to each. */
+  async #deliverBurst(hints: readonly Hint[], position: number): Promise<readonly boolean[]> {
+    if (position > 0) await sleep(this.#context.clock, position * burstIntervalMs);
+    return Promise.all(hints.map((hint) => this.#deliver(hint)));
   }
 
   /** @returns whether the hint was delivered or discarded. */

@@ -246,17 +246,35 @@ describe('RepairScheduler', () => {
     assert.equal(left(), 0);
   });
 
+  const untilSent = () => time.until(() => target.waiting.length > 0, 1_000, 1);
+
+  /** Acknowledges the next batch `lateMs` after its bursts have stopped. @returns its size. */
+  async function answerBatch(lateMs = 0) {
+    await untilSent();
+    for (let sent = 0; sent < target.waiting.length; await time.advance(12))
+      sent = target.waiting.length;
+    await time.advance(lateMs);
+    return target.answer();
+  }
+
   it('grows batches while acknowledgements are fast', async () => {
     keep(600);
     scheduler.wake();
-    await time.advance(1);
-    const batches: number[] = [];
-    for (let batch = await target.answer(); batch > 0; batch = await target.answer()) {
-      batches.push(batch);
-      await time.advance(50);
-    }
-    assert.deepEqual(batches, [16, 32, 64, 128, 128, 128, 104]);
+    for (const expected of [16, 32, 64, 128, 128, 128, 104])
+      assert.equal(await answerBatch(), expected);
     assert.equal(left(), 0);
+  });
+
+  it('sends a batch in bursts of 16, without waiting for acknowledgements', async () => {
+    keep(200);
+    scheduler.wake();
+    await answerBatch();
+    await answerBatch();
+    await untilSent();
+    for (const sent of [16, 32, 48, 64, 64]) {
+      assert.equal(target.waiting.length, sent);
+      await time.advance(12);
+    }
   });
 
   it('waits for a whole batch before sending the next', async () => {
@@ -278,7 +296,7 @@ describe('RepairScheduler', () => {
     await time.advance(1);
     for (const [tookMs, restMs, batch] of [
       [0, 50, 16],
-      [10, 40, 32],
+      [20, 30, 32],
       [60, 5, 64],
     ] as const) {
       await time.advance(tookMs);
@@ -287,7 +305,7 @@ describe('RepairScheduler', () => {
       assert.equal(target.waiting.length, 0, `rests after ${tookMs} ms`);
       await time.advance(1);
     }
-    assert.equal(target.waiting.length, 88);
+    assert.equal(target.waiting.length, 16);
   });
 
   it('continues past a hint that the target rejects', async () => {
@@ -310,16 +328,8 @@ describe('RepairScheduler', () => {
   it('sends smaller batches while acknowledgements are slow, but not under 16', async () => {
     keep(500);
     scheduler.wake();
-    await time.advance(1);
-    for (const expected of [16, 32, 64]) {
-      assert.equal(await target.answer(), expected);
-      await time.advance(50);
-    }
-    for (const expected of [128, 64, 32, 16, 16]) {
-      await time.advance(101);
-      assert.equal(await target.answer(), expected);
-      await time.advance(5);
-    }
+    for (const expected of [16, 32, 64]) assert.equal(await answerBatch(), expected);
+    for (const expected of [128, 64, 32, 16, 16]) assert.equal(await answerBatch(101), expected);
   });
 
   it('limits the bytes in a batch', async () => {
