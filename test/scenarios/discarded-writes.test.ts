@@ -1,7 +1,4 @@
-/**
- * A GC threshold discards a chosen write that no replica has stored. Each test starts one write per key
- * at successive moments before a threshold rises, and then a rival's create of each key.
- */
+/** A GC threshold discards a chosen write that no replica has stored. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { assumedAttempt } from '../../src/model/attempt.ts';
@@ -67,7 +64,12 @@ async function start({ base, delayMs }: Race) {
   return { time, on, versions, hasRisen: () => threshold() > before };
 }
 
-/** @returns for each key, whether the first write and the rival's create applied. */
+/**
+ * Starts one write per key at successive moments before a threshold rises, and then a rival's create of
+ * each key.
+ *
+ * @returns for each key, whether the first write and the rival's create applied.
+ */
 async function run(race: Race) {
   // The simulation is deterministic, so a rehearsal tells when the threshold rises.
   const rehearsal = await start(race);
