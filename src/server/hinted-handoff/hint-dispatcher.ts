@@ -16,8 +16,9 @@ interface HintDispatcherContext extends NodeContext {
 const batchMin = 16;
 const batchMax = 128;
 const batchBytesMax = 1024 * 1024;
-/** A client request may queue behind a burst. One node sends 100,000 hints in 80 s. */
+/** A client request may queue behind a burst. */
 const burstSize = 16;
+const burstBytesMax = batchBytesMax / 8;
 const burstIntervalMs = 12;
 const batchIntervalMs = 50;
 /** Minimum pause between batches. */
@@ -49,18 +50,11 @@ export class HintDispatcher {
   /** Redirects hints for tokens that the target no longer replicates to their new replicas. */
   async reassign(): Promise<void> {
     const { backlog, ring } = this.#context;
-    const { lastMove, partitioner } = ring.current;
+    const { lastMove } = ring.current;
     if (lastMove === this.#reassignedAtEpoch) return;
-    const target = this.#target;
-    const hints = backlog.hints.hintsFor(target);
+    const hints = backlog.hints.hintsFor(this.#target);
     for (let batch = take(hints, batchMax); batch.length > 0; batch = take(hints, batchMax)) {
-      for (const { key, record } of batch) {
-        const token = partitioner.tokenOf(key);
-        if (ring.current.holds(target, token)) continue;
-        const { enteredAt } = ring.current.placeOf(token);
-        for (const replica of Object.keys(enteredAt)) backlog.hints.keep(replica, key, record);
-        backlog.hints.removeHint(target, key, record.version);
-      }
+      for (const hint of batch) this.#redirect(hint);
       await this.#pause.sleep(pauseMsMin);
       if (this.#pause.isStopped) return;
     }
@@ -91,9 +85,7 @@ export class HintDispatcher {
       const batch = take(hints, batchSize);
       if (batch.length === 0) break;
       const sentAtMs = clock.monotonicMs();
-      const bursts: Promise<readonly boolean[]>[] = [];
-      for (let from = 0; from < batch.length; from += burstSize)
-        bursts.push(this.#deliverBurst(batch.slice(from, from + burstSize), bursts.length));
+      const bursts = burstsOf(batch).map((burst, position) => this.#deliverBurst(burst, position));
       const outcomes = (await Promise.all(bursts)).flat();
       const settled = outcomes.filter(Boolean).length;
       pass.settled += settled;
@@ -111,12 +103,17 @@ export class HintDispatcher {
 
   /** Bursts follow a schedule, so that a slow link does not add a round trip to each. */
   async #deliverBurst(hints: readonly Hint[], position: number): Promise<readonly boolean[]> {
-    if (position > 0) await sleep(this.#context.clock, position * burstIntervalMs);
-    return Promise.all(hints.map((hint) => this.#deliver(hint)));
+    if (position > 0) {
+      reached('hints: burst is delayed');
+      await sleep(this.#context.clock, position * burstIntervalMs);
+    }
+    return this.#canSend() ? Promise.all(hints.map((hint) => this.#deliver(hint))) : [];
   }
 
-  /** @returns whether the hint was delivered or discarded. */
+  /** @returns whether the hint was delivered, redirected or discarded. */
   async #deliver({ key, record }: Hint): Promise<boolean> {
+    // The ring may have changed since the replay began.
+    if (this.#redirect({ key, record })) return true;
     const { backlog } = this.#context;
     const request = { operation: 'replicate', key, record } as const;
     const reply = await askReplica(this.#context, this.#target, request);
@@ -132,15 +129,34 @@ export class HintDispatcher {
     return true;
   }
 
+  /** Moves a hint to its token's new replicas. @returns false if the target is still a replica. */
+  #redirect({ key, record }: Hint): boolean {
+    const { backlog, ring } = this.#context;
+    const token = ring.current.partitioner.tokenOf(key);
+    if (ring.current.holds(this.#target, token)) return false;
+    const { enteredAt } = ring.current.placeOf(token);
+    for (const replica of Object.keys(enteredAt)) backlog.hints.keep(replica, key, record);
+    backlog.hints.removeHint(this.#target, key, record.version);
+    return true;
+  }
+
   #canSend(): boolean {
     return !this.#pause.isStopped && this.#context.replicas.takesWrites(this.#target);
   }
 }
 
-/** Takes up to `count` hints, stopping early at the batch's byte limit. */
-function take(hints: Iterator<Hint>, count: number): readonly Hint[] {
+function burstsOf(batch: readonly Hint[]): readonly (readonly Hint[])[] {
+  const hints = batch.values();
+  const next = () => take(hints, burstSize, burstBytesMax);
+  const bursts: (readonly Hint[])[] = [];
+  for (let burst = next(); burst.length > 0; burst = next()) bursts.push(burst);
+  return bursts;
+}
+
+/** Takes up to `count` hints, stopping early once they reach `bytesMax`. */
+function take(hints: Iterator<Hint>, count: number, bytesMax = batchBytesMax): readonly Hint[] {
   const taken: Hint[] = [];
-  for (let bytes = 0; taken.length < count && bytes < batchBytesMax; ) {
+  for (let bytes = 0; taken.length < count && bytes < bytesMax; ) {
     const next = hints.next();
     if (next.done === true) break;
     taken.push(next.value);

@@ -124,6 +124,8 @@ export class ReplicaWrites {
       this.#admission.isNeededByGc(partitioner.tokenOf(key), key, record, threshold),
     );
     if (needed.length < records.length) reached('gc: full replica skips a record');
+    if (needed.some(({ record }) => record.version.clock >= threshold))
+      reached('gc: full replica copies a record over a proposal');
     return needed;
   }
 

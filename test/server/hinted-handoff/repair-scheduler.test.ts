@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { formatHex } from '../../../src/base/bytes.ts';
 import { tokenCount } from '../../../src/model/partitioner.ts';
+import type { Ring } from '../../../src/model/ring.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import { defaultHintLimits } from '../../../src/server/hinted-handoff/hint-store.ts';
 import { RepairBacklog } from '../../../src/server/hinted-handoff/repair-backlog.ts';
@@ -76,12 +77,14 @@ describe('RepairScheduler', () => {
   let chance: number;
   let unreadable: Set<string>;
   let scheduler: RepairScheduler;
+  let keeper: { current: Ring; onChange: () => undefined };
 
   /** Tokens 0 to 63 are on a, b, c; 64 to 127 on b, c, d; 128 to 191 on c, d, a; then d, a, b. */
   const schedulerOf = (node: string, ring = ringOf('a', 'b', 'c', 'd')) => {
     let round = 0n;
     const random = { fraction: () => chance, uint64: () => ++round };
-    const context = { ...contextOf(clock, ring), random };
+    keeper = { current: ring, onChange: () => undefined };
+    const context = { ...contextOf(clock, ring), ring: keeper, random };
     const replicas = {
       servesReads: (other: string) => !unreadable.has(other),
       takesWrites: () => target.isLive,
@@ -114,21 +117,33 @@ describe('RepairScheduler', () => {
   };
   const left = () => backlog.hints.hintCount('b');
 
-  it('reassigns the hints of a removed node to the new replicas', async () => {
+  /** Replica d replaces b for the first tokens; a and c already had them. */
+  function ringWithoutB() {
     const first = ringOf('a', 'b', 'c', 'd');
     const { id, command, owners, leaver } = planLeave(first, 'b');
     const change = { id, command, owners, leaver, isPaused: false, without: [] };
     let ring = beginChange(first, change);
     while (!areTokensSettled(ring)) ring = advanceChange(ring, tokenCount, () => true) ?? ring;
+    return ring;
+  }
+  const hintCounts = () => ['a', 'b', 'c', 'd'].map((node) => backlog.hints.hintCount(node));
+
+  it('reassigns the hints of a removed node to the new replicas', async () => {
     target.isLive = false;
-    schedulerOf('b', ring).start();
-    // Replica d replaces b; a and c already had the token.
+    schedulerOf('b', ringWithoutB()).start();
     keep(3);
     await time.advance(20_000);
-    assert.deepEqual(
-      ['a', 'b', 'c', 'd'].map((node) => backlog.hints.hintCount(node)),
-      [0, 0, 0, 3],
-    );
+    assert.deepEqual(hintCounts(), [0, 0, 0, 3]);
+  });
+
+  it('reassigns the remaining hints if the target is removed during a replay', async () => {
+    keep(100);
+    scheduler.wake();
+    await untilSent();
+    keeper.current = ringWithoutB();
+    assert.equal(await target.answer(), 16);
+    await time.advance(1_000);
+    assert.deepEqual(hintCounts(), [0, 0, 0, 84]);
   });
 
   it('sends the original record, and deletes it only when it is acknowledged', async () => {
@@ -343,6 +358,28 @@ describe('RepairScheduler', () => {
       assert.ok(batch <= 3, `${batch} at once`);
       await time.advance(50);
     }
+  });
+
+  it('limits the bytes in a burst', async () => {
+    for (let index = 0; index < 16; index++)
+      backlog.hints.keep('b', keyOf(index), textRecord(v1, 'x'.repeat(70_000)));
+    scheduler.wake();
+    await untilSent();
+    for (const sent of [2, 4, 6]) {
+      assert.equal(target.waiting.length, sent);
+      await time.advance(12);
+    }
+  });
+
+  it('sends no further burst after it was stopped', async () => {
+    keep(100);
+    scheduler.wake();
+    await answerBatch();
+    await untilSent();
+    void scheduler.stop();
+    await time.advance(1_000);
+    assert.equal(await target.answer(), 16);
+    assert.equal(left(), 68);
   });
 
   it('stops between batches when the target goes down', async () => {
