@@ -2,6 +2,7 @@ import { rmSync } from 'node:fs';
 import { credentialsOf } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
 import { formatHostPort } from '../../model/node-address.ts';
+import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { ExportFile, partialOf } from '../backup/export-file.ts';
@@ -35,6 +36,7 @@ export const exportCommand = defineCommand({
   notes:
     'The export contains every write that a quorum acknowledged before it began. Until it is complete, the file is named <file>.partial. The export fails if any token has too few reachable replicas; continue it later with --resume.',
   run: async (args, session) => {
+    limitYoungGeneration();
     const { file = '-', metricsFile, resume } = args;
     if (resume && file !== '-' && (await ExportFile.isComplete(file))) {
       session.say(`quorate: ${file} is already complete; nothing was exported`);

@@ -1,5 +1,6 @@
 import { NodeClient } from '../../client/transport/node-client.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { CoordinatorPool } from '../backup/coordinator-pool.ts';
 import { inputFlags } from '../backup/formats/import-flags.ts';
@@ -41,6 +42,7 @@ export const importCommand = defineCommand({
   notes:
     'An export keeps its versions and never replaces newer records, so it is safe to import again. Records without versions are new writes, as with --as-new. Invalid records are skipped and reported by line. The exit code is 4 if records were skipped or the file is incomplete, or 3 if records are only ahead of the clock.',
   run: async (args, session) => {
+    limitYoungGeneration();
     if (args.file === '-' && session.isConsole) {
       throw usageError('the console reads its commands from stdin: name a file to import');
     }

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { everyHost, formatHostPort, type NodeAddress } from '../../model/node-address.ts';
+import { limitHeapGrowth, limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { isOutOfSpace } from '../../runtime/out-of-space.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { hasStoredAddress } from '../../server/node/nodes-on-disk.ts';
-import { limitHeapGrowth, limitYoungGeneration } from '../../server/process/heap-growth.ts';
 import { openFilesMax } from '../../server/process/open-files.ts';
 import { defineCommand } from '../framework/command.ts';
 import { directoryOf } from '../framework/data-flags.ts';

@@ -4,10 +4,10 @@
  */
 
 import { Socket } from 'node:net';
+import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import { type Logger, silentLogger } from '../../runtime/logger.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { decodeIdentity, type TlsIdentity } from '../../tls/tls-identity.ts';
-import { limitYoungGeneration } from '../process/heap-growth.ts';
 import { openFilesMax } from '../process/open-files.ts';
 import type { OverloadCause } from '../status/recent-refusals.ts';
 import { ClientListener } from './client-listener.ts';

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 
-const moduleUrl = new URL('../../../src/server/process/heap-growth.js', import.meta.url);
+const moduleUrl = new URL('../../src/runtime/heap-growth.js', import.meta.url);
 
 /** Allocates objects that survive, and prints the largest capacity of a semi-space in MiB. */
 const program = `

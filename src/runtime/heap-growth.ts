@@ -1,4 +1,4 @@
-/** V8 settings that bound a node's memory. A flag given to `node` takes precedence over each. */
+/** V8 settings that bound a process's memory. A flag given to `node` takes precedence over each. */
 import { PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 
