@@ -5,6 +5,9 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 /** Semi-spaces double in size, so this stops them at 16 MiB, the maximum up to Node.js 22. */
 const growingSemiSpaceBytesMax = 12 * 1024 * 1024;
 
+/** The console can run several commands that ask for the limit. */
+let isObserving = false;
+
 /**
  * Starts a full garbage collection once the heap is 1.4 times its live size. On a machine with ample
  * memory V8 would wait until it is four times that size.
@@ -18,7 +21,8 @@ export function limitHeapGrowth(): void {
  * `--max-semi-space-size` has no effect after startup, but V8 reads the growth factor at each resize.
  */
 export function limitYoungGeneration(): void {
-  if (hasFlag(/semi[-_]space[-_]/)) return;
+  if (isObserving || hasFlag(/semi[-_]space[-_]/)) return;
+  isObserving = true;
   let factor = 2;
   new PerformanceObserver(() => {
     const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
