@@ -15,12 +15,14 @@ interface HintDispatcherContext extends NodeContext {
 
 const batchMin = 16;
 const batchMax = 128;
+/** Added after each fast batch. A restarted target is slow until V8 has optimized its code. */
+const batchGrowth = 1;
 const batchBytesMax = 1024 * 1024;
 /** A client request may queue behind a burst. */
 const burstSize = 16;
 const burstBytesMax = batchBytesMax / 8;
-const burstIntervalMs = 12;
-const batchIntervalMs = 50;
+const burstIntervalMs = 16;
+const batchIntervalMs = 100;
 /** Minimum pause between batches. */
 const pauseMsMin = 5;
 /** Counted from the batch's last burst. */
@@ -31,7 +33,7 @@ const slowBatchMs = 100;
  * has acknowledged it durably.
  *
  * Delivery is throttled in favor of the target's clients. One batch is in flight at a time. It is
- * sent in small bursts, and batches shrink while the target is slow.
+ * sent in small bursts. Batches grow gradually, and halve while the target is slow.
  */
 export class HintDispatcher {
   readonly #context: HintDispatcherContext;
@@ -95,7 +97,9 @@ export class HintDispatcher {
       const tookMs = clock.monotonicMs() - sentAtMs;
       const waitedMs = tookMs - (bursts.length - 1) * burstIntervalMs;
       const isSlow = settled < batch.length / 2 || waitedMs > slowBatchMs;
-      batchSize = Math.min(batchMax, Math.max(batchMin, isSlow ? batchSize / 2 : batchSize * 2));
+      batchSize = isSlow
+        ? Math.max(batchMin, Math.floor(batchSize / 2))
+        : Math.min(batchMax, batchSize + batchGrowth);
       await this.#pause.sleep(Math.max(pauseMsMin, batchIntervalMs - tookMs));
     }
     return pass;

@@ -255,7 +255,7 @@ describe('RepairScheduler', () => {
     backlog.hints.keep('b', keyOf(0), textRecord(v2));
     await target.answer();
     assert.equal(left(), 1);
-    await time.advance(50);
+    await time.advance(100);
     assert.equal(target.requests.length, 2);
     await target.answer();
     assert.equal(left(), 0);
@@ -266,29 +266,34 @@ describe('RepairScheduler', () => {
   /** Acknowledges the next batch `lateMs` after its bursts have stopped. @returns its size. */
   async function answerBatch(lateMs = 0) {
     await untilSent();
-    for (let sent = 0; sent < target.waiting.length; await time.advance(12))
+    for (let sent = 0; sent < target.waiting.length; await time.advance(16))
       sent = target.waiting.length;
     await time.advance(lateMs);
     return target.answer();
   }
 
-  it('grows batches while acknowledgements are fast', async () => {
-    keep(600);
-    scheduler.wake();
-    for (const expected of [16, 32, 64, 128, 128, 128, 104])
+  /** Acknowledges batches promptly until the next one holds `size` hints. */
+  async function growBatchesTo(size: number) {
+    for (let expected = 16; expected < size; expected++)
       assert.equal(await answerBatch(), expected);
+  }
+
+  it('grows batches by one hint, up to 128, while acknowledgements are fast', async () => {
+    keep(8_300);
+    scheduler.wake();
+    await growBatchesTo(128);
+    for (const expected of [128, 128, 36]) assert.equal(await answerBatch(), expected);
     assert.equal(left(), 0);
   });
 
   it('sends a batch in bursts of 16, without waiting for acknowledgements', async () => {
-    keep(200);
+    keep(1_200);
     scheduler.wake();
-    await answerBatch();
-    await answerBatch();
+    await growBatchesTo(50);
     await untilSent();
-    for (const sent of [16, 32, 48, 64, 64]) {
+    for (const sent of [16, 32, 48, 50, 50]) {
       assert.equal(target.waiting.length, sent);
-      await time.advance(12);
+      await time.advance(16);
     }
   });
 
@@ -305,14 +310,14 @@ describe('RepairScheduler', () => {
     assert.equal(target.waiting.length, 4);
   });
 
-  it('sends a batch every 50 ms, and pauses 5 ms after a slower one', async () => {
+  it('sends a batch every 100 ms, and pauses 5 ms after a slower one', async () => {
     keep(200);
     scheduler.wake();
     await time.advance(1);
     for (const [tookMs, restMs, batch] of [
-      [0, 50, 16],
-      [20, 30, 32],
-      [60, 5, 64],
+      [0, 100, 16],
+      [20, 80, 17],
+      [110, 5, 18],
     ] as const) {
       await time.advance(tookMs);
       assert.equal(await target.answer(), batch);
@@ -330,8 +335,8 @@ describe('RepairScheduler', () => {
     const [first, ...others] = target.waiting.splice(0);
     first?.({ outcome: 'unknown', reason: 'failed' });
     for (const onReply of others) onReply(stored);
-    await time.advance(50);
-    while ((await target.answer()) > 0) await time.advance(50);
+    await time.advance(120);
+    while ((await target.answer()) > 0) await time.advance(120);
     assert.deepEqual(
       [...backlog.hints.hintsFor('b')].map(({ key }) => key[1]),
       [0],
@@ -341,10 +346,10 @@ describe('RepairScheduler', () => {
   });
 
   it('sends smaller batches while acknowledgements are slow, but not under 16', async () => {
-    keep(500);
+    keep(3_000);
     scheduler.wake();
-    for (const expected of [16, 32, 64]) assert.equal(await answerBatch(), expected);
-    for (const expected of [128, 64, 32, 16, 16]) assert.equal(await answerBatch(101), expected);
+    await growBatchesTo(75);
+    for (const expected of [75, 37, 18, 16, 16]) assert.equal(await answerBatch(101), expected);
   });
 
   it('limits the bytes in a batch', async () => {
@@ -356,7 +361,7 @@ describe('RepairScheduler', () => {
     await time.advance(1);
     for (let batch = await target.answer(); left() > 0; batch = await target.answer()) {
       assert.ok(batch <= 3, `${batch} at once`);
-      await time.advance(50);
+      await time.advance(100);
     }
   });
 
@@ -367,7 +372,7 @@ describe('RepairScheduler', () => {
     await untilSent();
     for (const sent of [2, 4, 6]) {
       assert.equal(target.waiting.length, sent);
-      await time.advance(12);
+      await time.advance(16);
     }
   });
 
@@ -504,7 +509,7 @@ describe('RepairScheduler', () => {
     await mark(3);
     await time.advance(1);
     await target.answer();
-    await time.advance(50);
+    await time.advance(100);
     await target.answer(copying);
     keep(1);
     await time.advance(2_000);
