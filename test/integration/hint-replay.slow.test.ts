@@ -26,11 +26,9 @@ describe('a node that missed many writes', () => {
       await cluster.restart('replica1');
       const during = await measure(clients, 'during', async () => {
         const beganMs = performance.now();
-        await until(
-          'all hints are delivered',
-          async () => (await waiting(clients)) === 0,
-          replayMsMax,
-        );
+        // Polling every 20 ms would nearly double the requests of this measurement.
+        const isDelivered = () => passed(500).then(async () => (await waiting(clients)) === 0);
+        await until('all hints are delivered', isDelivered, replayMsMax);
         replayMs = performance.now() - beganMs;
       });
       t.diagnostic(
