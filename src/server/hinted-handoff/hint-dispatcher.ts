@@ -15,8 +15,6 @@ interface HintDispatcherContext extends NodeContext {
 
 const batchMin = 16;
 const batchMax = 128;
-/** Added after each fast batch. A restarted target is slow until V8 has optimized its code. */
-const batchGrowth = 1;
 const batchBytesMax = 1024 * 1024;
 /** A client request may queue behind a burst. */
 const burstSize = 16;
@@ -33,7 +31,7 @@ const slowBatchMs = 100;
  * has acknowledged it durably.
  *
  * Delivery is throttled in favor of the target's clients. One batch is in flight at a time. It is
- * sent in small bursts. Batches grow gradually, and halve while the target is slow.
+ * sent in small bursts. Batches halve while the target is slow, and double again afterward.
  */
 export class HintDispatcher {
   readonly #context: HintDispatcherContext;
@@ -83,7 +81,7 @@ export class HintDispatcher {
   async #sendBatches(hints: Iterator<Hint>) {
     const { clock } = this.#context;
     const pass = { settled: 0, failed: 0 };
-    for (let batchSize = batchMin; this.#canSend(); ) {
+    for (let batchSize = batchMin, batches = 1; this.#canSend(); batches++) {
       const batch = take(hints, batchSize);
       if (batch.length === 0) break;
       const sentAtMs = clock.monotonicMs();
@@ -97,9 +95,10 @@ export class HintDispatcher {
       const tookMs = clock.monotonicMs() - sentAtMs;
       const waitedMs = tookMs - (bursts.length - 1) * burstIntervalMs;
       const isSlow = settled < batch.length / 2 || waitedMs > slowBatchMs;
-      batchSize = isSlow
-        ? Math.max(batchMin, Math.floor(batchSize / 2))
-        : Math.min(batchMax, batchSize + batchGrowth);
+      // Start slowly: a restarted target needs more CPU per hint until V8 has optimized its code.
+      const limit = Math.min(batchMax, batchMin + batches);
+      const wanted = isSlow ? Math.floor(batchSize / 2) : batchSize * 2;
+      batchSize = Math.min(limit, Math.max(batchMin, wanted));
       await this.#pause.sleep(Math.max(pauseMsMin, batchIntervalMs - tookMs));
     }
     return pass;

@@ -345,11 +345,12 @@ describe('RepairScheduler', () => {
     assert.equal(target.requests.length, 40, 'the first waits for the sweep');
   });
 
-  it('sends smaller batches while acknowledgements are slow, but not under 16', async () => {
-    keep(3_000);
+  it('sends smaller batches while acknowledgements are slow, and then recovers', async () => {
+    keep(3_200);
     scheduler.wake();
     await growBatchesTo(75);
     for (const expected of [75, 37, 18, 16, 16]) assert.equal(await answerBatch(101), expected);
+    for (const expected of [16, 32, 64, 83, 84]) assert.equal(await answerBatch(), expected);
   });
 
   it('limits the bytes in a batch', async () => {
