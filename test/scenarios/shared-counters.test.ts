@@ -12,6 +12,7 @@ import {
   type SimulatedClusterOptions,
   textOf,
 } from '../support/simulated-cluster.ts';
+import { SeededRandom } from '../support/simulated-time.ts';
 
 const key = 7;
 const nodes = ['replica0', 'replica1', 'replica2'];
@@ -155,18 +156,61 @@ describe('a counter that every node increments', () => {
     );
   });
 
-  it('fails at most 5% of its calls when each fsync takes 200 ms', async () => {
-    let flushMs = 1;
-    const { cluster, time, calls, add } = await start({ flushMs: () => flushMs });
-    flushMs = 200;
+  it('serves a burst while the holder of the advisory lease waits for a stalled replica', async () => {
+    const { cluster, time } = await start({ flushMs: () => 65 });
+    const add = (node: string, options: object) =>
+      cluster.startWriteIf(node, key, { kind: 'add', by: 1n }, options);
+    for (let round = 0; round < 3; round++)
+      await time.settle(Promise.all(nodes.map((node) => add(node, { timeoutMs: 9_000 }))));
+    await time.advance(50);
+    cluster.disk('replica2').fileSystem.slownessMs = 3_000;
+    const holder = add('replica0', { level: 'ALL' }).catch(() => {});
+    const burst: Promise<unknown>[] = [];
+    for (let index = 0; index < 10; index++) {
+      await time.advance(10);
+      burst.push(add('replica1', { timeoutMs: 1_000 }).catch(QuorateError.from));
+    }
+    const [, ...results] = await time.settle(Promise.all([holder, ...burst]));
+    const failed = results.filter((result) => result instanceof QuorateError).length;
+    assert.ok(failed <= 1, `${failed} failed`);
+  });
+});
+
+describe('a counter that every node increments while each fsync takes 200 ms', () => {
+  /** Sends increments and puts to the nodes in turn, at irregular intervals. */
+  async function run(seed: number, count: number, intervalMs: number) {
+    const random = new SeededRandom(seed);
+    let flushMs = () => 1;
+    const { cluster, time, calls, add } = await start({ seed, flushMs: () => flushMs() });
+    flushMs = () => 200 + 10 * random.fraction();
+    cluster.network.delayMs = () => 1 + 6 * random.fraction();
     const running: Promise<unknown>[] = [];
-    for (let index = 0; index < 100; index++) {
-      const node = nodes[index % 3] ?? '';
-      running.push(add(node), cluster.startWrite(node, 100 + index, undefined, 'QUORUM', 10_000));
-      await time.advance(200);
+    for (let index = 0; index < count; index++) {
+      const node = nodes[(seed + index) % 3] ?? '';
+      running.push(cluster.startWrite(node, 100, undefined, 'QUORUM', 10_000), add(node));
+      await time.advance(intervalMs * (0.85 + 0.3 * random.fraction()));
     }
     await time.settle(Promise.all(running));
-    const failed = calls.filter(({ error }) => error).length;
-    assert.ok(failed <= 5, `${failed} failed`);
+    return calls.flatMap(({ error }) => error ?? []);
+  }
+
+  it('fails at most 5 of 100 calls at five calls a second', async () => {
+    const errors = await run(1, 100, 200);
+    assert.ok(errors.length <= 5, `${errors.length} failed`);
+  });
+
+  it('fails at most one call on average until the coordinators take turns', async () => {
+    let failed = 0;
+    for (let seed = 1; seed <= 8; seed++) failed += (await run(seed, 12, 200)).length;
+    assert.ok(failed <= 8, `${failed} failed`);
+  });
+
+  it('keeps taking turns at twenty calls a second, so that no outcome is unknown', async () => {
+    const errors = await run(1, 120, 50);
+    assert.ok(errors.length <= 12, `${errors.length} failed`);
+    assert.deepEqual(
+      errors.filter(({ mayHaveApplied }) => mayHaveApplied),
+      [],
+    );
   });
 });

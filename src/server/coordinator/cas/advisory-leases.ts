@@ -32,8 +32,8 @@ export class AdvisoryLeases {
     this.#lastWrites = lastWrites;
   }
 
-  /** Records a ballot that preempted a write. Only a recent one indicates contention. */
-  notePreemption(key: Uint8Array, ballot: Version): void {
+  /** Records another coordinator's ballot that a write has encountered. Only a recent one indicates contention. */
+  noteCompetingBallot(key: Uint8Array, ballot: Version): void {
     const isRecent = clockToMs(ballot.clock) >= this.#context.clock.realtimeMs() - contendedMs;
     if (isRecent) this.#markContended(bytesToMapKey(key));
   }
@@ -48,11 +48,9 @@ export class AdvisoryLeases {
    * @param onAcquired called once, possibly synchronously, and without a lease if the key is not
    * contended.
    */
-  take(
-    { key, mayInherit, deadlineMs }: Applicant,
-    onAcquired: (lease?: AdvisoryLease) => void,
-  ): void {
+  take(applicant: Applicant, onAcquired: (lease?: AdvisoryLease) => void): void {
     const { clock } = this.#context;
+    const { key, mayInherit } = applicant;
     const mapKey = bytesToMapKey(key);
     const share = (held: HeldLease): void => {
       held.writes++;
@@ -64,7 +62,7 @@ export class AdvisoryLeases {
     const held = this.#held.get(mapKey);
     if (mayInherit && held !== undefined && clock.monotonicMs() < held.untilMs) return share(held);
     if (!this.isContended(key)) return onAcquired();
-    this.#acquire(key, deadlineMs, (grantor, release) => {
+    this.#acquire(applicant, (grantor, release) => {
       const taken = { grantor, release, untilMs: clock.monotonicMs() + sharedMsMax, writes: 0 };
       this.#held.set(mapKey, taken);
       share(taken);
@@ -73,10 +71,10 @@ export class AdvisoryLeases {
 
   /** Calls `onAcquired` when a grantor replies, or when the write's time runs short. */
   #acquire(
-    key: Uint8Array,
-    deadlineMs: number,
+    applicant: Applicant,
     onAcquired: (grantor: string | undefined, release: () => void) => void,
   ): void {
+    const { key, deadlineMs, extendWait } = applicant;
     const { clock, deadlines, failures, node: sender, random, replicas, ring } = this.#context;
     const node = firstLiveReplica(this.#context, key);
     if (node === undefined) return onAcquired(node, () => undefined);
@@ -108,9 +106,14 @@ export class AdvisoryLeases {
       if (!endWait()) return;
       reached('cas: grantor of an advisory lease fails');
       release();
-      this.#acquire(key, deadlineMs, onAcquired);
+      this.#acquire(applicant, onAcquired);
     });
-    const deadline = deadlines.add({ onDeadline: () => begin() }, this.#waitEndMs(deadlineMs));
+    const extendOnce = () => {
+      const untilMs = extendWait?.();
+      if (untilMs === undefined) return begin();
+      deadline = deadlines.add({ onDeadline: () => begin() }, untilMs);
+    };
+    let deadline = deadlines.add({ onDeadline: extendOnce }, this.#waitEndMs(deadlineMs));
     const request = { operation: 'acquire-advisory-lease', epoch, sender, ...lease } as const;
     grantor.send(request, clock.monotonicMs() + requestLifeMsMax, begin);
   }
@@ -167,6 +170,8 @@ export interface Applicant {
   readonly mayInherit: boolean;
   /** On the monotonic clock. */
   readonly deadlineMs: number;
+  /** Called when the wait ends without a lease. Returns a later end, if the write can afford one. */
+  readonly extendWait?: () => number | undefined;
 }
 
 /** One write's share of an advisory lease. */

@@ -36,6 +36,11 @@ interface CasHost {
   readonly onWriteEnd: () => void;
 }
 
+type QueueListener = Pick<
+  ConditionalListener,
+  'onResult' | 'onError' | 'onPropose' | 'onBlocked' | 'onPreempted'
+>;
+
 /** Runs the conditional writes of each key one at a time, in arrival order, and batches queued increments. */
 export class CasScheduler {
   readonly #context: OperationContext;
@@ -90,37 +95,45 @@ export class CasScheduler {
     const { clock } = this.#context;
     const mapKey = bytesToMapKey(key);
     batch.shedLate(clock.monotonicMs());
+    const extendWait = () => batch.extendWait(clock.monotonicMs());
     // A batch grows while it waits, so taking turns with other nodes needs fewer rounds.
-    const applicant = { key, mayInherit: !batch.mayGrow, deadlineMs: batch.deadlineMs };
-    this.#leases.take(applicant, (granted) => {
+    const mayInherit = !batch.mayGrow;
+    this.#leases.take({ key, mayInherit, deadlineMs: batch.deadlineMs, extendWait }, (granted) => {
       this.#close(mapKey, batch);
       batch.shedLate(clock.monotonicMs());
       const { deadlineMs } = batch;
       const { request, resolve, reject } = batch.combine((member) => this.#enqueue(member));
       const startMs = clock.monotonicMs();
+      let proposedMs = startMs;
       let lease = granted;
       let isReleased = false;
-      const release = (slowdown: number) => {
+      const release = (expectedMs: number) => {
         if (isReleased) return;
         isReleased = true;
         const next = this.#openBatches.get(mapKey);
-        if (next !== undefined) next.expectedMs = slowdown * (clock.monotonicMs() - startMs);
+        if (next !== undefined) next.expectedMs = expectedMs;
         // In this order, the next local write can inherit the advisory lease.
         releaseLatch();
         lease?.release();
       };
       this.#start({ sequence, ...request }, deadlineMs, {
         onResult: (result) => {
-          release(slowdownAfterSuccess);
+          // The next round reuses the ballot, so it needs only the accept phase.
+          release(slowdownAfterSuccess * (clock.monotonicMs() - proposedMs));
           resolve(result);
         },
         onError: (error) => {
-          release(slowdownAfterFailure);
+          release(slowdownAfterFailure * (clock.monotonicMs() - startMs));
           reject(error);
+        },
+        onPropose: (inherited) => {
+          proposedMs = clock.monotonicMs();
+          if (inherited && inherited.node !== this.#context.node)
+            this.#leases.noteCompetingBallot(key, inherited);
         },
         onBlocked: () => release(0),
         onPreempted: (ballot, retry) => {
-          this.#leases.notePreemption(key, ballot);
+          this.#leases.noteCompetingBallot(key, ballot);
           if (isReleased || lease?.isVoid() === false) return retry();
           lease?.release();
           lease = undefined;
@@ -129,7 +142,7 @@ export class CasScheduler {
             else lease = late;
             retry();
           };
-          this.#leases.take({ ...applicant, deadlineMs }, onAcquired);
+          this.#leases.take({ key, mayInherit, deadlineMs }, onAcquired);
         },
       });
     });
@@ -138,12 +151,7 @@ export class CasScheduler {
   #start(
     request: ConditionalRequest & { readonly sequence: number },
     deadlineMs: number,
-    {
-      onResult,
-      onError,
-      onBlocked,
-      onPreempted,
-    }: Pick<ConditionalListener, 'onResult' | 'onError' | 'onBlocked' | 'onPreempted'>,
+    { onResult, onError, onPropose, onBlocked, onPreempted }: QueueListener,
   ): void {
     const { random } = this.#context;
     const mapKey = bytesToMapKey(request.key);
@@ -186,6 +194,7 @@ export class CasScheduler {
           onStored: this.#host.onWriteEnd,
           onBallotCached: (ballot) =>
             this.#lastWrites.set(mapKey, { visibleAfterSequence, ...ballot }),
+          onPropose,
           onPreempted,
           onBlocked,
         },

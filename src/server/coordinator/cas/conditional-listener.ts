@@ -23,4 +23,10 @@ export interface ConditionalListener {
   readonly onPreempted: (ballot: Version, retry: () => void) => void;
   /** The write waits for an unresponsive replica or a lease, so the next queued write may start. */
   readonly onBlocked: () => void;
+  /**
+   * An accept phase starts.
+   *
+   * @param inherited the ballot of the in-progress proposal that it completes, if any.
+   */
+  readonly onPropose: (inherited: Version | undefined) => void;
 }

@@ -190,6 +190,8 @@ export class ConditionalOperation {
       'a record is proposed under a cached ballot, or one that a quorum has promised',
     );
     const isOpen = this.#acceptors.begin();
+    const inherited = round.prepare && round.proposer.inherited;
+    this.#listener.onPropose(inherited?.record === phase.record ? inherited.ballot : undefined);
     // Persist the ballot's clock first, so that a restart cannot reuse it for another record.
     this.#context.writeGuard.cover(this.#plan.token, round.proposer.ballot.clock, (isCovered) => {
       if (!isOpen()) return;

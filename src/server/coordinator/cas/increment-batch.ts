@@ -76,10 +76,13 @@ export class IncrementBatch {
    * round for the other members too, and after a stall every later round would fail in the same way.
    */
   shedLate(nowMs: number): void {
-    const hasTime = ({ deadlineMs, request }: PendingWrite) =>
-      deadlineMs - nowMs >
-      Math.min(Math.max(this.expectedMs, request.timeoutMs / 4), request.timeoutMs / 2);
+    const hasTimeFor = (roundMs: number) => {
+      return ({ deadlineMs, request: { timeoutMs } }: PendingWrite) =>
+        deadlineMs - nowMs > Math.min(Math.max(roundMs, timeoutMs / 4), timeoutMs / 2);
+    };
     const members = this.#members;
+    // If no member has the expected time, those with a quarter of their timeout may still succeed.
+    const hasTime = hasTimeFor(members.some(hasTimeFor(this.expectedMs)) ? this.expectedMs : 0);
     if (members.every(hasTime) || !members.some(hasTime)) return;
     reached('cas: late increment leaves its batch');
     this.#members = members.filter(hasTime);
@@ -87,6 +90,21 @@ export class IncrementBatch {
       right.deadlineMs < left.deadlineMs ? right : left,
     );
     for (const member of members) if (!hasTime(member)) member.reject(overdue());
+  }
+
+  /**
+   * Called when the batch would preempt the holder of the advisory lease for the sake of its oldest
+   * member. If that member is shed anyway, the batch can wait while half of the others have ample time.
+   *
+   * @returns the end of that wait, or `undefined` to proceed now.
+   */
+  extendWait(nowMs: number): number | undefined {
+    const oldest = this.#first;
+    this.shedLate(nowMs);
+    if (this.#first === oldest) return undefined;
+    const { deadlineMs, request } = this.#members[this.#members.length >> 1] ?? this.#first;
+    const untilMs = Math.min(this.deadlineMs, deadlineMs - ampleShare * request.timeoutMs);
+    return untilMs > nowMs ? untilMs : undefined;
   }
 
   /** Fails a batch that cannot start in time. @returns the members whose deadlines are much later. */
@@ -157,6 +175,8 @@ function overdue(): QuorateError {
   return new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false });
 }
 
+/** The share of its timeout that the median member keeps when a wait is extended. */
+const ampleShare = 0.4;
 /** Keeps the total of a full batch within 64 bits. */
 const amountBitsMax = 50;
 
