@@ -22,6 +22,34 @@ const fastScenarios = [
   'watch-permissions',
 ].map((name) => `scenarios/${name}.test.js`);
 
+/** Sweeps and load tests for which CI has no time. */
+export const longOnlyFiles = [
+  'integration/benchmarks.slow',
+  'integration/cluster-growth.slow',
+  'integration/dashboard-keys.slow',
+  'integration/data-directory-refusals.slow',
+  'integration/greedy-clients.slow',
+  'integration/hint-replay.slow',
+  'integration/memory.slow',
+  'integration/plain-to-tls.slow',
+  'integration/recipes.slow',
+  'integration/ring-balance.slow',
+  'integration/zones.slow',
+  'integration/zookeeper-session.slow',
+  'scenarios/bulk-import',
+  'scenarios/coordinator-crash',
+  'scenarios/corruption',
+  'scenarios/discarded-writes',
+  'scenarios/full-disks.slow',
+  'scenarios/lost-disk.slow',
+  'scenarios/outpaced-watchers.slow',
+  'scenarios/tombstone-histories.slow',
+  'simulation/aged-queue.slow',
+  'simulation/liveness',
+  'simulation/procedures.slow',
+  'simulation/seeds.slow',
+].map((name) => `${name}.test.js`);
+
 const isIntegration = (path) => path.startsWith('integration/');
 const isLongSimulation = (path) =>
   /^(scenarios\/|simulation\/(seeds|liveness|zones)\.)/.test(path) && !fastScenarios.includes(path);
@@ -32,10 +60,10 @@ const isSlow = (path) => isMarkedSlow(path) || (isIntegration(path) && path !== 
 export const isSlowSimulation = (path) =>
   isMarkedSlow(path) && /^(mutants|scenarios|simulation)\//.test(path);
 
-/** Every file is in exactly one of `fast` and `slow`. */
+/** Every file is in exactly one of `fast`, `slow` and `longOnlyFiles`. */
 export const suites = {
   fast: (path) => !isSlow(path),
-  slow: isSlow,
+  slow: (path) => isSlow(path) && !longOnlyFiles.includes(path),
   all: () => true,
   unit: (path) => !isIntegration(path),
   integration: isIntegration,
@@ -45,7 +73,9 @@ export const suites = {
 /** Lists a suite's files, cheapest kind first. With filters, a path must contain one of them. */
 export function findTests(folder, suite, filters) {
   if (!existsSync(folder)) return [];
-  const cost = (path) => (isMarkedSlow(path) ? 2 : Number(isIntegration(path)));
+  // Slow scenarios are short enough to fill the cores while the last simulation ends.
+  const slowCost = (path) => (path.startsWith('scenarios/') ? 3 : 2);
+  const cost = (path) => (isMarkedSlow(path) ? slowCost(path) : Number(isIntegration(path)));
   const parts = filters.map((filter) =>
     filter.replace(/^(\.\/)?(dist\/)?test\//, '').replace(/\.ts$/, '.js'),
   );

@@ -11,6 +11,7 @@ import { runTestFileInBackground } from './test-file-in-background.js';
 import {
   findTests,
   isSlowSimulation,
+  longOnlyFiles,
   needsAllCores,
   suites,
   timeoutMinutes,
@@ -19,8 +20,8 @@ import {
 const help = `npm test -- [SUITE] [FILTER...] [options]
 
   fast          static checks, unit tests, short scenarios and a real-cluster smoke test (default)
-  slow          the remaining tests: test/integration/, long simulations and *.slow.test.ts
-  all           fast and slow
+  slow          test/integration/, long simulations and *.slow.test.ts, except the longest files
+  all           every file
   unit          all tests outside test/integration/
   integration   all tests in test/integration/
   long          slow and simulation tests at full length, one file at a time (several hours)
@@ -121,6 +122,8 @@ async function runSuite(files) {
     console.log(`To reproduce: QUORATE_TEST_SEED=${seed} npm test -- ${suite} ${labels}`);
   }
   const skips = results.flatMap((result) => result.skips);
+  if (suite === 'slow' && filters.length === 0)
+    skips.push(...longOnlyFiles.map(() => 'the whole file runs only in test:long'));
   const sum = (count) => results.reduce((total, result) => total + result[count], 0);
   finish({ passed: sum('passed'), failed: sum('failed') + failedChecks.length, skips }, [
     ...failedChecks,

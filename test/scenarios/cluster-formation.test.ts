@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { isLong } from '../support/long-suite.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { unsyncedFates } from '../support/simulated-file.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
-const seeds = 60;
+const seeds = isLong ? 60 : 15;
 
 /** The distinct cluster ids stored on the nodes' disks. */
 function identities(cluster: SimulatedCluster): ReadonlySet<string> {

@@ -11,7 +11,7 @@ import type { FileKind } from '../support/simulated-file-system.ts';
 const victim = 'replica0';
 const operations = 100;
 /** The distance between the failure points that are tried. The long suite tries all. */
-const stride = isLong ? 1 : 3;
+const stride = isLong ? 1 : 7;
 const keys = [1, 2, 3, 70, 130, 131, 200, 201, 202];
 /** A key that the victim replicates and the script does not use. */
 const otherKey = 4;
