@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { calibrate } from '../nemesis/calibrate.ts';
 import { faultKinds } from '../nemesis/faults.ts';
 import { allProcedures } from '../nemesis/procedures.ts';
 import { formatReport, type Report } from '../nemesis/report.ts';
@@ -17,6 +18,8 @@ const shortForm = {
   zookeeper: false,
   log: () => undefined,
 } satisfies Partial<NemesisOptions>;
+/** A lower rate makes too few calls for a success percentage. */
+const rateMin = 100;
 const quickProcedures = ['import', 'import as new', 'export', 'snapshot'] as const;
 /** The 99.9% and 100% success targets, relaxed for a shared machine. */
 const successPercentMin = 98;
@@ -34,7 +37,7 @@ function check(report: Report, t: TestContext): void {
 
 describe('real nodes and real faults, one node at a time', () => {
   it('violate no guarantee and fail few calls, including during restarts and backups', async (t) => {
-    const report = await runNemesis({
+    const options: NemesisOptions = {
       ...shortForm,
       isDurable: true,
       faults: faultKinds,
@@ -47,7 +50,10 @@ describe('real nodes and real faults, one node at a time', () => {
         restMs: [300, 800],
         roundsMin: 1,
       },
-    });
+    };
+    const sustained = isLong ? options.rate : (await calibrate(options)).rate;
+    const rate = Math.min(Math.max(sustained, rateMin), options.rate);
+    const report = await runNemesis({ ...options, rate });
     check(report, t);
     assert.ok(Object.values(report.procedures).every((count) => count > 0));
     assert.ok(report.whileFaulty.successPercent >= successPercentMin, 'enough calls succeed');
@@ -56,7 +62,7 @@ describe('real nodes and real faults, one node at a time', () => {
   it('fail no call during ring changes and leave every key on exactly its replicas', async (t) => {
     const report = await runNemesis({
       ...shortForm,
-      ...(isLong ? { rate: 2_000, warmUpMs: 10_000 } : { rate: 100 }),
+      ...(isLong ? { rate: 2_000, warmUpMs: 10_000 } : { rate: rateMin }),
       isDurable: true,
       rolling: false,
       // The short form leaves out what ring-changes.test.ts does.
