@@ -39,15 +39,20 @@ export const longOnlyFiles = [
   'scenarios/bulk-import',
   'scenarios/coordinator-crash',
   'scenarios/corruption',
+  'scenarios/deleted-keys',
   'scenarios/discarded-writes',
   'scenarios/full-disks.slow',
+  'scenarios/gc-rounds',
   'scenarios/lost-disk.slow',
   'scenarios/outpaced-watchers.slow',
+  'scenarios/ring-changes',
   'scenarios/tombstone-histories.slow',
   'simulation/aged-queue.slow',
   'simulation/liveness',
+  'simulation/power-cuts.slow',
   'simulation/procedures.slow',
   'simulation/seeds.slow',
+  'simulation/zones',
 ].map((name) => `${name}.test.js`);
 
 const isIntegration = (path) => path.startsWith('integration/');
