@@ -569,12 +569,19 @@ describe('a node', () => {
   it('exits with 2 when its peers list the replicas in a different order', async () => {
     const [first = 0, second = 0] = await freePorts(2);
     const one = writeReplicas(folder.path, [first, second]);
-    await start(['replica', 'replica0', String(first), one, 'BOTH']);
+    // The cluster must exist: of two new nodes that refuse each other, either may exit first.
+    const [member, replaced] = await Promise.all([
+      startNode({ name: 'replica0', port: first, replicasFile: one }),
+      startNode({ name: 'replica1', port: second, replicasFile: one }),
+    ]);
+    started.push(member);
+    await replaced.kill();
     const other = join(folder.path, 'other.txt');
     writeFileSync(other, `replica1 127.0.0.1 ${second}\nreplica0 127.0.0.1 ${first}\n`);
     const node = await start(['replica', 'replica1', String(second), other, 'BOTH']);
     assert.equal((await node.exited).code, 2, node.stderr);
-    assert.match(node.stderr, /^quorate: /m);
+    assert.match(node.stderr, /^quorate: the rings differ/m);
+    assert.equal(member.exit, undefined, member.stderr);
   });
 
   it('warns if its listen address differs from the replicas file', async () => {
