@@ -29,9 +29,7 @@ const cases = ['expired', 'revoked'].flatMap((cause) =>
 type Case = (typeof cases)[number];
 
 export function describeLapsedCertificates(release: ClientRelease): void {
-  describe(`a client of ${release.version} with a lapsing certificate`, {
-    concurrency: true,
-  }, () => {
+  describe(`a client of ${release.version} with a lapsing certificate`, () => {
     let cluster: SecureCluster;
     before(async () => {
       await release.load();
@@ -43,13 +41,18 @@ export function describeLapsedCertificates(release: ClientRelease): void {
     });
     after(() => cluster.stop());
 
-    for (const each of cases) {
-      const outcome = each.isReplaced ? 'fails no call if its file was replaced' : 'reports why';
-      it(
-        `${outcome} when it has ${each.cause}, with pipelining ${each.pipelining}`,
-        { timeout: 60_000 },
-        (context) => run(context, cluster, release, each),
-      );
+    // The groups run in turn, because the load of the first can exceed the second's short timeout.
+    for (const isReplaced of [true, false]) {
+      const outcome = isReplaced ? 'fails no call if its file was replaced' : 'reports why';
+      describe(outcome, { concurrency: true }, () => {
+        for (const each of cases.filter((other) => other.isReplaced === isReplaced)) {
+          it(
+            `when it has ${each.cause}, with pipelining ${each.pipelining}`,
+            { timeout: 60_000 },
+            (context) => run(context, cluster, release, each),
+          );
+        }
+      });
     }
   });
 }
