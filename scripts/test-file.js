@@ -15,9 +15,10 @@ export async function runTestFile(file, { label, timeoutMs, signal, isVerbose })
   // The `timeout` option of run() applies per file in Node.js 20 but per test in 24.
   const timeout = AbortSignal.timeout(timeoutMs);
   for await (const event of run({ files: [file], signal: AbortSignal.any([signal, timeout]) })) {
-    report.add(event);
+    const isAbort = event.data.details?.error?.failureType === 'testAborted';
+    if (!(isAbort && timeout.aborted)) report.add(event);
   }
-  if (timeout.aborted) report.fail(label, `timed out after ${timeoutMs / 1000} s`);
+  if (timeout.aborted) report.failOnTimeout(timeoutMs);
   return report.finish();
 }
 
@@ -28,6 +29,7 @@ class FileReport {
   /** Names of the enclosing suites, by nesting level. */
   #suites = [];
   #output = '';
+  #lastEnded = 'none';
 
   constructor(label, isVerbose) {
     this.#label = label;
@@ -35,6 +37,7 @@ class FileReport {
   }
 
   add({ type, data }) {
+    if (type === 'test:pass' || type === 'test:fail') this.#lastEnded = this.#title(data);
     if (type === 'test:start') this.#suites[data.nesting] = data.name;
     else if (type === 'test:pass') this.#addPass(data);
     else if (type === 'test:fail') this.#addFailure(data);
@@ -49,6 +52,13 @@ class FileReport {
     const text = typeof cause === 'string' ? cause : inspect(cause, { depth: 6 });
     console.log(`FAILED  ${title}\n${indent(text)}`);
     this.#counts.firstFailure ??= `${title}\n${indent(text.slice(0, excerptLength))}`;
+  }
+
+  failOnTimeout(timeoutMs) {
+    this.fail(
+      this.#label,
+      `timed out after ${timeoutMs / 1000} s; last result: ${this.#lastEnded}`,
+    );
   }
 
   finish() {

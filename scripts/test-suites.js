@@ -22,7 +22,7 @@ const fastScenarios = [
   'watch-permissions',
 ].map((name) => `scenarios/${name}.test.js`);
 
-/** Sweeps and load tests for which CI has no time. */
+/** The sweeps, load tests and scenarios for which CI has no time. */
 export const longOnlyFiles = [
   'integration/benchmarks.slow',
   'integration/cluster-growth.slow',
