@@ -74,7 +74,7 @@ export class AdvisoryLeases {
     applicant: Applicant,
     onAcquired: (grantor: string | undefined, release: () => void) => void,
   ): void {
-    const { key, deadlineMs, extendWait } = applicant;
+    const { key, extendWait } = applicant;
     const { clock, deadlines, failures, node: sender, random, replicas, ring } = this.#context;
     const node = firstLiveReplica(this.#context, key);
     if (node === undefined) return onAcquired(node, () => undefined);
@@ -113,17 +113,19 @@ export class AdvisoryLeases {
       if (untilMs === undefined) return begin();
       deadline = deadlines.add({ onDeadline: () => begin() }, untilMs);
     };
-    let deadline = deadlines.add({ onDeadline: extendOnce }, this.#waitEndMs(deadlineMs));
+    let deadline = deadlines.add({ onDeadline: extendOnce }, this.#waitEndMs(applicant));
     const request = { operation: 'acquire-advisory-lease', epoch, sender, ...lease } as const;
     grantor.send(request, clock.monotonicMs() + requestLifeMsMax, begin);
   }
 
   /**
    * A write proceeds without the lease after half of its time, since the holder may be faulty. If this
-   * node's own rounds are slow, it waits longer: competing rounds would then all time out.
+   * node's own rounds are slow, it waits longer: competing rounds would then all time out. A write
+   * without the time for one round waits until its deadline, because it could only disturb the holder.
    */
-  #waitEndMs(deadlineMs: number): number {
+  #waitEndMs({ deadlineMs, roundMs }: Applicant): number {
     const leftMs = deadlineMs - this.#context.clock.monotonicMs();
+    if (leftMs < roundMs) return deadlineMs;
     return deadlineMs - leftMs / (this.#lastHeldMs > slowShare * leftMs ? 4 : 2);
   }
 
@@ -170,6 +172,8 @@ export interface Applicant {
   readonly mayInherit: boolean;
   /** On the monotonic clock. */
   readonly deadlineMs: number;
+  /** The least time that its Paxos round is expected to take. */
+  readonly roundMs: number;
   /** Called when the wait ends without a lease. Returns a later end, if the write can afford one. */
   readonly extendWait?: () => number | undefined;
 }

@@ -41,7 +41,10 @@ type QueueListener = Pick<
   'onResult' | 'onError' | 'onPropose' | 'onBlocked' | 'onPreempted'
 >;
 
-/** Runs the conditional writes of each key one at a time, in arrival order, and batches queued increments. */
+/**
+ * Runs the conditional writes of each key one at a time, in arrival order. An increment may pass other
+ * increments to join the oldest compatible batch, which does not delay them.
+ */
 export class CasScheduler {
   readonly #context: OperationContext;
   readonly #host: CasHost;
@@ -49,10 +52,12 @@ export class CasScheduler {
   readonly #leases: AdvisoryLeases;
   /** The ballot of each key's last conditional write. */
   readonly #lastWrites = new RecentMap<LastWrite>(cachedBallotsMax);
-  /** The last entry of each key's queue, until it starts. */
-  readonly #openBatches = new ChurnMap<string, IncrementBatch>();
+  /** Each key's batches that have not started and have only increments behind them, oldest first. */
+  readonly #openBatches = new ChurnMap<string, IncrementBatch[]>();
   /** Sequence number of the latest queued write. */
   #sequence = 0;
+  /** How long the last completed write of any key took, from its proposal on. */
+  #lastRoundMs = 0;
 
   constructor(context: OperationContext, host: CasHost) {
     this.#context = context;
@@ -66,7 +71,7 @@ export class CasScheduler {
     const open = this.#openBatches.get(bytesToMapKey(write.request.key));
     // Earlier releases reject the versions and attempts that a batch gives to clients.
     const canJoin = open && this.#context.capabilities?.allSupport('increment-batches');
-    if (!(canJoin && open.join(write))) this.#enqueue(resumeMember(write));
+    if (!(canJoin && open.some((batch) => batch.join(write)))) this.#enqueue(resumeMember(write));
   }
 
   #enqueue(write: PendingWrite): void {
@@ -74,7 +79,8 @@ export class CasScheduler {
     const mapKey = bytesToMapKey(key);
     const sequence = ++this.#sequence;
     const batch = new IncrementBatch(write);
-    this.#openBatches.set(mapKey, batch);
+    if (batch.mayGrow) this.#open(mapKey, batch);
+    else if (write.request.change.kind !== 'add') this.#openBatches.delete(mapKey);
     const onLatched = (releaseLatch: () => void) => this.#run(key, batch, sequence, releaseLatch);
     const onOverdue = () => {
       this.#close(mapKey, batch);
@@ -86,8 +92,17 @@ export class CasScheduler {
     write.reject(QuorateError.overloaded({ inFlight: this.#host.inFlight() }, message));
   }
 
+  #open(mapKey: string, batch: IncrementBatch): void {
+    const open = this.#openBatches.get(mapKey);
+    if (open === undefined) this.#openBatches.set(mapKey, [batch]);
+    else open.push(batch);
+  }
+
   #close(mapKey: string, batch: IncrementBatch): void {
-    if (this.#openBatches.get(mapKey) === batch) this.#openBatches.delete(mapKey);
+    const open = this.#openBatches.get(mapKey);
+    if (!open?.includes(batch)) return;
+    open.splice(open.indexOf(batch), 1);
+    if (open.length === 0) this.#openBatches.delete(mapKey);
   }
 
   /** Runs a batch that holds the key's latch, under the advisory lease if the key is contended. */
@@ -97,8 +112,8 @@ export class CasScheduler {
     batch.shedLate(clock.monotonicMs());
     const extendWait = () => batch.extendWait(clock.monotonicMs());
     // A batch grows while it waits, so taking turns with other nodes needs fewer rounds.
-    const mayInherit = !batch.mayGrow;
-    this.#leases.take({ key, mayInherit, deadlineMs: batch.deadlineMs, extendWait }, (granted) => {
+    const applicant = { key, mayInherit: !batch.mayGrow, roundMs: this.#lastRoundMs };
+    this.#leases.take({ deadlineMs: batch.deadlineMs, extendWait, ...applicant }, (granted) => {
       this.#close(mapKey, batch);
       batch.shedLate(clock.monotonicMs());
       const { deadlineMs } = batch;
@@ -110,8 +125,7 @@ export class CasScheduler {
       const release = (expectedMs: number) => {
         if (isReleased) return;
         isReleased = true;
-        const next = this.#openBatches.get(mapKey);
-        if (next !== undefined) next.expectedMs = expectedMs;
+        for (const next of this.#openBatches.get(mapKey) ?? []) next.expectedMs = expectedMs;
         // In this order, the next local write can inherit the advisory lease.
         releaseLatch();
         lease?.release();
@@ -119,7 +133,8 @@ export class CasScheduler {
       this.#start({ sequence, ...request }, deadlineMs, {
         onResult: (result) => {
           // The next round reuses the ballot, so it needs only the accept phase.
-          release(slowdownAfterSuccess * (clock.monotonicMs() - proposedMs));
+          this.#lastRoundMs = clock.monotonicMs() - proposedMs;
+          release(slowdownAfterSuccess * this.#lastRoundMs);
           resolve(result);
         },
         onError: (error) => {
@@ -142,7 +157,7 @@ export class CasScheduler {
             else lease = late;
             retry();
           };
-          this.#leases.take({ key, mayInherit, deadlineMs }, onAcquired);
+          this.#leases.take({ deadlineMs, ...applicant }, onAcquired);
         },
       });
     });

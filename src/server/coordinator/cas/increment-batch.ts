@@ -31,7 +31,7 @@ export interface PendingWrite {
   readonly reject: (error: QuorateError) => void;
 }
 
-/** A queued conditional write and, if it is an increment, the increments that arrived directly after it. */
+/** A queued conditional write and, if it is an increment, the later increments that joined it. */
 export class IncrementBatch {
   /** How long the Paxos round is expected to take, judging by the one before it. */
   expectedMs = 0;
