@@ -140,6 +140,26 @@ describe('a counter that every node increments', () => {
     }
   }
 
+  for (const [level, stalls] of [
+    ['QUORUM', 1],
+    ['ALL', 2],
+  ] as const) {
+    it(`serves a short call without the grantor after another key stalled at ${level}`, async () => {
+      const { cluster, time, load } = await start();
+      const change = { kind: 'add', by: 1n } as const;
+      await time.settle(Promise.all(load(nodes, 200)));
+      const slow = level === 'ALL' ? ['replica2'] : nodes;
+      for (const node of slow) cluster.disk(node).fileSystem.slownessMs = 400;
+      for (let stall = 0; stall < stalls; stall++)
+        await cluster.writeIf('replica1', key + 1, change, { level, timeoutMs: 5_000 });
+      for (const node of slow) cluster.disk(node).fileSystem.slownessMs = 0;
+      await time.advance(500);
+      cluster.network.isolate('replica0');
+      const { isApplied } = await cluster.writeIf('replica1', key, change, { timeoutMs: 150 });
+      assert.ok(isApplied);
+    });
+  }
+
   it('serves the other nodes while two coordinators with slow disks take turns', async () => {
     const { cluster, time, calls, add } = await start({ nodes: 5 });
     const slow = ['replica3', 'replica4'];

@@ -56,8 +56,8 @@ export class CasScheduler {
   readonly #openBatches = new ChurnMap<string, IncrementBatch[]>();
   /** Sequence number of the latest queued write. */
   #sequence = 0;
-  /** How long the last completed write of any key took, from its proposal on. */
-  #lastRoundMs = 0;
+  /** How long the last two applied writes at QUORUM took from their proposals on, for any key. */
+  #lastRoundsMs: readonly [number, number] = [0, 0];
 
   constructor(context: OperationContext, host: CasHost) {
     this.#context = context;
@@ -111,8 +111,10 @@ export class CasScheduler {
     const mapKey = bytesToMapKey(key);
     batch.shedLate(clock.monotonicMs());
     const extendWait = () => batch.extendWait(clock.monotonicMs());
+    // A single stalled round says nothing about the next one.
+    const roundMs = Math.min(...this.#lastRoundsMs);
     // A batch grows while it waits, so taking turns with other nodes needs fewer rounds.
-    const applicant = { key, mayInherit: !batch.mayGrow, roundMs: this.#lastRoundMs };
+    const applicant = { key, mayInherit: !batch.mayGrow, roundMs };
     this.#leases.take({ deadlineMs: batch.deadlineMs, extendWait, ...applicant }, (granted) => {
       this.#close(mapKey, batch);
       batch.shedLate(clock.monotonicMs());
@@ -132,9 +134,11 @@ export class CasScheduler {
       };
       this.#start({ sequence, ...request }, deadlineMs, {
         onResult: (result) => {
+          const tookMs = clock.monotonicMs() - proposedMs;
+          if (result.isApplied && request.level === 'QUORUM')
+            this.#lastRoundsMs = [this.#lastRoundsMs[1], tookMs];
           // The next round reuses the ballot, so it needs only the accept phase.
-          this.#lastRoundMs = clock.monotonicMs() - proposedMs;
-          release(slowdownAfterSuccess * this.#lastRoundMs);
+          release(slowdownAfterSuccess * tookMs);
           resolve(result);
         },
         onError: (error) => {
