@@ -6,7 +6,9 @@
  *
  * A typed client of 0.3.0 or earlier learns that its certificate is rejected only if a watch reopens
  * while the client's connection for calls is still up; otherwise the watch retries forever. If a lapsed
- * certificate has watches, its other connections are therefore drained a moment later.
+ * certificate has watches, its other connections are therefore drained a moment later. So are all those
+ * of an expired certificate: after the early drain, the client's connection to the node that serves its
+ * watch may be gone, and the watch can reopen only through another node.
  *
  * Connections that use only API tokens are not affected.
  */
@@ -100,8 +102,10 @@ export class CertificateConnections {
     const { clock, connections } = this.#components;
     const watching = due.filter(([proof, { hasWatches }]) => hasWatches && !this.#isValid(proof));
     const watchers = new Set(watching.map(([{ name }]) => name.name));
-    for (const [{ name }, connection] of due) {
-      const delayMs = watchers.has(name.name) && !connection.hasWatches ? watchLeadMs : 0;
+    for (const [proof, connection] of due) {
+      const isExpired = connection.wasValid && hasExpired(proof, clock.realtimeMs());
+      const mayWatch = isExpired || watchers.has(proof.name.name);
+      const delayMs = mayWatch && !connection.hasWatches ? watchLeadMs : 0;
       connection.goAwayAtMs = clock.monotonicMs() + delayMs;
       if (delayMs === 0) connections.drain(connection.peer);
       else clock.schedule(delayMs, () => connections.drain(connection.peer));

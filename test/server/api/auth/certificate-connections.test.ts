@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { CertificateConnections } from '../../../../src/server/api/auth/certificate-connections.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
+
+/** Opens a connection whose certificate expires in `leftMs`. @returns when it is drained. */
+async function drainedAfterMs(leftMs: number, isWatch: boolean) {
+  const time = new SimulatedTime();
+  const clock = new SimulatedHost(time);
+  const startMs = time.nowMs;
+  const proof = {
+    name: { cluster: 'c', kind: 'user', name: 'shop' },
+    isOld: false,
+    validFromMs: 0,
+    validUntilMs: clock.realtimeMs() + leftMs,
+  } as const;
+  const drains: number[] = [];
+  const certificates = new CertificateConnections({
+    clock,
+    users: undefined,
+    connections: {
+      proofOf: () => proof,
+      drain: () => drains.push(time.nowMs - startMs),
+      cutOff: () => assert.fail('the client still has time to leave'),
+    },
+  });
+  certificates.track('127.0.0.1:1', proof, isWatch);
+  while (time.nowMs < startMs + 10_000) {
+    certificates.sweep();
+    await time.advance(500);
+  }
+  return drains;
+}
+
+it('drains a connection 3 s before its certificate expires', async () => {
+  assert.deepEqual(await drainedAfterMs(5_000, false), [2_000]);
+});
+
+it('drains a later connection with a watch at the expiry', async () => {
+  assert.deepEqual(await drainedAfterMs(2_000, true), [2_000]);
+});
+
+it('keeps a later connection for calls for another second, although this node has no watch', async () => {
+  assert.deepEqual(await drainedAfterMs(2_000, false), [3_000]);
+});
+
+it('drains a connection at once if its certificate had already expired', async () => {
+  assert.deepEqual(await drainedAfterMs(-1_000, false), [0]);
+});
