@@ -86,7 +86,9 @@ describe('the image and the compose file', () => {
     const zookeeper = spawn(java, [...flags, ...main], { stdio: 'ignore' });
     t.after(() => zookeeper.kill());
     const [, ...check] = services['zookeeper']?.healthcheck?.test ?? assert.fail('no health check');
-    await until('ZooKeeper', async () => (await execute(checkout, check)).code === 0, waitMs);
+    // A starting ZooKeeper may never answer a probe. Docker ends a health check after 30 s.
+    const probe = () => execute(checkout, ['timeout', '30', ...check]);
+    await until('ZooKeeper', async () => (await probe()).code === 0, waitMs);
     publish('zookeeper', [gateway]);
     const nodes = Object.entries(services)
       .filter(([, { build }]) => build !== undefined)
