@@ -31,7 +31,7 @@ export const capabilities = [
   'purge-aware-change-log',
   // The node serves the LockService calls that a peer forwards.
   'lock-forwarding',
-  // A ballot passes between coordinators with the advisory lease, and an accept names its sender.
+  // A ballot passes between coordinators with the advisory lease.
   'ballot-handoff',
   // The node counts its client requests for a traffic sample that a peer gathers.
   'traffic-sampling',

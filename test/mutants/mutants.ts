@@ -634,7 +634,7 @@ export const paxosMutants: readonly Mutant[] = [
     edits: [
       {
         file: prepare,
-        find: 'return this.#resolve(own, fate, answers) ?? ',
+        find: 'return this.#resolve(own, fate, lost) ?? ',
         replace: 'return ',
       },
     ],
@@ -868,7 +868,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
   },
   {
     name: 'assumes an earlier attempt failed while its votes are in flight',
-    edits: [{ file: prepare, find: "(isLost && known === 'acc", replace: "(known === 'acc" }],
+    edits: [{ file: prepare, find: 'isLost(soleBallot)', replace: 'soleBallot !== undefined' }],
     test: [
       'test/server/coordinator/cas/prepare-core.test.js',
       'reevaluates if it was accepted only under lost ballots',

@@ -196,17 +196,6 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
     test: [sharedCounters, 'keeps each ballot at its node'],
   },
   {
-    name: 'attributes an accept to the node that prepared its ballot',
-    edits: [
-      {
-        file: 'src/server/replica/key-acceptor.js',
-        find: 'request.sender ?? ballot.node',
-        replace: 'ballot.node',
-      },
-    ],
-    test: [sharedCounters, 'attributes an accept'],
-  },
-  {
     name: 'revokes a forwarded grant that it has delivered',
     edits: [
       {

@@ -4,7 +4,6 @@ import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { formatVersion } from '../../src/model/version.ts';
-import { OutcomeCache } from '../../src/server/storage/records/outcome-cache.ts';
 import { olderReleases } from '../simulation/releases.ts';
 import { nodeFaults } from '../support/node-faults.ts';
 import {
@@ -75,22 +74,6 @@ describe('a counter that every node increments', () => {
     assert.ok((takeReachedPaths().get(handoff) ?? 0) > 10);
     assert.equal(sums.size, calls.length);
     assert.equal(await cluster.get('replica1', key), `${calls.length}`);
-  });
-
-  it('attributes an accept under a borrowed ballot to its sender', async () => {
-    const outcomes = new OutcomeCache(0n);
-    const senders = new Map<string | undefined, Set<string>>();
-    outcomes.noteAccepted = (_key, { origin }, sender) => {
-      const writer = origin?.requestId.split('-')[0];
-      senders.set(writer, (senders.get(writer) ?? new Set()).add(sender));
-    };
-    const { cluster, time, add } = await start({ diskOf: () => ({ outcomes }) });
-    await time.settle(Promise.all(nodes.map(add)));
-    senders.clear();
-    for (const [index, node] of [...nodes, ...nodes].entries())
-      await cluster.writeIf(node, key, { kind: 'add', by: 1n }, { requestId: `${node}-${index}` });
-    assert.ok(takeReachedPaths().has(handoff));
-    for (const node of nodes) assert.deepEqual(senders.get(node), new Set([node]));
   });
 
   it('keeps each ballot at its node while a node runs 0.3.0', async () => {

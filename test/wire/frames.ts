@@ -41,15 +41,7 @@ const arbitraryHello: fc.Arbitrary<Hello> = fc
     ...(ms % 2 === 0 && { release: { version: node, capabilities: [clusterName, node] } }),
   }));
 
-const tryKnowledge = [
-  undefined,
-  'chosen',
-  'other',
-  'accepted',
-  'accepted-from-asker',
-  'never',
-  'forgotten',
-] as const;
+const tryKnowledge = [undefined, 'chosen', 'other', 'accepted', 'never', 'forgotten'] as const;
 const tokens = fc.uint8Array({ minLength: 32, maxLength: 32 });
 const thresholds = fc.uint8Array({ minLength: 2_048, maxLength: 2_048 });
 const anyClock = fc.bigInt({ min: 0n, max: clockMax });
@@ -318,6 +310,7 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
           hasFullValue: fc.boolean(),
           proposal: fc.option(arbitraryProposal, { nil: undefined }),
           known: fc.constantFrom(...tryKnowledge),
+          soleBallot: fc.option(arbitraryBallot, { nil: undefined }),
         }),
       )
       .map(([held, promise]) => ({ ...held, ...promise })),

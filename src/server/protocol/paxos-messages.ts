@@ -32,8 +32,6 @@ export type VoteRequest =
        * stores it immediately and replies with its resulting version.
        */
       readonly isDecisive?: boolean | undefined;
-      /** The proposer, if it took over the ballot of another node. */
-      readonly sender?: string | undefined;
     }
   | {
       /** Lists the accepted proposals of the given tokens in key order. */
@@ -58,17 +56,20 @@ export interface EarlierAttempt {
  * - `chosen`: the attempt was chosen for its version.
  * - `other`: another request was chosen for that version.
  * - `accepted`: this replica accepted it.
- * - `accepted-from-asker`: accepted, but only under ballots of the requesting node.
  * - `never`: this replica certainly never accepted it.
  * - `forgotten`: the attempt predates the replica's history.
  */
-export type AttemptKnowledge =
-  | 'chosen'
-  | 'other'
-  | 'accepted'
-  | 'accepted-from-asker'
-  | 'never'
-  | 'forgotten';
+export type AttemptKnowledge = 'chosen' | 'other' | 'accepted' | 'never' | 'forgotten';
+
+/** What a replica reports about an earlier attempt. */
+export interface AttemptHistory {
+  readonly known: AttemptKnowledge;
+  /**
+   * With `accepted`: the only ballot under which this replica has ever accepted the attempt. Unset
+   * if there were several, or if the replica may have forgotten one.
+   */
+  readonly soleBallot?: Version | undefined;
+}
 
 /** An accepted record and its ballot. */
 export interface Proposal {
@@ -117,6 +118,8 @@ export type PaxosReply =
       readonly proposal: Proposal | undefined;
       /** Set if the request named an earlier attempt. */
       readonly known: AttemptKnowledge | undefined;
+      /** See {@link AttemptHistory.soleBallot}. */
+      readonly soleBallot?: Version | undefined;
     }
   | {
       /** Preempted: the replica has promised a greater ballot, and did not vote. */

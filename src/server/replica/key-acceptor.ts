@@ -17,7 +17,7 @@ import type { BatchRequest } from '../protocol/batch-messages.ts';
 import { type HybridClock, isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import {
-  type AttemptKnowledge,
+  type AttemptHistory,
   byVersion,
   type EarlierAttempt,
   type KeyedProposal,
@@ -63,6 +63,7 @@ type ListRequest = Extract<VoteRequest, { readonly operation: 'list-proposals' }
 const proposalsMax = 10_000;
 const listedMax = 256;
 const listedBytesMax = 1024 * 1024;
+const neverAccepted: AttemptHistory = { known: 'never' };
 
 /**
  * The Paxos acceptor that decides each key's next conditional write. Accepted proposals are
@@ -119,11 +120,9 @@ export class KeyAcceptor {
     if (!mayPromise(promised, ballot)) return { outcome: 'preempted', promised };
     const isPassed = compareVersions(proposal?.record.version, version) < 0;
     const isForgone = isPassed && isThresholdVersion(version) && isOfAttempt(proposal, attempt);
-    const known = isForgone
-      ? 'never'
-      : attempt && this.#knowledgeOf(key, attempt, record, ballot.node);
+    const history = isForgone ? neverAccepted : attempt && this.#historyOf(key, attempt, record);
     const pending = proposal && restamped(proposal, version, gcThresholds.gcThresholdOf(token));
-    const promise = { ...reply, isPromised: true, proposal: pending, known };
+    const promise = { ...reply, isPromised: true, proposal: pending, ...history };
     const durable = promises.promise(key, ballot);
     return durable === undefined ? promise : durable.then(() => promise, failure);
   }
@@ -143,7 +142,7 @@ export class KeyAcceptor {
     if (refusal !== undefined) return refusal;
     if (storage.proposals.count >= proposalsMax && storage.proposalOf(key) === undefined)
       return refused('not-now');
-    outcomes.noteAccepted(key, record, request.sender ?? ballot.node);
+    outcomes.noteAccepted(key, record, ballot);
     const durable = Promise.all([
       promises.promise(key, ballot),
       // After a restart, attempts up to the durable bound count as forgotten. It must cover this
@@ -303,16 +302,15 @@ export class KeyAcceptor {
     return proposal && compareVersions(proposal.ballot, promised) > 0 ? proposal.ballot : promised;
   }
 
-  #knowledgeOf(
+  #historyOf(
     key: Uint8Array,
     attempt: EarlierAttempt,
     held: VersionedValue | undefined,
-    proposer: string,
-  ): AttemptKnowledge {
+  ): AttemptHistory {
     if (held !== undefined && compareVersions(held.version, attempt.version) === 0) {
-      return held.origin?.requestId === attempt.requestId ? 'chosen' : 'other';
+      return { known: held.origin?.requestId === attempt.requestId ? 'chosen' : 'other' };
     }
-    return this.#context.outcomes.knowledgeOf(key, attempt, proposer);
+    return this.#context.outcomes.historyOf(key, attempt);
   }
 }
 

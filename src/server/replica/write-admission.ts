@@ -107,7 +107,7 @@ export class WriteAdmission {
     if (isOfChain && !isOlder(held, record)) return true;
     return (
       origin !== undefined &&
-      this.#context.outcomes.knowledgeOf(key, { ...origin, version }) === 'chosen'
+      this.#context.outcomes.historyOf(key, { ...origin, version }).known === 'chosen'
     );
   }
 

@@ -431,7 +431,7 @@ export interface PeerRequest {
   batch:
     | Batch
     | undefined;
-  /** The requesting node: of an advisory lease, of a lock, or of an accept under another node's ballot. */
+  /** The requesting node: of an advisory lease or of a lock. 0.4.0 also sets it on some accepts. */
   sender?:
     | string
     | undefined;
@@ -1100,7 +1100,14 @@ export interface Promise {
    * Whether the current record is a lease that may still have a holder, by the replica's monotonic
    * clock. If unset, the wall clock decides.
    */
-  isLeaseRunning?: boolean | undefined;
+  isLeaseRunning?:
+    | boolean
+    | undefined;
+  /**
+   * With KNOWN_ACCEPTED: the only ballot under which the attempt was ever accepted here. Unset if
+   * there were several, or if the acceptor may have forgotten one.
+   */
+  soleBallot: Version | undefined;
 }
 
 /** What the acceptor knows about an earlier attempt of the request. */
@@ -1117,7 +1124,10 @@ export const Promise_Known = {
   NEVER: 4,
   /** FORGOTTEN - The attempt is too old for the acceptor to know. */
   FORGOTTEN: 5,
-  /** ACCEPTED_FROM_ASKER - The request was accepted here, but only under ballots of the requesting node. */
+  /**
+   * ACCEPTED_FROM_ASKER - Sent only by releases up to 0.4.0, and treated as KNOWN_ACCEPTED. Those releases claim that
+   * only the requester proposed the request, which they cannot know.
+   */
   ACCEPTED_FROM_ASKER: 6,
 } as const;
 
@@ -5602,6 +5612,7 @@ function createBasePromise(): Promise {
     isPartial: false,
     isPromised: false,
     isLeaseRunning: undefined,
+    soleBallot: undefined,
   };
 }
 
@@ -5627,6 +5638,9 @@ export const Promise: MessageFns<Promise> = {
     }
     if (message.isLeaseRunning !== undefined) {
       writer.uint32(56).bool(message.isLeaseRunning);
+    }
+    if (message.soleBallot !== undefined) {
+      Version.encode(message.soleBallot, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -5700,6 +5714,14 @@ export const Promise: MessageFns<Promise> = {
             message.isLeaseRunning = reader.bool();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.soleBallot = Version.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5730,6 +5752,9 @@ export const Promise: MessageFns<Promise> = {
     message.isPartial = object.isPartial ?? false;
     message.isPromised = object.isPromised ?? false;
     message.isLeaseRunning = object.isLeaseRunning ?? undefined;
+    message.soleBallot = (object.soleBallot !== undefined && object.soleBallot !== null)
+      ? Version.fromPartial(object.soleBallot)
+      : undefined;
     return message;
   },
 };

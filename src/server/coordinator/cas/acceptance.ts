@@ -91,7 +91,7 @@ export class Acceptance {
 
   start(): void {
     const { ballots, strategy, own, acceptors } = this.#options;
-    ballots.add(this.#acceptances);
+    ballots.add(this.#request.ballot, this.#acceptances);
     const mayDecide = acceptors.nodes.includes(own) && this.#nextPartner() !== undefined;
     this.#isAskingLocally = strategy !== 'broadcast' && mayDecide;
     this.#ask(this.#isAskingLocally ? [own] : acceptors.nodes);

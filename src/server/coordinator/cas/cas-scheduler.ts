@@ -218,17 +218,10 @@ export class CasScheduler {
           onBlocked,
         },
       );
-      operation.start(this.#usable(lastWrite), this.#strategyFor(request.key));
+      operation.start(lastWrite, this.#strategyFor(request.key));
     } catch (error: unknown) {
       onError(QuorateError.from(error));
     }
-  }
-
-  /** A replica that was rolled back would attribute an accept under a peer's ballot to that peer. */
-  #usable(cached: LastWrite | undefined): LastWrite | undefined {
-    const { capabilities, node } = this.#context;
-    const mayUse = cached?.ballot.node === node || capabilities?.allSupport('ballot-handoff');
-    return mayUse ? cached : undefined;
   }
 
   #strategyFor(key: Uint8Array): AcceptStrategy {

@@ -68,7 +68,7 @@ export class ConditionalCore {
   #judgedAtMs: number | undefined;
   /** The record that this request has proposed and that may still take effect. */
   #own: VersionedValue | undefined;
-  #ownBallots = new OwnBallots(true);
+  #ownBallots = new OwnBallots();
   #forcesPromise: boolean;
 
   constructor(request: IdentifiedRequest, clocks: WriteClocks) {
@@ -133,7 +133,7 @@ export class ConditionalCore {
   /** Unbinds the request from its first proposal, which no replica has accepted or will receive. */
   abandonProposal(): void {
     this.#own = undefined;
-    this.#ownBallots = new OwnBallots(false);
+    this.#ownBallots = new OwnBallots();
   }
 
   /** Call when a prepare is sent. @returns the fields that depend on the request's progress. */
@@ -151,7 +151,8 @@ export class ConditionalCore {
 
   /** Call after each prepare reply. @returns `undefined` while more replies are needed. */
   afterPrepare(prepared: PrepareCore): Phase | undefined {
-    const step = prepared.step(this.#own?.version, this.#ownBallots.fate());
+    const ballots = this.#ownBallots;
+    const step = prepared.step(this.#own?.version, ballots.fate(), ballots.lost());
     switch (step.kind) {
       case 'wait':
         return undefined;
@@ -228,7 +229,7 @@ export class ConditionalCore {
     const origin = { madeAt: made, requestId: this.#request.requestId, keyAbsentSince };
     const record = { version: versionAfter(base.version), value, origin };
     this.#own = raiseRecord(record, this.#clocks.versionBaseline);
-    this.#ownBallots = new OwnBallots(false);
+    this.#ownBallots = new OwnBallots();
     return this.#accept(this.#own);
   }
 
@@ -265,7 +266,7 @@ export class ConditionalCore {
   }
 
   #accept(record: VersionedValue): Phase {
-    const ballots = this.isOwn(record) ? this.#ownBallots : new OwnBallots(false);
+    const ballots = this.isOwn(record) ? this.#ownBallots : new OwnBallots();
     return { kind: 'accept', record, ballots };
   }
 

@@ -203,17 +203,9 @@ export class ConditionalOperation {
   #askToAccept({ record, ballots }: AcceptPhase, { proposer, epoch, prepare }: Round): void {
     const chosenIn = { ballot: proposer.ballot, epoch };
     const { key } = this.#plan;
-    const { node } = this.#context;
-    const borrowed = proposer.ballot.node !== node && { sender: node };
-    const request = {
-      operation: 'accept',
-      ...chosenIn,
-      key,
-      proposal: record,
-      ...borrowed,
-    } as const;
+    const request = { operation: 'accept', ...chosenIn, key, proposal: record } as const;
     new Acceptance(request, {
-      own: node,
+      own: this.#context.node,
       plan: this.#plan,
       acceptors: this.#acceptors,
       hedgeAfterMs: this.#context.hedgingDelay.ms * acceptDelayFactor,

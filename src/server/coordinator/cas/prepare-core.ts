@@ -137,8 +137,13 @@ export class PrepareCore {
   /**
    * @param own the version of the earlier attempt, if any.
    * @param fate that attempt's outcome under this request's ballots.
+   * @param lost the ballots under which that attempt was certainly not chosen.
    */
-  step(own: Version | undefined, fate: Fate = 'unknown'): PrepareStep {
+  step(
+    own: Version | undefined,
+    fate: Fate = 'unknown',
+    lost: readonly Version[] = [],
+  ): PrepareStep {
     const { quorums } = this.#plan;
     if (!isMet(quorums, (node) => this.#prepared.has(node))) {
       const mayAnswer = (node: string) => this.#asked.includes(node) && !this.#failed.has(node);
@@ -153,16 +158,16 @@ export class PrepareCore {
     }
     if (own === undefined) return { kind: 'judge', base };
     if (compareVersions(base.version, own) < 0) return { kind: 'repeat', base };
-    return this.#resolve(own, fate, answers) ?? { kind: 'judge', base };
+    return this.#resolve(own, fate, lost) ?? { kind: 'judge', base };
   }
 
   /**
    * Whether an earlier attempt was never chosen and never will be. That takes a majority that never
-   * accepted it, except under ballots known to be lost, and a majority that can no longer accept it
+   * accepted it, except under a ballot known to be lost, and a majority that can no longer accept it
    * because it holds that version or a newer one. For a joint token, only the old replicas have
    * this history.
    */
-  #isExcluded(own: Version, isLost: boolean): boolean {
+  #isExcluded(own: Version, lost: readonly Version[]): boolean {
     const [{ nodes } = { nodes: [] }] = this.#plan.quorums;
     const required = requiredAcks('QUORUM', nodes.length);
     const isMajority = (is: (reply: Prepared) => boolean) =>
@@ -170,14 +175,17 @@ export class PrepareCore {
         const reply = this.#prepared.get(node);
         return reply !== undefined && is(reply);
       });
+    const isLost = (ballot: Version | undefined) =>
+      lost.some((each) => compareVersions(each, ballot) === 0);
     return (
       isMajority(({ version }) => compareVersions(version, own) >= 0) &&
-      isMajority(({ known }) => known === 'never' || (isLost && known === 'accepted-from-asker'))
+      isMajority(({ known, soleBallot }) => known === 'never' || isLost(soleBallot))
     );
   }
 
   /** Resolves an earlier attempt whose version is taken; `undefined` if it never took effect. */
-  #resolve(own: Version, fate: Fate, answers: readonly Prepared[]): PrepareStep | undefined {
+  #resolve(own: Version, fate: Fate, lost: readonly Version[]): PrepareStep | undefined {
+    const answers = this.answers().map(([, reply]) => reply);
     // A GC threshold that passes an uncommitted record discards it, even if it was chosen. A later
     // write can hide that threshold, so only the record's own chain proves that it took effect.
     const isInChain = ({ version }: Prepared) =>
@@ -185,7 +193,7 @@ export class PrepareCore {
     const isChosen = fate === 'chosen' && answers.some(isInChain);
     if (isChosen || answers.some(({ known }) => known === 'chosen')) return { kind: 'applied' };
     if (answers.some(({ known }) => known === 'other')) return undefined;
-    if (this.#isExcluded(own, fate === 'lost')) return undefined;
+    if (this.#isExcluded(own, lost)) return undefined;
     if (answers.some(({ version }) => compareVersions(version, own) < 0)) return { kind: 'behind' };
     if (fate === 'open') return { kind: 'again' };
     if (answers.length === this.#plan.replicas.length) return { kind: 'forgotten' };

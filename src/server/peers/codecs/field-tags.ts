@@ -90,6 +90,7 @@ export const promiseTags = {
   isPartial: varint(5),
   isPromised: varint(6),
   isLeaseRunning: varint(7),
+  soleBallot: bytes(8),
 } as const;
 
 export const sliceTags = {

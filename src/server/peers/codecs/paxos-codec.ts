@@ -119,7 +119,7 @@ export function writePromise(writer: BinaryWriter, reply: Promised): void {
   if (reply.outcome === 'preempted')
     writeVersionMessage(writer.uint32(promiseTags.ballot), reply.promised);
   else {
-    const { isPromised, proposal, known, hasFullValue, isLeaseRunning } = reply;
+    const { isPromised, proposal, known, soleBallot, hasFullValue, isLeaseRunning } = reply;
     if (proposal !== undefined) {
       writeRecord(writer.uint32(promiseTags.proposal), proposal.record);
       writeVersionMessage(writer.uint32(promiseTags.proposalBallot), proposal.ballot);
@@ -129,6 +129,8 @@ export function writePromise(writer: BinaryWriter, reply: Promised): void {
     if (isPromised) writer.uint32(promiseTags.isPromised).bool(true);
     if (isLeaseRunning !== undefined)
       writer.uint32(promiseTags.isLeaseRunning).bool(isLeaseRunning);
+    if (soleBallot !== undefined)
+      writeVersionMessage(writer.uint32(promiseTags.soleBallot), soleBallot);
   }
   writer.join();
 }
@@ -139,6 +141,7 @@ export interface PromiseParts {
   readonly promised: Version | undefined;
   readonly proposal: { readonly ballot: Version; readonly record: VersionedValue } | undefined;
   readonly known: AttemptKnowledge | undefined;
+  readonly soleBallot?: Version | undefined;
   readonly hasFullValue: boolean;
   readonly isLeaseRunning?: boolean | undefined;
 }
@@ -168,8 +171,14 @@ export function readPromise(reader: PeerReader): PromiseParts {
       case promiseTags.proposalBallot:
         ballot = readVersionMessage(reader);
         break;
-      case promiseTags.known:
-        parts.known = knowledge.words[reader.uint32()];
+      case promiseTags.known: {
+        const known = knowledge.words[reader.uint32()];
+        // Releases up to 0.4.0 claim this without proof, so only the acceptance is trusted.
+        parts.known = known === 'accepted-from-asker' ? 'accepted' : known;
+        break;
+      }
+      case promiseTags.soleBallot:
+        parts.soleBallot = readVersionMessage(reader);
         break;
       case promiseTags.isPartial:
         parts.hasFullValue = !reader.bool();

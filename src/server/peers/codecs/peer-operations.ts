@@ -89,17 +89,15 @@ const vote: Format<'prepare' | 'accept'> = {
     writeVote(writer.uint32(tags.key).bytes(request.key).uint32(tags.vote), request);
     if (request.operation === 'prepare') return;
     writeRecord(writer.uint32(tags.record), request.proposal);
-    if (request.sender !== undefined) writer.uint32(tags.sender).string(request.sender);
   },
   read(operation, fields) {
-    const { epoch, record, sender } = fields;
+    const { epoch, record } = fields;
     const key = validKey(fields.key);
     check(fields.vote !== undefined, 'a vote without a ballot');
     const { isDecisive, ...prepare } = fields.vote;
     if (operation === 'prepare') return { operation, epoch, key, ...prepare };
     check(record?.origin !== undefined, 'a proposal that is not a conditional write');
-    const accept = { operation, epoch, key, ballot: prepare.ballot, proposal: record, isDecisive };
-    return sender === undefined ? accept : { sender, ...accept };
+    return { operation, epoch, key, ballot: prepare.ballot, proposal: record, isDecisive };
   },
 };
 

@@ -188,10 +188,17 @@ function readParts(reader: PeerReader, end: number, clockMs: number): LinkReply 
     return { id, reply: { outcome: 'ok', version, record, clockMs } };
   }
   if (outcome === PeerReply_Outcome.PREPARED) {
-    const { isPromised, proposal, known, hasFullValue, isLeaseRunning } =
+    const { isPromised, proposal, known, soleBallot, hasFullValue, isLeaseRunning } =
       rare?.promise ?? noPromise;
     const lease = isLeaseRunning !== undefined && { isLeaseRunning };
-    const promise = { isPromised, hasFullValue, proposal, known, ...lease };
+    const promise = {
+      isPromised,
+      hasFullValue,
+      proposal,
+      known,
+      ...lease,
+      ...(soleBallot && { soleBallot }),
+    };
     return { id, reply: { outcome: 'prepared', version, record, ...promise } };
   }
   return { id, reply: rareReplyOf(outcome, clock, rare ?? noRareReply()) };

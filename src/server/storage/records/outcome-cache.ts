@@ -1,8 +1,13 @@
 import { bytesToMapKey } from '../../../base/bytes.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
-import { formatVersion, laterClock } from '../../../model/version.ts';
+import {
+  compareVersions,
+  formatVersion,
+  laterClock,
+  type Version,
+} from '../../../model/version.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
-import type { AttemptKnowledge, EarlierAttempt } from '../../protocol/paxos-messages.ts';
+import type { AttemptHistory, EarlierAttempt } from '../../protocol/paxos-messages.ts';
 
 /**
  * Remembers the outcomes of recent conditional writes, so that a retry can learn whether an earlier
@@ -30,11 +35,11 @@ export class OutcomeCache {
     this.#horizon = laterClock(this.#horizon, clock);
   }
 
-  /** Records that a write was accepted from the node `proposer`. */
-  noteAccepted(key: Uint8Array, record: VersionedValue, proposer: string): void {
+  /** Records that a write was accepted under a ballot. */
+  noteAccepted(key: Uint8Array, record: VersionedValue, ballot: Version): void {
     this.#note(key, record, (outcome) => {
-      if (!outcome.proposers.includes(proposer))
-        outcome.proposers = outcome.proposers.concat(proposer);
+      outcome.firstBallot ??= ballot;
+      if (compareVersions(outcome.firstBallot, ballot) !== 0) outcome.hasOtherBallots = true;
     });
   }
 
@@ -42,6 +47,8 @@ export class OutcomeCache {
   noteChosen(key: Uint8Array, record: VersionedValue): void {
     this.#note(key, record, (outcome) => {
       outcome.isChosen = true;
+      // Most entries are chosen, and need not retain a ballot.
+      outcome.firstBallot = undefined;
     });
   }
 
@@ -52,7 +59,13 @@ export class OutcomeCache {
     const { requestId } = record.origin;
     let outcome = outcomes.find((known) => known.requestId === requestId);
     if (outcome === undefined) {
-      outcome = { requestId, madeAtClock: madeAt(record), proposers: [], isChosen: false };
+      outcome = {
+        requestId,
+        madeAtClock: madeAt(record),
+        firstBallot: undefined,
+        hasOtherBallots: false,
+        isChosen: false,
+      };
       // `push` would reserve 16 more slots in each of these one-element arrays.
       outcomes = outcomes.concat(outcome);
     }
@@ -60,30 +73,26 @@ export class OutcomeCache {
     this.#recent.set(cacheKey, outcomes);
   }
 
-  /** Reports this replica's knowledge of an earlier attempt to the node `requester`. */
-  knowledgeOf(
-    key: Uint8Array,
-    { version, requestId, madeAt: at }: EarlierAttempt,
-    requester?: string,
-  ): AttemptKnowledge {
+  /** Reports this replica's knowledge of an earlier attempt. */
+  historyOf(key: Uint8Array, { version, requestId, madeAt: at }: EarlierAttempt): AttemptHistory {
     const outcomes = this.#recent.get(cacheKeyOf(key, { version })) ?? [];
-    const known = outcomes.find((outcome) => outcome.requestId === requestId);
-    if (known?.isChosen) return 'chosen';
-    if (outcomes.some(({ isChosen }) => isChosen)) return 'other';
-    if (known !== undefined) {
-      return known.proposers.every((node) => node === requester)
-        ? 'accepted-from-asker'
-        : 'accepted';
-    }
-    return at <= this.#horizon ? 'forgotten' : 'never';
+    const own = outcomes.find((outcome) => outcome.requestId === requestId);
+    if (own?.isChosen) return { known: 'chosen' };
+    if (outcomes.some(({ isChosen }) => isChosen)) return { known: 'other' };
+    // An entry at or below the horizon may have been recreated after a restart or an eviction.
+    const isComplete = at > this.#horizon;
+    if (own === undefined) return { known: isComplete ? 'never' : 'forgotten' };
+    if (!isComplete || own.hasOtherBallots) return { known: 'accepted' };
+    return { known: 'accepted', soleBallot: own.firstBallot };
   }
 }
 
 interface Outcome {
   readonly requestId: string;
   readonly madeAtClock: bigint;
-  /** The nodes from which it was accepted. */
-  proposers: readonly string[];
+  /** The first ballot under which it was accepted. Irrelevant once it is chosen. */
+  firstBallot: Version | undefined;
+  hasOtherBallots: boolean;
   isChosen: boolean;
 }
 

@@ -4,7 +4,7 @@ import { encodeText } from '../../../../src/base/bytes.ts';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import { type Attempt, parseAttempt } from '../../../../src/model/attempt.ts';
 import type { ConditionalChange, ConditionalResult } from '../../../../src/model/request.ts';
-import { clockAtMs, versionAfter } from '../../../../src/model/version.ts';
+import { clockAtMs, type Version, versionAfter } from '../../../../src/model/version.ts';
 import { madeAt, type VersionedValue } from '../../../../src/model/versioned-value.ts';
 import type { AttemptKnowledge } from '../../../../src/server/protocol/paxos-messages.ts';
 import type { ReplicaReply } from '../../../../src/server/protocol/replica-messages.ts';
@@ -112,6 +112,7 @@ describe('a conditional write', () => {
     const superseded: ReplicaReply = { outcome: 'refused', reason: 'superseded' };
     let before: VersionedValue;
     let put: VersionedValue;
+    let firstBallot: Version;
     let write: Promise<ConditionalResult>;
 
     beforeEach(() => {
@@ -126,7 +127,9 @@ describe('a conditional write', () => {
       write = writeIf({ kind: 'write', condition: { kind: 'present' }, value });
       for (const { reply } of replicas.take().slice(0, 2)) reply(promised(before));
       const [first, second] = replicas.take();
-      first?.reply(superseded);
+      assert.ok(first?.request.operation === 'accept');
+      firstBallot = first.request.ballot;
+      first.reply(superseded);
       second?.reply(replicas.holds(undefined));
       const others = replicas.take();
       await replicas.time.advance(200);
@@ -149,10 +152,9 @@ describe('a conditional write', () => {
     it('is evaluated again if the third replica is down, since no majority accepted it', async () => {
       replicas.setLive('c', false);
       await goOn();
-      const known = ['never', 'accepted-from-asker'] as const;
-      for (const [index, { reply }] of replicas.take().entries()) {
-        reply(promised(put, known[index]));
-      }
+      const [first, second] = replicas.take();
+      first?.reply(promised(put, 'never'));
+      second?.reply({ ...promised(put, 'accepted'), soleBallot: firstBallot } as ReplicaReply);
       const [accept] = replicas.take();
       assert.ok(accept?.request.operation === 'accept');
       assert.deepEqual(accept.request.proposal.version, versionAfter(put.version));

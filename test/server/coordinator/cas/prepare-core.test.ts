@@ -135,12 +135,23 @@ describe('PrepareCore', () => {
       assert.equal(core.step(next).kind, 'behind');
     });
 
+    const lost = versionAt(5);
+
     it('reevaluates if it was accepted only under lost ballots', () => {
-      core.add('a', holding(v2, { known: 'accepted-from-asker' }));
-      core.add('b', holding(v2, { known: 'accepted-from-asker' }));
-      assert.equal(core.step(next, 'lost').kind, 'judge');
+      core.add('a', holding(v2, { known: 'accepted', soleBallot: lost }));
+      core.add('b', holding(v2, { known: 'accepted', soleBallot: lost }));
+      assert.equal(core.step(next, 'unknown', [versionAt(4), lost]).kind, 'judge');
       assert.equal(core.step(next, 'open').kind, 'again');
       assert.equal(core.step(next, 'unknown').kind, 'wait');
+    });
+
+    it('does not rely on a ballot of another request of the same node', () => {
+      core.add(
+        'a',
+        holding(v2, { known: 'accepted', soleBallot: { ...lost, clock: lost.clock + 1n } }),
+      );
+      core.add('b', holding(v2, { known: 'never' }));
+      assert.equal(core.step(next, 'unknown', [lost]).kind, 'wait');
     });
 
     it('reports a chosen record as applied if its chain has continued', () => {
@@ -150,8 +161,8 @@ describe('PrepareCore', () => {
     });
 
     it('does not report a chosen record as applied if a later write may hide a GC threshold', () => {
-      core.add('a', holding(v2, { known: 'accepted-from-asker' }));
-      core.add('b', holding(v2, { known: 'accepted-from-asker' }));
+      core.add('a', holding(v2, { known: 'accepted', soleBallot: lost }));
+      core.add('b', holding(v2, { known: 'accepted', soleBallot: lost }));
       core.add('c', holding(v2, { known: 'never' }));
       assert.equal(core.step(next, 'chosen').kind, 'forgotten');
     });
@@ -165,9 +176,9 @@ describe('PrepareCore', () => {
 
     it('does not rely on its own ballots if another proposer took over the record', () => {
       core.add('a', holding(v2, { known: 'accepted' }));
-      core.add('b', holding(v2, { known: 'accepted-from-asker' }));
+      core.add('b', holding(v2, { known: 'accepted', soleBallot: lost }));
       core.add('c', holding(v2, { known: 'accepted' }));
-      assert.equal(core.step(next, 'lost').kind, 'forgotten');
+      assert.equal(core.step(next, 'unknown', [lost]).kind, 'forgotten');
     });
 
     it('reports that no replica remembers the outcome', () => {

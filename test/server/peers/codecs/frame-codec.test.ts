@@ -4,10 +4,11 @@ import {
   ConnectRequest,
   ConnectResponse,
   type PeerReply,
-  type PeerReply_Outcome,
+  PeerReply_Outcome,
   type PeerRequest,
+  Promise_Known,
   type Vote,
-  type Promise as WirePromise,
+  Promise as WirePromise,
   type Record as WireRecord,
 } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { asBuffer } from '../../../../src/base/bytes.ts';
@@ -118,7 +119,6 @@ const knowledge = {
   accepted: 3,
   never: 4,
   forgotten: 5,
-  'accepted-from-asker': 6,
 } as const;
 
 function wireRecord(record: VersionedValue): WireRecord {
@@ -159,12 +159,14 @@ function wireVote(request: ReplicaRequest): Vote | undefined {
 
 function wirePromise(reply: ReplicaReply): WirePromise | undefined {
   if (reply.outcome !== 'prepared' && reply.outcome !== 'preempted') return undefined;
-  const { proposal, known, hasFullValue, isPromised } = reply.outcome === 'prepared' ? reply : {};
+  const { proposal, known, soleBallot, hasFullValue, isPromised } =
+    reply.outcome === 'prepared' ? reply : {};
   return {
     ballot: reply.outcome === 'preempted' ? wireVersion(reply.promised) : undefined,
     proposal: proposal && wireRecord(proposal.record),
     proposalBallot: proposal && wireVersion(proposal.ballot),
     known: known === undefined ? 0 : knowledge[known],
+    soleBallot: soleBallot && wireVersion(soleBallot),
     isPartial: hasFullValue === false,
     isPromised: isPromised ?? false,
   };
@@ -674,6 +676,20 @@ describe('the frame codec', () => {
       unread.map(({ id }) => id),
       [2],
     );
+  });
+
+  it('does not trust the claim of 0.4.0 that only the requester proposed an attempt', () => {
+    const promise = WirePromise.create({
+      isPromised: true,
+      known: Promise_Known.ACCEPTED_FROM_ASKER,
+    });
+    const replies = [{ ...done(1), outcome: PeerReply_Outcome.PREPARED, promise }];
+    const frame = { $case: 'replies', value: { clockMs: 7n, replies } } as const;
+    const read = decodeResponseFrame(asBuffer(ConnectResponse.encode({ frame }).finish()));
+    assert.ok(read.kind === 'replies');
+    const reply = read.replies[0]?.reply;
+    assert.ok(reply?.outcome === 'prepared');
+    assert.deepEqual([reply.known, reply.soleBallot], ['accepted', undefined]);
   });
 
   it('encodes the rest of a batch when one item cannot be encoded', () => {

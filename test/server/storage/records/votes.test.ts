@@ -75,31 +75,48 @@ describe('outcomes', () => {
     ...textRecord(version),
     origin: { madeAt, requestId, keyAbsentSince: undefined },
   });
-  const ask = (outcomes: OutcomeCache, requestId: string, madeAt = 50n, asker = 'm') =>
-    outcomes.knowledgeOf(numberKey(7), { version, requestId, madeAt }, asker);
+  const historyOf = (outcomes: OutcomeCache, requestId: string, madeAt = 50n) =>
+    outcomes.historyOf(numberKey(7), { version, requestId, madeAt });
+  const ask = (outcomes: OutcomeCache, requestId: string, madeAt = 50n) =>
+    historyOf(outcomes, requestId, madeAt).known;
+  const ballot = versionAt(5);
 
   it('distinguish accepted, chosen and unseen attempts', () => {
     const outcomes = new OutcomeCache(0n);
     assert.equal(ask(outcomes, 'a'), 'never');
-    outcomes.noteAccepted(numberKey(7), written('a'), 'n');
+    outcomes.noteAccepted(numberKey(7), written('a'), ballot);
     assert.deepEqual([ask(outcomes, 'a'), ask(outcomes, 'b')], ['accepted', 'never']);
     outcomes.noteChosen(numberKey(7), written('b'));
     assert.deepEqual([ask(outcomes, 'a'), ask(outcomes, 'b')], ['other', 'chosen']);
   });
 
-  it('report whether only ballots of the requester were accepted', () => {
+  it('name the ballot of an attempt that was accepted under only one', () => {
     const outcomes = new OutcomeCache(0n);
-    outcomes.noteAccepted(numberKey(7), written('a'), 'm');
-    assert.equal(ask(outcomes, 'a'), 'accepted-from-asker');
-    assert.equal(ask(outcomes, 'a', 50n, 'n'), 'accepted');
-    outcomes.noteAccepted(numberKey(7), written('a'), 'n');
-    assert.equal(ask(outcomes, 'a'), 'accepted');
+    for (const repeated of [ballot, { ...ballot }]) {
+      outcomes.noteAccepted(numberKey(7), written('a'), repeated);
+      assert.deepEqual(historyOf(outcomes, 'a'), { known: 'accepted', soleBallot: ballot });
+    }
+    for (const later of [versionAt(6), ballot]) {
+      outcomes.noteAccepted(numberKey(7), written('a'), later);
+      assert.deepEqual(historyOf(outcomes, 'a'), { known: 'accepted' });
+    }
+  });
+
+  it('name no ballot of an attempt that is accepted again after a restart or an eviction', () => {
+    const restarted = new OutcomeCache(50n);
+    const evicted = new OutcomeCache(0n, 1);
+    evicted.noteAccepted(numberKey(7), written('a'), versionAt(4));
+    for (const key of [1, 2]) evicted.noteChosen(numberKey(key), written('x', 45n));
+    for (const outcomes of [restarted, evicted]) {
+      outcomes.noteAccepted(numberKey(7), written('a'), ballot);
+      assert.deepEqual(historyOf(outcomes, 'a'), { known: 'accepted' });
+    }
   });
 
   it('report "forgotten" for attempts that predate a restart or an eviction', () => {
     const outcomes = new OutcomeCache(40n, 1);
     assert.deepEqual([ask(outcomes, 'a', 40n), ask(outcomes, 'a', 41n)], ['forgotten', 'never']);
-    outcomes.noteAccepted(numberKey(7), written('a', 60n), 'n');
+    outcomes.noteAccepted(numberKey(7), written('a', 60n), ballot);
     for (const key of [1, 2]) outcomes.noteChosen(numberKey(key), written('x', 45n));
     assert.deepEqual([ask(outcomes, 'a', 60n), ask(outcomes, 'a', 61n)], ['forgotten', 'never']);
   });
