@@ -21,8 +21,6 @@ const busyPollMs = 3;
 const watchDelayMs = 20;
 /** How long the ticket of a cancelled waiter with an ID is kept for its retry. */
 const retryMsMax = 1_000;
-/** How soon after a grant its first renewal usually arrives. */
-const renewalMs = 20;
 /**
  * The length of a batch bounds the delay of new tickets, and of clients that ignore the queue. It
  * grows with the number of waiters, as do their waits and the cost of a write to the queue.
@@ -147,7 +145,7 @@ export class LockContender {
     }
     if (mayBeFree || this.#startsTakeover(first)) await this.#tryLock(first);
     this.#waiters.rejectWith((waiter) => waiter.onHeld?.());
-    if (this.#waiters.size === 0) return this.#yieldToRenewal(first);
+    if (this.#waiters.size === 0) return;
     await this.#release.wait(Math.min(await this.#publish(), this.#busyPollMs()));
   }
 
@@ -160,11 +158,6 @@ export class LockContender {
     if (this.#unchangedMs < ttlMs || nowMs - this.#takeoverAtMs < takeoverEveryMs) return false;
     this.#takeoverAtMs = nowMs;
     return true;
-  }
-
-  /** A grant with a short first term is renewed at once, which must not wait for the queue's fsync. */
-  async #yieldToRenewal({ firstTermMs, ttlMs }: LockWaiter): Promise<void> {
-    if (firstTermMs !== undefined && firstTermMs() < ttlMs) await pause(this.#context, renewalMs);
   }
 
   /**
@@ -241,9 +234,11 @@ export class LockContender {
   /** @returns whether the write was applied. */
   async #tryLock(waiter: LockWaiter, replaced?: Holding): Promise<boolean> {
     const { clock } = this.#context;
-    const { label, onAttempt } = waiter;
-    const ttlMs = waiter.firstTermMs?.() ?? waiter.ttlMs;
-    const grant = await create(this.#context, this.#key, { label, ttlMs, replaced, onAttempt });
+    const { execution, label, onAttempt, ttlMs } = waiter;
+    const grant = await execution.run(
+      () => create(this.#context, this.#key, { label, ttlMs, replaced, onAttempt }),
+      ({ isCreated }) => isCreated,
+    );
     if (!grant.isCreated) return false;
     this.#see(grant.version);
     if (replaced === undefined) {

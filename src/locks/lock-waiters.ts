@@ -1,3 +1,4 @@
+import type { Execution } from '../base/execution.ts';
 import type { QuorateError } from '../base/quorate-error.ts';
 import type { Ticket } from '../model/queue-state.ts';
 import type { CreateOptions } from './create.ts';
@@ -9,8 +10,8 @@ export interface WaitOptions
   extends Pick<TicketOwner, 'waiterId'>,
     Pick<CreateOptions, 'onAttempt'> {
   readonly ttlMs: number;
-  /** The TTL of a lease that is granted now, until its first renewal. Defaults to `ttlMs`. */
-  readonly firstTermMs?: () => number;
+  /** Records the writes of a lease for this waiter. */
+  readonly execution: Execution;
   /** How long to keep trying while the cluster does not respond. */
   readonly retryForMs: number;
   /** Replaces the name of this process in the holder ID. */

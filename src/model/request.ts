@@ -1,3 +1,4 @@
+import type { Execution } from '../base/execution.ts';
 import type { Attempt } from './attempt.ts';
 import type { Condition } from './condition.ts';
 import type { ConsistencyLevel } from './consistency-level.ts';
@@ -14,6 +15,8 @@ export interface CallContext {
   readonly onCancel?: ((cancel: () => void) => void) | undefined;
   /** Identifies the caller on demand. */
   readonly caller?: (() => Caller) | undefined;
+  /** Records whether the call has changed something. */
+  readonly execution?: Execution | undefined;
 }
 
 /** The address and credentials of a client. */

@@ -1,6 +1,7 @@
 import type { Any } from '../../generated/google/protobuf/any.ts';
 import { BadRequest, ErrorInfo, RetryInfo } from '../../generated/google/rpc/error_details.ts';
 import { Status } from '../../generated/google/rpc/status.ts';
+import { withOutcome } from '../base/execution.ts';
 import {
   isQuorateErrorCode,
   QuorateError,
@@ -131,7 +132,7 @@ export function errorFromWire(
   if (info !== undefined && isQuorateErrorCode(info.reason)) {
     const details = parseMetadata(info.metadata);
     const all = retryDelayMs === undefined ? details : { ...details, retryDelayMs };
-    return new QuorateError(info.reason, all, message);
+    return withStatedOutcome(new QuorateError(info.reason, all, message), isWrite);
   }
   if (code === statusCodes.RESOURCE_EXHAUSTED && !isOversizedMessage(message)) {
     // ENHANCE_YOUR_CALM, unlike REFUSED_STREAM, does not promise that nothing was processed.
@@ -158,13 +159,19 @@ export function errorFromWire(
     case statusCodes.UNAUTHENTICATED:
       return new QuorateError('UNAUTHENTICATED', { mayHaveApplied: false }, message);
     case statusCodes.UNIMPLEMENTED:
-      return new QuorateError('UNIMPLEMENTED', {}, message);
+      return new QuorateError('UNIMPLEMENTED', { mayHaveApplied: false }, message);
     case statusCodes.INVALID_ARGUMENT:
     case statusCodes.RESOURCE_EXHAUSTED:
       return new QuorateError('INVALID_ARGUMENT', { mayHaveApplied: false }, message);
     default:
       return new QuorateError('INTERNAL', { mayHaveApplied: isWrite, reason: message });
   }
+}
+
+/** Nodes up to 0.4.0 omit the outcome from some final errors. Only INTERNAL can follow a write. */
+function withStatedOutcome(error: QuorateError, isWrite: boolean): QuorateError {
+  if (!isWrite || error.retryable || 'mayHaveApplied' in error.details) return error;
+  return withOutcome(error, error.code === 'INTERNAL');
 }
 
 /** Applies {@link errorFromWire} to an encoded google.rpc.Status. */

@@ -14,7 +14,13 @@ import type { QuorateError } from '../base/quorate-error.ts';
 import { errorFromStatus, errorToWire } from './error-status.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
 import type { KeyRequestKind } from './request-codec.ts';
-import { type KeyResult, writeExpiry, writeResult, writeSum } from './result-codec.ts';
+import {
+  type KeyResult,
+  returnedValueOf,
+  writeExpiry,
+  writeResult,
+  writeSum,
+} from './result-codec.ts';
 import { type PlainValue, plainFromResponse } from './value-proto.ts';
 
 const responseTag = bytes(1);
@@ -38,7 +44,7 @@ export function estimateResponseBytes(response: CallResponse): number {
   if (response.kind === 'error') return errorBytes;
   const read = 'current' in response.result ? response.result.current : response.result;
   const overhead = read.explanation === undefined ? overheadBytes : explainedBytes;
-  const value = 'record' in read ? read.record?.value : undefined;
+  const value = returnedValueOf(response.result);
   if (value === undefined) return overhead;
   return overhead + value.bytes.length * (value.kind === 'json' ? jsonGrowth : 1);
 }

@@ -119,15 +119,15 @@ export const workloadMutants: readonly Mutant[] = [
 
 export const workloadScenarioMutants: readonly ScenarioPlant[] = [
   {
-    name: 'states the full validity of a lease that has a short first term',
+    name: 'shortens a lease that was waited for',
     edits: [
       {
         file: 'src/server/locks/local-locks.js',
-        find: 'isPrompt() ? options.ttlMs',
-        replace: 'false ? options.ttlMs',
+        find: 'firstTtlMs ?? options.ttlMs',
+        replace: 'firstTtlMs ?? Math.min(options.ttlMs, 5_000)',
       },
     ],
-    test: ['test/scenarios/lock-service.test.js', 'excludes others for as long as'],
+    test: ['test/scenarios/lock-service.test.js', 'for its full TTL if it is granted after a wait'],
   },
   {
     name: 'states the full validity of a lease that has a first TTL',

@@ -64,14 +64,17 @@ describe('a lease from LockService', () => {
   });
 
   for (const [name, kind] of Object.entries({ lock: 1, leadership: 2 } as const)) {
-    it(`blocks a ${name} for only 5 s if it is granted after a wait and never renewed`, async () => {
+    it(`holds a ${name} for its full TTL if it is granted after a wait and never renewed`, async () => {
       const { time, at, acquire } = await start();
       const request = { kind, ttl: durationToWire(60_000) };
       const first = await time.settle(acquire(0, request));
       const waiting = acquire(1, request);
       await time.advance(600);
       const [lost] = await time.settle(Promise.all([waiting, at(0).release(first.lease)]));
-      const next = await time.settle(acquire(2, request), 5_500);
+      assert.equal(lost.validFor, undefined);
+      await time.advance(59_000);
+      assert.equal((await time.settle(acquire(2, { ...request, noWait: true }))).acquired, false);
+      const next = await time.settle(acquire(2, request), 1_500);
       assert.ok(next.token > lost.token);
       assert.equal((await time.settle(at(1).renew(lost.lease))).held, false);
     });

@@ -104,7 +104,7 @@ export interface AcquireResponse {
   /**
    * How long the caller may work, counted from when it sent this request. If it is unset or has
    * nearly passed, call Renew at once, before starting to work. Without `first_ttl`, it is unset if the
-   * call took more than half a second, and the lease may then last only 5 s until that renewal.
+   * call took more than half a second.
    */
   validFor: Duration | undefined;
 }
@@ -656,10 +656,9 @@ export const LockServiceService = {
    * arrival order. Retry with backoff after UNAVAILABLE or RESOURCE_EXHAUSTED. Waiters do not
    * count against a node's limit on the streams of a connection.
    *
-   * A lease that is granted but not received blocks the lock for `first_ttl`. Without that field, it
-   * blocks the lock for at most 5 s if the call had waited for over half a second, otherwise for its
-   * TTL. To limit the wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms
-   * ahead of a deadline, whereas a cancellation can cross the grant. There is no default deadline.
+   * A lease that is granted but not received blocks the lock for `first_ttl`, or for `ttl` without
+   * that field. To limit the wait, prefer a deadline to a cancellation: the node stops waiting up to
+   * 100 ms ahead of a deadline, whereas a cancellation can cross the grant. There is no default deadline.
    */
   acquire: {
     path: "/quorate.v1.LockService/Acquire" as const,
@@ -698,10 +697,9 @@ export interface LockServiceServer extends UntypedServiceImplementation {
    * arrival order. Retry with backoff after UNAVAILABLE or RESOURCE_EXHAUSTED. Waiters do not
    * count against a node's limit on the streams of a connection.
    *
-   * A lease that is granted but not received blocks the lock for `first_ttl`. Without that field, it
-   * blocks the lock for at most 5 s if the call had waited for over half a second, otherwise for its
-   * TTL. To limit the wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms
-   * ahead of a deadline, whereas a cancellation can cross the grant. There is no default deadline.
+   * A lease that is granted but not received blocks the lock for `first_ttl`, or for `ttl` without
+   * that field. To limit the wait, prefer a deadline to a cancellation: the node stops waiting up to
+   * 100 ms ahead of a deadline, whereas a cancellation can cross the grant. There is no default deadline.
    */
   acquire: handleServerStreamingCall<AcquireRequest, AcquireResponse>;
   /** Extends a lease by its TTL. Call it after about a third of `valid_for`. */
@@ -716,10 +714,9 @@ export interface LockServiceClient extends Client {
    * arrival order. Retry with backoff after UNAVAILABLE or RESOURCE_EXHAUSTED. Waiters do not
    * count against a node's limit on the streams of a connection.
    *
-   * A lease that is granted but not received blocks the lock for `first_ttl`. Without that field, it
-   * blocks the lock for at most 5 s if the call had waited for over half a second, otherwise for its
-   * TTL. To limit the wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms
-   * ahead of a deadline, whereas a cancellation can cross the grant. There is no default deadline.
+   * A lease that is granted but not received blocks the lock for `first_ttl`, or for `ttl` without
+   * that field. To limit the wait, prefer a deadline to a cancellation: the node stops waiting up to
+   * 100 ms ahead of a deadline, whereas a cancellation can cross the grant. There is no default deadline.
    */
   acquire(request: AcquireRequest, options?: Partial<CallOptions>): ClientReadableStream<AcquireResponse>;
   acquire(

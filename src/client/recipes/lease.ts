@@ -1,3 +1,4 @@
+import { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type AcquireOptions, acquire } from '../../locks/acquire.ts';
 import { cleanUp } from '../../locks/clean-up.ts';
@@ -71,10 +72,16 @@ export class Lease implements HeldLock {
   static async acquire(
     context: LimitedContext,
     key: string,
-    options: AcquireOptions,
+    options: Omit<AcquireOptions, 'execution'>,
   ): Promise<Lease> {
-    const grant = await context.limiter.admit(() => acquire(context, key, options), options.signal);
-    return new Lease(context, key, options.ttlMs, grant);
+    const execution = new Execution();
+    const wait = () => acquire(context, key, { execution, ...options });
+    try {
+      const grant = await context.limiter.admit(wait, options.signal);
+      return new Lease(context, key, options.ttlMs, grant);
+    } catch (thrown: unknown) {
+      throw execution.errorFor(thrown);
+    }
   }
 
   constructor(

@@ -24,6 +24,7 @@ import { type JoinError, rejectUntilJoined } from './request/reject-until-joined
 import { RequestQuota } from './request/request-quota.ts';
 import { ResponseQuota } from './request/response-quota.ts';
 import type { PortTls } from './request/tls-sockets.ts';
+import { trackExecution } from './request/track-execution.ts';
 import { WaiterStreams } from './request/waiter-streams.ts';
 import { WorkerPool, type WorkerPoolComponents } from './workers/worker-pool.ts';
 
@@ -60,7 +61,7 @@ export class ApiServer {
     const guard = this.#createAuthorizer(given, options);
     this.#guard = guard;
     const pacer = new ClientPacer(clock, onOverload);
-    const paced = preemptStalled(clock, pacer.paceResults(given.engine.handlers));
+    const paced = preemptStalled(clock, pacer.paceResults(trackExecution(given.engine.handlers)));
     const waiterStreams = new WaiterStreams();
     const guarded = guard.guarded(
       rejectUntilJoined(waiterStreams.counting(paced), given.joinError),

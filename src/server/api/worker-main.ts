@@ -61,7 +61,7 @@ const frames = new FrameSocket(engine, clock, (kind, number, body) => {
   else sockets.get(number)?.destroy();
 });
 const calls = new EngineCalls({
-  ...{ clock, logger, frames, onOverload },
+  ...{ clock, frames, onOverload },
   connectionOf: (peer) => connectionIds.get(peer),
 });
 const identity: { current: TlsIdentity | undefined } = { current: undefined };

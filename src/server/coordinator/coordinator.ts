@@ -295,7 +295,8 @@ export class Coordinator {
     this.calls[plan.token] = (this.calls[plan.token] ?? 0) + 1;
     for (const { nodes, required } of plan.quorums) {
       if (required <= nodes.length) continue;
-      throw new QuorateError('LEVEL_UNREACHABLE', { required, replicationFactor: nodes.length });
+      const details = { required, replicationFactor: nodes.length, mayHaveApplied: false };
+      throw new QuorateError('LEVEL_UNREACHABLE', details);
     }
     return plan;
   }

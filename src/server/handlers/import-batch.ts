@@ -4,6 +4,7 @@ import {
   type ImportEntriesRequest,
   ImportEntriesResponse_Outcome as Outcome,
 } from '../../../generated/quorate/v1/cluster.ts';
+import type { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { Semaphore } from '../../base/semaphore.ts';
@@ -31,6 +32,7 @@ export interface ImportComponents {
 export interface Batch extends ImportComponents {
   readonly request: ImportEntriesRequest;
   readonly deadlineMs: number;
+  readonly execution: Execution;
 }
 
 /** The progress of a batch. */
@@ -39,7 +41,6 @@ interface Progress {
   readonly outcomes: (Outcome | undefined)[];
   /** By position, the proposal of a bulk write that may have created the key. */
   readonly proposed: (SentProposal | undefined)[];
-  mayHaveApplied: boolean;
 }
 
 /** A record that is to be written, with its position in the batch. */
@@ -52,7 +53,7 @@ const recordsInFlightMax = 256;
 const bulkRecordsMax = 1_024;
 
 export function progressOf(outcomes: (Outcome | undefined)[]): Progress {
-  return { outcomes, proposed: [], mayHaveApplied: false };
+  return { outcomes, proposed: [] };
 }
 
 export function pendingOf(
@@ -79,8 +80,10 @@ export async function writeInBulk(
     start += part.length;
     const bytes = part.reduce((sum, { key, record }) => sum + recordBytes(key, record), 0);
     const limits = { bytes, timeoutMs: endMs - batch.clock.monotonicMs() };
-    const result = await batch.coordinator.writeBatch(limits, (writer) => write(writer, part));
-    progress.mayHaveApplied ||= result.mayHaveApplied;
+    const result = await batch.execution.run(
+      () => batch.coordinator.writeBatch(limits, (writer) => write(writer, part)),
+      ({ mayHaveApplied }) => mayHaveApplied,
+    );
     if (result.isStored.length > 0) reached('import: batch is stored');
     for (const [position, { index }] of part.entries()) {
       if (result.isStored[position]) progress.outcomes[index] = Outcome.STORED;
@@ -108,8 +111,9 @@ export function windowed<Item, Result>(
   return records.map((record) => window.run(() => run(record)));
 }
 
-/** Waits for every write, so that an error can say whether any record may have been stored. */
+/** Writes the records that have no outcome yet, one by one. */
 export async function writeRemaining(
+  { execution }: Batch,
   pending: readonly Pending[],
   progress: Progress,
   write: (keyed: Pending) => Promise<Outcome>,
@@ -117,18 +121,15 @@ export async function writeRemaining(
   const { outcomes } = progress;
   const remaining = pending.filter(({ index }) => outcomes[index] === undefined);
   const writes = windowed(remaining, async (keyed) => {
-    outcomes[keyed.index] = await write(keyed);
+    outcomes[keyed.index] = await execution.run(() => write(keyed), mayBeStored);
   });
-  const errors = (await Promise.allSettled(writes)).flatMap((result) =>
-    result.status === 'rejected' ? QuorateError.from(result.reason) : [],
-  );
-  const [first] = errors;
-  if (first === undefined) return outcomes.map((outcome) => outcome ?? Outcome.UNSPECIFIED);
-  const mayHaveApplied =
-    progress.mayHaveApplied ||
-    outcomes.includes(Outcome.STORED) ||
-    errors.some((error) => error.mayHaveApplied);
-  throw new QuorateError(first.code, { ...first.details, mayHaveApplied }, first.message);
+  await Promise.all(writes);
+  return outcomes.map((outcome) => outcome ?? Outcome.UNSPECIFIED);
+}
+
+/** Some replicas may have stored a record that others refused. */
+function mayBeStored(outcome: Outcome): boolean {
+  return outcome !== Outcome.KEPT;
 }
 
 export function quorumRequest(batch: Batch, key: Uint8Array): ReadRequest {

@@ -11,6 +11,7 @@ import {
 } from '../../../generated/quorate/v1/cluster.ts';
 import { assert } from '../../base/assert.ts';
 import { bytesToMapKey } from '../../base/bytes.ts';
+import { Execution } from '../../base/execution.ts';
 import { reached } from '../../base/rare-paths.ts';
 import type { CallContext } from '../../model/request.ts';
 import { isThresholdVersion } from '../../model/version.ts';
@@ -31,13 +32,20 @@ import {
 import { type RecordSource, restoreRecords } from './restore-records.ts';
 
 /** Stores records under their own versions, or their values as new writes. */
-export async function importEntries(
+export function importEntries(
   components: ImportComponents,
   request: ImportEntriesRequest,
   { timeoutMs }: CallContext,
   clusterId = '',
 ): Promise<ImportEntriesResponse> {
-  const batch = { request, deadlineMs: components.clock.monotonicMs() + timeoutMs, ...components };
+  const deadlineMs = components.clock.monotonicMs() + timeoutMs;
+  return Execution.of((execution) =>
+    importBatch({ request, deadlineMs, execution, ...components }, clusterId),
+  );
+}
+
+async function importBatch(batch: Batch, clusterId: string): Promise<ImportEntriesResponse> {
+  const { request } = batch;
   const records = request.entries.map(entryFromWire);
   const hasRepeats = new Set(records.map(({ key }) => bytesToMapKey(key))).size < records.length;
   if (request.asNew) return { outcomes: await importAsNew(batch, records, hasRepeats) };
@@ -73,7 +81,7 @@ async function importAsNew(
       writer.create(part.map(newValueOf)),
     );
   }
-  return writeRemaining(pending, progress, (keyed) => {
+  return writeRemaining(batch, pending, progress, (keyed) => {
     const proposal = progress.proposed[keyed.index];
     const created = newValueOf(keyed);
     return proposal ? completeCreate(batch, created, proposal) : writeAsNew(batch, created);

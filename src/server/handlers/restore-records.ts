@@ -103,15 +103,10 @@ export async function restoreRecords(
   const isRefused = (outcome: Outcome, index: number): boolean =>
     outcome === Outcome.BELOW_FLOOR && records[index]?.source === 'foreign';
   let outcomes = await store(noThresholds);
-  try {
-    // The first pass learns the threshold only from absent keys, so replicas may have refused others.
-    while (outcomes.some(isRefused)) {
-      if (batch.clock.monotonicMs() >= batch.deadlineMs) throw new QuorateError('WRITE_TIMEOUT');
-      outcomes = await store(await batch.coordinator.readGcThresholds(timeLeftMs(batch) / 8));
-    }
-  } catch (error: unknown) {
-    const { code, details, message } = QuorateError.from(error);
-    throw new QuorateError(code, { ...details, mayHaveApplied: true }, message);
+  // The first pass learns the threshold only from absent keys, so replicas may have refused others.
+  while (outcomes.some(isRefused)) {
+    if (batch.clock.monotonicMs() >= batch.deadlineMs) throw new QuorateError('WRITE_TIMEOUT');
+    outcomes = await store(await batch.coordinator.readGcThresholds(timeLeftMs(batch) / 8));
   }
   return warnings.size === 0 ? { outcomes } : { outcomes, warning: [...warnings].join('\n') };
 }
@@ -123,7 +118,7 @@ async function write(batch: Batch, planned: readonly PlannedRecord[]): Promise<O
     progress,
   );
   await writeInBulk(batch, pending, progress, (writer, part) => writer.store(part));
-  return writeRemaining(pending, progress, (keyed) => restore(batch, keyed));
+  return writeRemaining(batch, pending, progress, (keyed) => restore(batch, keyed));
 }
 
 /** @param known lower bounds on the GC thresholds, from before any key is read. */

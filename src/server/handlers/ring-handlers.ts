@@ -1,7 +1,9 @@
 import {
+  type ChangeRingRequest,
   ChangeRingRequest_Action,
   type ChangeRingResponse,
 } from '../../../generated/quorate/v1/cluster.ts';
+import { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Ring } from '../../model/ring.ts';
 import { parseZones } from '../../model/zones.ts';
@@ -41,6 +43,10 @@ export interface RingComponents extends NodeContext {
   readonly loadMeter: Pick<LoadMeter, 'packed'>;
 }
 
+interface RingCall extends RingComponents {
+  readonly execution: Execution;
+}
+
 const actions = enumWords(ChangeRingRequest_Action).words;
 
 /** ChangeRing: previews, starts, pauses, resumes and aborts ring changes. */
@@ -49,39 +55,46 @@ export function ringHandlers(
   { storageKind }: { readonly storageKind: string },
 ): Pick<Handlers<'ClusterService'>, 'changeRing'> {
   return {
-    changeRing: async (request) => {
-      const action = actions[request.action];
-      if (action === undefined) {
-        throw QuorateError.invalid(
-          'action',
-          'specify an action: join, replace, leave, move, balance, zone, replicas, pause, resume or abort',
-        );
-      }
-      if (action === 'pause' || action === 'resume' || action === 'abort') {
-        await controlChange(components, action, request.without);
-        return toResponse(components.ring.current, undefined, false);
-      }
-      if (storageKind === 'memory') {
-        const message =
-          'the ring of an in-memory cluster cannot change, because its nodes do not persist it';
-        throw QuorateError.invalid('action', message);
-      }
-      const { node, replaced } = request;
-      const planOf = {
-        balance: (ring: Ring) => planBalance(ring, loadsOf(components), request.planId),
-        join: (ring: Ring) => planJoin(ring, node),
-        leave: (ring: Ring) => planLeave(ring, node),
-        move: (ring: Ring) => planMove(ring, request),
-        replace: (ring: Ring) => planReplace(ring, replaced, node),
-        replicas: (ring: Ring) => planReplicationFactor(ring, request.replicationFactor ?? 0),
-        zone: (ring: Ring) => planZones(ring, parseZones(request.zones ?? '')),
-      }[action];
-      const isGone = action === 'replace' && !components.links.isLive(replaced);
-      const without = request.without === '' ? [] : request.without.split(',');
-      const all = new Set(isGone ? [replaced, ...without] : without);
-      return change(components, { planId: request.planId, without: [...all] }, planOf);
-    },
+    changeRing: (request) =>
+      Execution.of((execution) => changeRing({ ...components, execution }, request, storageKind)),
   };
+}
+
+async function changeRing(
+  components: RingCall,
+  request: ChangeRingRequest,
+  storageKind: string,
+): Promise<ChangeRingResponse> {
+  const action = actions[request.action];
+  if (action === undefined) {
+    throw QuorateError.invalid(
+      'action',
+      'specify an action: join, replace, leave, move, balance, zone, replicas, pause, resume or abort',
+    );
+  }
+  if (action === 'pause' || action === 'resume' || action === 'abort') {
+    await controlChange(components, action, request.without);
+    return toResponse(components.ring.current, undefined, false);
+  }
+  if (storageKind === 'memory') {
+    const message =
+      'the ring of an in-memory cluster cannot change, because its nodes do not persist it';
+    throw QuorateError.invalid('action', message);
+  }
+  const { node, replaced } = request;
+  const planOf = {
+    balance: (ring: Ring) => planBalance(ring, loadsOf(components), request.planId),
+    join: (ring: Ring) => planJoin(ring, node),
+    leave: (ring: Ring) => planLeave(ring, node),
+    move: (ring: Ring) => planMove(ring, request),
+    replace: (ring: Ring) => planReplace(ring, replaced, node),
+    replicas: (ring: Ring) => planReplicationFactor(ring, request.replicationFactor ?? 0),
+    zone: (ring: Ring) => planZones(ring, parseZones(request.zones ?? '')),
+  }[action];
+  const isGone = action === 'replace' && !components.links.isLive(replaced);
+  const without = request.without === '' ? [] : request.without.split(',');
+  const all = new Set(isGone ? [replaced, ...without] : without);
+  return change(components, { planId: request.planId, without: [...all] }, planOf);
 }
 
 /** The size and request rate of each token, from local measurements and heartbeats. */
@@ -94,7 +107,7 @@ function loadsOf({ links, loadMeter, ring }: RingComponents): readonly TokenLoad
 
 /** Returns a plan, and also starts it if the request carries the plan's ID. */
 async function change(
-  components: RingComponents,
+  components: RingCall,
   { planId, without }: { readonly planId: string; readonly without: readonly string[] },
   planOf: (ring: Ring) => RingPlan,
 ): Promise<ChangeRingResponse> {
@@ -118,7 +131,7 @@ async function change(
     requireNoChange(now);
     if (now.epoch !== current.epoch) throw stalePlan(now);
     return beginChange(now, wanted);
-  });
+  }, components.execution);
   logger.info('ring change started', { command, id });
   return toResponse(ring.current, plan, true);
 }
@@ -154,7 +167,7 @@ function stalePlan({ epoch }: Ring): QuorateError {
 }
 
 async function controlChange(
-  components: RingComponents,
+  components: RingCall,
   action: 'pause' | 'resume' | 'abort',
   gone: string,
 ): Promise<void> {
@@ -165,7 +178,7 @@ async function controlChange(
     if (gone === '') return resumeChange(ring);
     requireDispensable(components, ring, gone);
     return resumeChange(ring, gone);
-  });
+  }, components.execution);
 }
 
 function abort(ring: Ring): Ring | undefined {

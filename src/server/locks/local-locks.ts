@@ -1,3 +1,4 @@
+import { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { acquire } from '../../locks/acquire.ts';
@@ -21,7 +22,7 @@ export interface Acquired extends Validity {
   readonly grant: Holding | undefined;
 }
 
-interface Call extends Pick<WaitOptions, 'onAttempt'> {
+interface Call extends Pick<WaitOptions, 'execution' | 'onAttempt'> {
   readonly signal: AbortSignal;
   /** How long to keep the waiter while this node's requests fail. */
   readonly retryForMs?: number;
@@ -38,12 +39,6 @@ const unavailableMsMax = 2_000;
  * Such a caller may assume that a stated validity covers the full TTL, so later grants need a renewal.
  */
 export const promptMsMax = 500;
-/**
- * The TTL of a grant that states no validity. Its caller renews before working, so this only bounds
- * how long a grant that was never received blocks the lock. It allows for a slow write, and for a
- * renewal that is retried at another node.
- */
-const firstTermMsMax = 5_000;
 
 /** Ends the wait of a caller that may not wait. */
 const busy = new QuorateError('CANCELLED');
@@ -70,14 +65,10 @@ export class LocalLocks {
    */
   async acquire(
     { key: keyBytes, mayWait, firstTtlMs, ...options }: AcquireQuery,
-    { signal, startMs, onHeld, onAttempt, retryForMs = unavailableMsMax }: Call,
+    { signal, execution, startMs, onHeld, onAttempt, retryForMs = unavailableMsMax }: Call,
   ): Promise<Acquired> {
     const { clock, openWork, process: node } = this.#context;
     const key = textOf(keyBytes);
-    // Never turns true again, so a lease with a short first term never states a validity.
-    const isPrompt = () => clock.monotonicMs() - startMs <= promptMsMax;
-    const firstTermMs = () =>
-      isPrompt() ? options.ttlMs : Math.min(options.ttlMs, firstTermMsMax);
     const slot = this.quota.admit(key);
     const wait = () => {
       onHeld?.();
@@ -86,26 +77,24 @@ export class LocalLocks {
     try {
       const grant = await acquire(this.#context, key, {
         signal,
+        execution,
         onAttempt,
         retryForMs,
         onHeld: mayWait ? wait : () => busy,
         ...options,
-        ...(firstTtlMs === undefined ? { firstTermMs } : { ttlMs: firstTtlMs }),
+        ttlMs: firstTtlMs ?? options.ttlMs,
       });
       if (firstTtlMs !== undefined) {
         reached('lock: grant counts its wait');
         // The caller sent its request before `startMs`, so its count ends even earlier.
         return { grant, validForMs: validityMsOf(firstTtlMs, grant.since.monotonicMs - startMs) };
       }
-      return { grant, validForMs: isPrompt() ? validityMsOf(options.ttlMs) : undefined };
+      const isPrompt = clock.monotonicMs() - startMs <= promptMsMax;
+      return { grant, validForMs: isPrompt ? validityMsOf(options.ttlMs) : undefined };
     } catch (error: unknown) {
       if (error === busy) return { grant: undefined, validForMs: undefined };
       if (!openWork.signal.aborted) throw error;
-      throw new QuorateError(
-        'NODE_NOT_READY',
-        { node, mayHaveApplied: false },
-        `${node} is stopping: use another node`,
-      );
+      throw new QuorateError('NODE_NOT_READY', { node }, `${node} is stopping: use another node`);
     } finally {
       slot.release();
     }
@@ -113,7 +102,8 @@ export class LocalLocks {
 
   /** Renews or releases a lease. @returns false if it had already ended. @throws QuorateError */
   asHolder(request: HolderRequest): Promise<boolean> {
-    return request.operation === 'renew-lock' ? this.#renew(request) : this.#release(request);
+    if (request.operation === 'release-lock') return this.#release(request);
+    return Execution.of((execution) => this.#renew(request, execution));
   }
 
   #release(lease: HolderRequest): Promise<boolean> {
@@ -123,7 +113,10 @@ export class LocalLocks {
     return LockContender.release(this.#context, key, { holder: lease.holder, version });
   }
 
-  async #renew({ key: keyBytes, holder, ttlMs }: HolderRequest): Promise<boolean> {
+  async #renew(
+    { key: keyBytes, holder, ttlMs }: HolderRequest,
+    execution: Execution,
+  ): Promise<boolean> {
     const { keys } = this.#context;
     const key = textOf(keyBytes);
     // An expired value still matches its version, so the write alone would revive the lease.
@@ -131,7 +124,10 @@ export class LocalLocks {
     if (!isHeldBy(holder, current)) return false;
     const value: HeldValue = { holder };
     const { applied } = await writeAsHolder({ holder, version: current.version }, (ifVersion) =>
-      keys.put(key, value, { ifVersion, ttlMs }),
+      execution.run(
+        () => keys.put(key, value, { ifVersion, ttlMs }),
+        ({ applied }) => applied,
+      ),
     );
     return applied;
   }

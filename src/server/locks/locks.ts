@@ -1,3 +1,4 @@
+import { Execution, withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { RecipeContext } from '../../locks/context.ts';
 import { validityMsOf } from '../../locks/grant.ts';
@@ -46,6 +47,19 @@ export class Locks {
    * @throws QuorateError as {@link LocalLocks.acquire}
    */
   async acquire(query: AcquireQuery, signal: AbortSignal, onWait?: () => void): Promise<Acquired> {
+    const execution = new Execution();
+    try {
+      return await this.#acquire(query, { signal, execution }, onWait);
+    } catch (thrown: unknown) {
+      throw execution.errorFor(thrown);
+    }
+  }
+
+  async #acquire(
+    query: AcquireQuery,
+    call: { readonly signal: AbortSignal; readonly execution: Execution },
+    onWait: (() => void) | undefined,
+  ): Promise<Acquired> {
     const { clock, random } = this.#context;
     const startMs = clock.monotonicMs();
     let mayNote = query.isFair;
@@ -57,12 +71,14 @@ export class Locks {
     };
     const mayForward = query.isFair && query.mayWait && this.#local.quota.allowsForwarding;
     const node = mayForward ? this.#router.nodeForWaiter(query.key) : undefined;
-    if (node === undefined) return this.#local.acquire(query, { signal, startMs, onHeld });
+    if (node === undefined) return this.#local.acquire(query, { startMs, onHeld, ...call });
     onWait?.();
     // The ID lets the waiter keep its place if it returns to this node.
     const named = { ...query, waiterId: query.waiterId ?? random.uint64().toString(36) };
-    const { grant } = (await this.#forwarder.acquire(node, named, signal)) ?? {};
-    if (grant === undefined) return this.#local.acquire(named, { signal, startMs, onHeld });
+    // The peer may have written a lease even if it sends no grant.
+    const forward = () => this.#forwarder.acquire(node, named, call.signal);
+    const { grant } = (await call.execution.run(forward)) ?? {};
+    if (grant === undefined) return this.#local.acquire(named, { startMs, onHeld, ...call });
     const { validForMs, ...holding } = grant;
     const isStated = query.firstTtlMs !== undefined || clock.monotonicMs() - startMs <= promptMsMax;
     return { grant: holding, validForMs: isStated ? validForMs : undefined };
@@ -107,8 +123,7 @@ export class Locks {
       // If a release finds no lease, the peer has probably ended it.
       return (await this.#local.asHolder(request)) || operation === 'release-lock';
     } catch (thrown: unknown) {
-      const { code, details, message } = QuorateError.from(thrown);
-      throw new QuorateError(code, { ...details, mayHaveApplied: true }, message);
+      throw withOutcome(QuorateError.from(thrown), true);
     }
   }
 

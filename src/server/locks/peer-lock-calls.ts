@@ -1,3 +1,4 @@
+import { Execution } from '../../base/execution.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { cleanUp } from '../../locks/clean-up.ts';
 import type { RecipeContext } from '../../locks/context.ts';
@@ -113,6 +114,7 @@ export class PeerLockCalls {
       { key, ttlMs, firstTtlMs, label, waiterId, isFair: true, mayWait: true },
       {
         signal,
+        execution: new Execution(),
         retryForMs: 0,
         startMs: this.#context.clock.monotonicMs(),
         onAttempt: (holder) => offers.set(holder, this.#offer(request, holder, wait)),

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import type { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
@@ -85,15 +86,16 @@ export class RingChanges {
    * recomputed from that ring.
    *
    * @param update returns the next ring, or `undefined` if no change is needed. Its errors
-   * propagate.
+   * propagate, even if an earlier proposal of this call has taken effect.
+   * @param execution records those proposals.
    * @throws QuorateError NOT_ENOUGH_REPLICAS if no majority decides in time.
    */
-  async decide(update: (ring: Ring) => Ring | undefined): Promise<void> {
+  async decide(update: (ring: Ring) => Ring | undefined, execution?: Execution): Promise<void> {
     const { clock, random, ring } = this.#context;
     const untilMs = clock.monotonicMs() + decideMsMax;
     for (;;) {
       const next = update(ring.current);
-      if (next === undefined || (await this.#proposer.propose(next))) return;
+      if (next === undefined || (await this.#proposer.propose(next, execution))) return;
       if (clock.monotonicMs() >= untilMs || this.#task.isStopped) break;
       const backoffMs = 1 + random.fraction() * backoffMsMax;
       await sleep(clock, backoffMs);

@@ -1,3 +1,4 @@
+import type { Execution } from '../../base/execution.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
@@ -39,9 +40,10 @@ export class RingProposer {
   /**
    * Proposes the successor of the current ring, and adopts whichever ring is chosen.
    *
+   * @param execution learns when the acceptors are asked to accept `next`.
    * @returns whether `next` was chosen. After an inconclusive round it may still be chosen later.
    */
-  async propose(next: Ring): Promise<boolean> {
+  async propose(next: Ring, execution?: Execution): Promise<boolean> {
     const { ring } = this.#context;
     const { epoch, owners } = ring.current;
     const acceptors = [...new Set(owners)];
@@ -70,7 +72,8 @@ export class RingProposer {
     if (proposer.promiseOutcome() !== 'reached') return false;
     // A previously accepted ring may already be chosen, so it takes precedence.
     const chosen = proposer.inherited?.ring ?? next;
-    if (chosen !== next) reached('ring: proposer inherits a ring');
+    if (chosen === next) execution?.noteEffect();
+    else reached('ring: proposer inherits a ring');
     const accept = { operation: 'accept-ring', epoch, vote: { ballot, ring: chosen } } as const;
     proposer.propose();
     await this.#broadcast(

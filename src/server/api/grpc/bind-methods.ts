@@ -5,6 +5,7 @@ import type {
   UntypedHandleCall,
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
+import { Execution } from '../../../base/execution.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { methods } from '../../../wire/methods.ts';
@@ -14,6 +15,7 @@ import {
   type HandlerComponents,
   statusOf,
   streamTimeoutMs,
+  toHandlerError,
 } from '../request/call-context.ts';
 import type { Handlers, StreamContext, StreamHandler, UnaryHandler } from '../request/engine.ts';
 import { Delivery } from '../request/response-quota.ts';
@@ -59,7 +61,12 @@ export function bindMethods(
       implementation[name] = serverStream(components, streamed, codec.encode, method.isWrite);
       continue;
     }
-    const handle = unary(components, handler as UnaryHandler<unknown, unknown>, codec);
+    const handle = unary(
+      components,
+      handler as UnaryHandler<unknown, unknown>,
+      codec,
+      method.isWrite,
+    );
     implementation[name] = handle;
     direct.set(method.path, handle);
   }
@@ -77,14 +84,16 @@ export function unary<Request, Response>(
   components: HandlerComponents,
   handle: UnaryHandler<Request, Response>,
   { decode, encode }: Codec<Request, Response>,
+  isWrite = false,
 ): DirectMethod {
-  const { pacer, responseQuota } = components;
+  const { logger, pacer, responseQuota } = components;
   return (call, callback) => {
-    const fail = (thrown: unknown) => callback(statusOf(thrown, components.logger));
+    const execution = isWrite ? new Execution() : undefined;
+    const fail = (thrown: unknown) => callback(statusOf(toHandlerError(thrown, logger, execution)));
     const send = (response: Response) => {
       try {
         const bytes = encode(response);
-        responseQuota.requireCapacityFor(bytes.length);
+        responseQuota.requireCapacityFor(bytes.length, execution);
         // The `cancelled` event has already fired, so nothing would release the quota.
         if (call.cancelled) return;
         const delivery = new Delivery(call);
@@ -99,7 +108,8 @@ export function unary<Request, Response>(
       if (call.cancelled) return;
       try {
         responseQuota.requireCapacity();
-        Promise.resolve(handle(decode(call.request), contextOf(call, components))).then(send, fail);
+        const context = contextOf(call, components, execution);
+        Promise.resolve(handle(decode(call.request), context)).then(send, fail);
       } catch (thrown: unknown) {
         fail(thrown);
       }
@@ -136,9 +146,10 @@ function serverStream<Response>(
   encode: (response: Response) => Buffer,
   isWrite: boolean,
 ): (call: StreamCall) => void {
-  const { callStreams, responseQuota } = components;
+  const { callStreams, logger, responseQuota } = components;
   return (call) => {
     const delivery = new Delivery(callStreams.clientOf(call));
+    const execution = isWrite ? new Execution() : undefined;
     let timeout: QuorateError | undefined;
     const run = async () => {
       let resume: () => void = () => undefined;
@@ -155,19 +166,19 @@ function serverStream<Response>(
           call.once('cancelled', callback);
           if (!isWrite) return;
           beforeDeadline(components.transportClock, call, () => {
-            const message = 'the deadline passed while waiting';
-            timeout = new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }, message);
+            timeout = new QuorateError('WRITE_TIMEOUT', {}, 'the deadline passed while waiting');
             callback();
           });
         },
         caller: callerOf(call),
+        execution,
         retain: (page) => responseQuota.retain(delivery, page),
       };
       for await (const response of handle(requestOf(call), context)) {
         if (call.cancelled || call.destroyed) return;
         const bytes = encode(response);
         // Later messages reuse the capacity released by the previous one.
-        if (isFirst) responseQuota.requireCapacityFor(bytes.length);
+        if (isFirst) responseQuota.requireCapacityFor(bytes.length, execution);
         isFirst = false;
         responseQuota.add(delivery, bytes.length);
         await new Promise<void>((resolve) => {
@@ -180,7 +191,7 @@ function serverStream<Response>(
     };
     run()
       .catch((thrown: unknown) =>
-        call.emit('error', statusOf(timeout ?? thrown, components.logger)),
+        call.emit('error', statusOf(toHandlerError(timeout ?? thrown, logger, execution))),
       )
       // The status may wait indefinitely for a stalled socket, but the last page is no longer retained.
       .finally(() => responseQuota.close(delivery));

@@ -24,7 +24,7 @@ export class Pipelines {
       pause: () => call.pause(),
       resume: () => call.resume(),
       end: () => call.end(),
-      fail: (error) => call.emit('error', statusOf(error, this.#components.logger)),
+      fail: (error) => call.emit('error', statusOf(error)),
     });
     const peer = call.getPeer();
     const sessions = this.#sessions.get(peer) ?? new Set();

@@ -1,9 +1,11 @@
 import { ChurnMap } from '../../../base/churn-map.ts';
+import { Execution } from '../../../base/execution.ts';
 import { timeoutMsDefault } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { CallContext, KeyRequest } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { methods } from '../../../wire/methods.ts';
 import { type PipelineCall, PipelineCallReader } from '../../../wire/pipeline-call-codec.ts';
 import {
   type CallResponse,
@@ -169,7 +171,7 @@ export class PipelineSession {
     try {
       this.#start(id, reserved, call.request(), timeoutMs);
     } catch (thrown: unknown) {
-      this.#onError(id, reserved, thrown);
+      this.#onError(id, reserved, thrown, undefined);
     }
   }
 
@@ -178,28 +180,31 @@ export class PipelineSession {
       this.#open.set(id, cancel);
     };
     const { kind } = request;
-    const response = this.#components.handlers[kind](request, {
-      timeoutMs,
-      onCancel,
-      caller: this.#caller,
-    });
-    Promise.resolve(response).then(
-      (result) => this.#complete(id, reserved, { id, kind, result }),
-      (error: unknown) => this.#onError(id, reserved, error),
-    );
+    const execution = methods[kind].isWrite ? new Execution() : undefined;
+    const context = { timeoutMs, onCancel, caller: this.#caller, execution };
+    const onError = (thrown: unknown) => this.#onError(id, reserved, thrown, execution);
+    try {
+      Promise.resolve(this.#components.handlers[kind](request, context)).then(
+        (result) => this.#complete(reserved, { id, kind, result }, execution),
+        onError,
+      );
+    } catch (thrown: unknown) {
+      onError(thrown);
+    }
   }
 
-  #onError(id: number, reserved: number, thrown: unknown): void {
-    const error = toHandlerError(thrown, this.#components.logger);
-    this.#complete(id, reserved, { id, kind: 'error', error });
+  #onError(id: number, reserved: number, thrown: unknown, execution: Execution | undefined): void {
+    const error = toHandlerError(thrown, this.#components.logger, execution);
+    this.#complete(reserved, { id, kind: 'error', error }, execution);
   }
 
-  #complete(id: number, reserved: number, response: CallResponse): void {
+  #complete(reserved: number, response: CallResponse, execution: Execution | undefined): void {
     if (this.#isClosed) return;
+    const { id } = response;
     this.#open.delete(id);
     const bytes = estimateResponseBytes(response);
     try {
-      this.#components.responseQuota.requireCapacityFor(bytes);
+      this.#components.responseQuota.requireCapacityFor(bytes, execution);
       this.#enqueue(reserved, response, bytes);
     } catch (thrown: unknown) {
       // Record the real size, so that the window admits fewer calls.
@@ -272,7 +277,7 @@ export class PipelineSession {
   #fail(thrown: unknown): void {
     const reason = thrown instanceof Error ? thrown.message : String(thrown);
     this.onClosed();
-    // Earlier calls, including writes, may have run, so do not set `mayHaveApplied: false`.
-    this.#stream.fail(new QuorateError('INVALID_ARGUMENT', { reason }));
+    // The status stands for every call without a response, and some of those may be running writes.
+    this.#stream.fail(new QuorateError('INVALID_ARGUMENT', { reason, mayHaveApplied: true }));
   }
 }

@@ -1,4 +1,5 @@
 import { Metadata, type ServerUnaryCall } from '@grpc/grpc-js';
+import type { Execution } from '../../../base/execution.ts';
 import { timeoutMsDefault, timeoutMsMax, timerMsMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { CallContext, Caller } from '../../../model/request.ts';
@@ -45,11 +46,13 @@ export interface CallerSource {
 export function contextOf(
   call: UnaryCall,
   { transportClock }: Pick<HandlerComponents, 'transportClock'>,
+  execution: Execution | undefined,
 ): CallContext {
   return {
     timeoutMs: timeoutOf(call.getDeadline(), transportClock.realtimeMs()),
     onCancel: (callback) => call.on('cancelled', callback),
     caller: callerOf(call),
+    execution,
   };
 }
 
@@ -80,9 +83,17 @@ export function streamTimeoutMs(leftMs: number): number {
   return Math.min(timerMsMax, Math.max(0, leftMs - Math.min(streamMarginMsMax, leftMs / 4)));
 }
 
-/** Converts anything that a handler threw to a QuorateError, logging internal errors. */
-export function toHandlerError(thrown: unknown, logger: Logger): QuorateError {
-  const error = QuorateError.from(thrown);
+/**
+ * Converts anything that was thrown during a call to a QuorateError, logging internal errors.
+ *
+ * @param execution the writes of the call; `undefined` if it can change nothing.
+ */
+export function toHandlerError(
+  thrown: unknown,
+  logger: Logger,
+  execution: Execution | undefined,
+): QuorateError {
+  const error = execution?.errorFor(thrown) ?? QuorateError.from(thrown);
   if (error.code === 'INTERNAL') {
     const cause = error.cause instanceof Error ? error.cause.stack : undefined;
     logger.error('a handler failed', { reason: error.message, stack: cause });
@@ -90,9 +101,8 @@ export function toHandlerError(thrown: unknown, logger: Logger): QuorateError {
   return error;
 }
 
-/** Converts anything that a handler threw to a gRPC status with details. */
-export function statusOf(thrown: unknown, logger: Logger) {
-  const error = toHandlerError(thrown, logger);
+/** Converts an error to a gRPC status with details. */
+export function statusOf(error: QuorateError) {
   const { code, message, details } = errorToWire(error);
   const metadata = new Metadata();
   metadata.set(statusDetailsKey, details);

@@ -63,7 +63,7 @@ export type UnaryHandler<Request, Response> = (
 ) => Promise<Response> | Response;
 
 /** The context of a server-streaming call, which has no timeout. */
-export interface StreamContext extends Pick<CallContext, 'onCancel' | 'caller'> {
+export interface StreamContext extends Pick<CallContext, 'onCancel' | 'caller' | 'execution'> {
   /** Called, possibly repeatedly, when an Acquire has to wait for a holder. */
   readonly onWait?: () => void;
   /** Charges the handler's current page to the response quota. @throws QuorateError OVERLOADED */

@@ -1,4 +1,5 @@
 import type { Http2Stream } from 'node:http2';
+import type { Execution } from '../../../base/execution.ts';
 import { responseQuotaBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
@@ -117,10 +118,11 @@ export class ResponseQuota {
   /**
    * Checks the quota once the response size is known. Reads in progress have a separate limit.
    *
+   * @param execution the writes of the call. A call that has changed something is never refused.
    * @throws QuorateError OVERLOADED
    */
-  requireCapacityFor(bytes: number): void {
-    // An applied write must be acknowledged, and acknowledgements are always small.
+  requireCapacityFor(bytes: number, execution?: Execution): void {
+    if (execution?.mayHaveApplied) return;
     if (bytes > smallBytesMax && !this.hasCapacityFor(bytes)) throw this.#reject();
   }
 

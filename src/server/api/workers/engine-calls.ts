@@ -2,7 +2,6 @@ import { requestBytesInFlightMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { SequenceMap } from '../../../base/sequence-map.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import type { Logger } from '../../../runtime/logger.ts';
 import type { OverloadListener } from '../../status/recent-refusals.ts';
 import type { DirectMethod } from '../grpc/direct-calls.ts';
 import { statusOf, type UnaryCall } from '../request/call-context.ts';
@@ -45,14 +44,14 @@ export class EngineCalls {
   }
 
   #forward(method: number, call: UnaryCall, callback: Callback): void {
-    const { clock, logger, frames, connectionOf } = this.#components;
+    const { clock, frames, connectionOf } = this.#components;
     const connection = connectionOf(call.getPeer());
     // The connection has just closed.
     if (connection === undefined) return;
     if (frames.unreadBytes > requestBytesInFlightMax) {
       this.#components.onOverload?.('requests');
       return callback(
-        statusOf(QuorateError.overloaded({}, 'too many requests are queued for this node'), logger),
+        statusOf(QuorateError.overloaded({}, 'too many requests are queued for this node')),
       );
     }
     const number = this.#nextCallId++;
@@ -75,7 +74,6 @@ export class EngineCalls {
 interface EngineCallsComponents {
   /** The system clock, without any configured offset. */
   readonly clock: Clock;
-  readonly logger: Logger;
   readonly frames: FrameSocket;
   readonly onOverload?: OverloadListener;
   /** Looks up a connection id by `address:port`. */

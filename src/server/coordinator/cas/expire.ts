@@ -5,6 +5,7 @@
  * immediately before each proposal. Reads do not see proposals: a proposal that was sent in time
  * but is committed after the old expiry time still takes effect.
  */
+import { Execution } from '../../../base/execution.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { reached } from '../../../base/rare-paths.ts';
 import type {
@@ -32,6 +33,7 @@ export async function expire(
 ): Promise<ConditionalResult> {
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const request = { key, level, isExplained };
+  const execution = new Execution();
   try {
     const guess = keys.guess(key);
     // A live guess is never returned: the write either replaces it or reports the current record.
@@ -47,18 +49,19 @@ export async function expire(
         value: { kind: value.kind, bytes: value.bytes },
         ttlMs,
       } as const;
-      const result = await keys.writeIf({ timeoutMs: leftMs, change, ...request });
+      const write = () => keys.writeIf({ timeoutMs: leftMs, change, ...request });
+      const result = await execution.run(write, ({ isApplied }) => isApplied);
       if (result.isApplied) return result;
       reached('expire: key changes between read and write');
       current = result.current;
     }
     return { isApplied: false, current };
   } catch (thrown: unknown) {
-    const { code, details, message, mayHaveApplied, cause } = QuorateError.from(thrown);
+    const { code, details, message, cause } = execution.errorFor(thrown);
     // An Expire request cannot carry an attempt.
     const { attempt: _attempt, ...known } = details;
     const writeCode = code === 'READ_TIMEOUT' ? 'WRITE_TIMEOUT' : code;
-    throw new QuorateError(writeCode, { ...known, mayHaveApplied }, message, { cause });
+    throw new QuorateError(writeCode, known, message, { cause });
   }
 }
 

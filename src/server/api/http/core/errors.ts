@@ -70,6 +70,7 @@ function errorJson(
       headers: { ...response.headers, 'www-authenticate': 'Basic realm="Quorate"' },
     };
   }
-  if (status !== 429 && status !== 503) return response;
+  // HTTP libraries resend a request that gets this header, which could apply a write twice.
+  if (mayHaveApplied || (status !== 429 && status !== 503)) return response;
   return { ...response, headers: { ...response.headers, 'retry-after': '1' } };
 }

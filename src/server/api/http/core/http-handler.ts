@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { Execution } from '../../../../base/execution.ts';
 import { timeoutMsDefault } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { CallContext } from '../../../../model/request.ts';
@@ -57,20 +58,19 @@ export function httpHandler(components: HttpComponents): HttpHandler {
     // A client disconnect emits errors that would otherwise crash the process.
     for (const stream of [request, response]) stream.on('error', () => undefined);
     const delivery = deliveries.open(request, response);
+    const execution = new Execution();
     const { socket } = request;
     const line = lines.get(socket) ?? new RequestQueue(socket);
     lines.set(socket, line);
     line
       .enter(response)
       .then(() =>
-        dispatch(
-          { clock, hosts, guard, bodies, table, pacer, responseQuota },
-          request,
-          response,
+        dispatch({ clock, hosts, guard, bodies, table, pacer, responseQuota }, request, response, {
           delivery,
-        ),
+          execution,
+        }),
       )
-      .catch((thrown: unknown) => errorResponse(toHandlerError(thrown, logger)))
+      .catch((thrown: unknown) => errorResponse(toHandlerError(thrown, logger, execution)))
       .then((result) => {
         // HTTP/2 clients receive GOAWAY instead.
         const isHttps1 = request.httpVersionMajor === 1 && 'encrypted' in socket;
@@ -78,7 +78,7 @@ export function httpHandler(components: HttpComponents): HttpHandler {
         return result && sendResponse(request, response, result, responseQuota, delivery);
       })
       .catch((thrown: unknown) => {
-        toHandlerError(thrown, logger);
+        toHandlerError(thrown, logger, execution);
         response.destroy();
       });
   };
@@ -99,7 +99,7 @@ async function dispatch(
   { clock, hosts, guard, bodies, table, pacer, responseQuota }: DispatchComponents,
   request: IncomingMessage,
   response: ServerResponse,
-  delivery: Delivery,
+  { delivery, execution }: { readonly delivery: Delivery; readonly execution: Execution },
 ): Promise<HttpResponse | undefined> {
   const { method = '', headers } = request;
   const { host, path, search } = targetOf(request);
@@ -128,6 +128,7 @@ async function dispatch(
     timeoutMs: timeoutMs === undefined ? timeoutMsDefault : handlerTimeoutMs(timeoutMs),
     onCancel: (cancel) => response.on('close', () => response.writableEnded || cancel()),
     caller,
+    execution,
   };
   const rest = path.slice(route.path.indexOf('{') >>> 0);
   // Health probes bypass the quota, so that an overloaded node is not reported as dead.
@@ -150,7 +151,8 @@ async function dispatch(
     retain: (page: Retained) => responseQuota.retain(delivery, page),
   };
   const result = await route.handle(routeRequest);
-  if (result.body instanceof Uint8Array) responseQuota.requireCapacityFor(result.body.length);
+  if (result.body instanceof Uint8Array)
+    responseQuota.requireCapacityFor(result.body.length, execution);
   return result;
 }
 

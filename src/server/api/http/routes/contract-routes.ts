@@ -1,5 +1,6 @@
 import { requestBytesMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
+import type { CallContext } from '../../../../model/request.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
 import { serviceNames } from '../../../../wire/methods.ts';
 import { toHandlerError } from '../../request/call-context.ts';
@@ -72,7 +73,7 @@ async function callMethod(
       .then((message) => method.decode(message, isJson))
       .then(
         (query) => envelopes(method, query, { context, onDeadline, retain }, isJson, logger),
-        (thrown: unknown) => failedStream(thrown, logger),
+        (thrown: unknown) => failedStream(thrown, logger, context),
       );
     return { status: 200, headers: contentType, body: responses };
   }
@@ -81,7 +82,7 @@ async function callMethod(
     const response = await method.handle(method.decode(body, isJson), context);
     return { status: 200, headers: contentType, body: method.encode(response, isJson) };
   } catch (thrown: unknown) {
-    return connectErrorResponse(toHandlerError(thrown, logger));
+    return connectErrorResponse(toHandlerError(thrown, logger, context.execution));
   }
 }
 
@@ -114,10 +115,10 @@ async function* envelopes(
     signal.throwIfAborted();
     yield endOfStream();
   } catch (thrown: unknown) {
-    yield failedStream(signal.reason ?? thrown, logger);
+    yield failedStream(signal.reason ?? thrown, logger, context);
   }
 }
 
-function failedStream(thrown: unknown, logger: Logger): Uint8Array {
-  return endOfStream(errorToConnect(toHandlerError(thrown, logger)).body);
+function failedStream(thrown: unknown, logger: Logger, { execution }: CallContext): Uint8Array {
+  return endOfStream(errorToConnect(toHandlerError(thrown, logger, execution)).body);
 }

@@ -51,7 +51,7 @@ async function* serveStream(
     }
     yield endOfStream();
   } catch (thrown: unknown) {
-    yield endOfStream(errorToConnect(toHandlerError(thrown, logger)).body);
+    yield endOfStream(errorToConnect(toHandlerError(thrown, logger, undefined)).body);
   }
 }
 

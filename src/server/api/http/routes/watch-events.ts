@@ -50,7 +50,7 @@ export function watchEvents(
         mustRestart = false;
       }
     } catch (thrown: unknown) {
-      const { code: reason, message, retryable } = toHandlerError(thrown, logger);
+      const { code: reason, message, retryable } = toHandlerError(thrown, logger, undefined);
       yield Buffer.from(
         `event: error\ndata: ${JSON.stringify({ reason, message, retryable })}\n\n`,
       );
