@@ -57,7 +57,7 @@ export class ClientListener {
   readonly #sockets = new Set<Socket>();
   /** The sockets that are tunnels from worker processes. */
   readonly #tunneled = new Set<Socket>();
-  /** The HTTP/2 session of each TLS connection that has not been drained. Tunnels have no entry. */
+  /** The HTTP/2 session of each TLS connection. Tunnels have no entry. */
   readonly #sessions = new WeakMap<Proof, Http2Session>();
   #isFull = false;
   /** The sockets whose protocol is not yet known. */
@@ -167,13 +167,15 @@ export class ClientListener {
     this.#grpc.forceShutdown();
   }
 
-  /** Sends GOAWAY to a TLS client, so that it makes further calls on a new connection. */
+  /**
+   * Sends GOAWAY to a TLS client, so that it makes further calls on a new connection.
+   *
+   * `session.goaway()` is unsafe here. It fixes the last stream ID at once, but Node.js keeps serving
+   * new streams until the frame is written. The client would resend those calls as refused.
+   */
   drain(peer: string): void {
     const proof = this.proofOf(peer);
-    if (proof === undefined) return;
-    const session = this.#sessions.get(proof);
-    this.#sessions.delete(proof);
-    if (session?.destroyed === false) session.goaway();
+    if (proof !== undefined) this.#sessions.get(proof)?.close();
   }
 
   /** Disconnects the clients with the given `address:port`. */

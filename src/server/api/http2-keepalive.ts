@@ -68,11 +68,14 @@ export class Http2Keepalive {
     const { bytesWritten } = session.socket;
     const deliveryMs = (bytesWritten - this.#deliveredBytes) / bytesPerMsMin;
     this.#closeIfSilent(Math.min(silenceMsMin + deliveryMs, silenceMsMax), 0);
-    session.ping((error) => {
+    const onAcknowledged = (error: Error | null): void => {
       if (error !== null) return;
       this.#deliveredBytes = bytesWritten;
       this.#schedulePing();
-    });
+    };
+    // Node.js sends no ping on a draining session. Clients also acknowledge an empty SETTINGS frame.
+    if (session.closed) session.settings({}, onAcknowledged);
+    else session.ping(onAcknowledged);
   }
 
   /** Counts checks, not elapsed time: after an event loop stall, timers fire before sockets are read. */

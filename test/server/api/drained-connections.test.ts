@@ -1,0 +1,88 @@
+/** Drains a real TLS connection while its client keeps calling. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect, constants, createServer as createHttp2Server } from 'node:http2';
+import type { AddressInfo } from 'node:net';
+import { it, type TestContext } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { silentLogger as logger } from '../../../src/runtime/logger.ts';
+import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import { ClientListener } from '../../../src/server/api/client-listener.ts';
+import { createServer } from '../../../src/server/api/grpc/create-server.ts';
+import { Http2Keepalive } from '../../../src/server/api/http2-keepalive.ts';
+import { readIdentity } from '../../../src/tls/identity-files.ts';
+import { tlsOptions } from '../../../src/tls/tls-identity.ts';
+import { ClusterCertificates } from '../../support/cluster-certificates.ts';
+import { temporaryFolder, until } from '../../support/processes.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+
+/** Connects to a listener that records the path of each request, and never responds to `/open`. */
+async function connectToListener(context: TestContext) {
+  const folder = temporaryFolder();
+  const certificates = new ClusterCertificates(folder.path);
+  const identity = { current: readIdentity({ certificate: certificates.node('replica0') }) };
+  const executed: string[] = [];
+  const listener = new ClientListener({
+    ...{ clock: new SystemClock(), server: createServer({}), logger },
+    tls: { identity, isRequired: true },
+    onRequest: ({ url = '' }, response) => {
+      executed.push(url);
+      if (url !== '/open') response.end();
+    },
+  });
+  const port = await listener.listen('127.0.0.1', 0, '');
+  const own = readIdentity({ certificate: certificates.client() });
+  const session = connect(`https://127.0.0.1:${port}`, tlsOptions(own)).on('error', ignore);
+  context.after(() => {
+    session.destroy();
+    listener.kill();
+    folder.remove();
+  });
+  await once(session, 'connect');
+  const peer = `127.0.0.1:${session.socket.localPort}`;
+  /** @returns the code with which the stream closed. */
+  const request = (path: string) =>
+    new Promise<number | undefined>((resolve) => {
+      const stream = session.request({ ':path': path }).on('error', ignore).resume();
+      stream.on('close', () => resolve(stream.rstCode));
+    });
+  return { listener, peer, executed, request };
+}
+
+for (const action of ['drain', 'stop'] as const) {
+  it(`does not execute a call that crosses the GOAWAY of a ${action}`, async (context) => {
+    const { listener, peer, executed, request } = await connectToListener(context);
+    void request('/open');
+    await request('/before');
+    await nextTurn();
+    const crossing = request('/crossing');
+    // The request is now in the socket. The listener reads it before it writes the GOAWAY.
+    await nextTurn();
+    if (action === 'drain') listener.drain(peer);
+    else void listener.stop(5_000);
+    assert.equal(await crossing, constants.NGHTTP2_REFUSED_STREAM);
+    assert.deepEqual(executed, ['/open', '/before']);
+  });
+}
+
+it('keeps a draining connection open while its client acknowledges probes', async (context) => {
+  const time = new SimulatedTime();
+  const server = createHttp2Server().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const client = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  context.after(() => {
+    client.destroy();
+    server.close();
+  });
+  client.on('error', ignore).request({ ':path': '/open' }).on('error', ignore);
+  const [{ session }] = await once(server, 'stream');
+  new Http2Keepalive(new SimulatedHost(time), session);
+  session.close();
+  await until('the client is draining', () => client.closed && !session.pendingSettingsAck);
+  await time.advance(10_000);
+  await until('the probe is acknowledged', () => !session.pendingSettingsAck);
+  await time.advance(9_000);
+  assert.equal(session.destroyed, false);
+});
+
+function ignore(): void {}
