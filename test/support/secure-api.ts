@@ -1,3 +1,5 @@
+import { X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import type { TestContext } from 'node:test';
 import { Channel } from '../../src/client/transport/channel.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
@@ -94,8 +96,9 @@ export async function startSecureApi(context: TestContext, processes: number) {
       users.current = usersOf(text);
     },
     /** Moves the server's clock, but not that of the TLS handshake, past the certificate's expiry. */
-    expire: (): void => {
-      offsetMs = 400 * 86_400_000;
+    expire: (sinceMs = 86_400_000): void => {
+      const { validTo } = new X509Certificate(readFileSync(certificate));
+      offsetMs += Date.parse(validTo) + sinceMs - clock.realtimeMs();
     },
   };
 }

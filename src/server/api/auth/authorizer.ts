@@ -5,7 +5,7 @@ import type { KeyRange } from '../../../model/key-range.ts';
 import type { AcquireResult } from '../../../model/lock-request.ts';
 import type { CallContext } from '../../../model/request.ts';
 import { type Clock, sleep, type Timer } from '../../../runtime/clock.ts';
-import type { Proof } from '../../../tls/proof.ts';
+import { hasExpired, type Proof } from '../../../tls/proof.ts';
 import { methods } from '../../../wire/methods.ts';
 import type { User } from '../../config/users-file.ts';
 import type { Handlers, StreamContext } from '../request/engine.ts';
@@ -165,10 +165,10 @@ export class Authorizer {
     credentials: CallerCredentials,
     check: (user: User) => void,
   ): User | undefined {
-    const { audit, clock, users } = this.#components;
+    const { audit, users } = this.#components;
     let user: User | undefined;
     try {
-      user = users?.current.find(credentials, clock.realtimeMs());
+      user = users?.current.find(credentials, this.#validationTimeMs(credentials));
       if (user !== undefined) check(user);
       return user;
     } catch (thrown: unknown) {
@@ -181,6 +181,15 @@ export class Authorizer {
       const details = { mayHaveApplied: false, reason: error.message, cause: error.code };
       throw new QuorateError('CONNECTION_FAILED', details, error.message);
     }
+  }
+
+  /** The time at which the caller's certificate must be valid. An expiry also starts the drain. */
+  #validationTimeMs({ proof }: CallerCredentials): number {
+    const nowMs = this.#components.clock.realtimeMs();
+    if (proof?.name === undefined || !hasExpired(proof, nowMs)) return nowMs;
+    const graceMs = this.#certificates.graceMs(proof);
+    if (graceMs > 0 && !this.#certificates.isDraining(proof)) this.#sweepEarly();
+    return nowMs - graceMs;
   }
 
   /** The streams are checked in a later turn, because one of their checks may be the caller. */

@@ -10,6 +10,10 @@
  * of an expired certificate: after the early drain, the client's connection to the node that serves its
  * watch may be gone, and the watch can reopen only through another node.
  *
+ * That moment is the second of the certificate's `notAfter` time, which is still part of its validity
+ * (RFC 5280, section 4.1.2.5). Those connections serve calls during it, so that a client whose file was
+ * replaced after the early drain does not stall.
+ *
  * Connections that use only API tokens are not affected.
  */
 import { requestLifeMsMax } from '../../../base/limits.ts';
@@ -47,6 +51,8 @@ interface Connection {
 const drainLeadMs = 3_000;
 /** Time for a watch to reopen on a new connection. */
 const watchLeadMs = 1_000;
+/** Certificates state times in whole seconds. */
+const lastSecondMs = 1_000;
 const cutOffAfterMs = drainLeadMs + requestLifeMsMax;
 
 /** Tracks the connections whose calls authenticate by certificate. */
@@ -72,6 +78,12 @@ export class CertificateConnections {
   /** Whether the connection's certificate became invalid while it was in use. */
   hasLapsed(proof: VerifiedCertificate): boolean {
     return this.#open.get(proof)?.wasValid === true && !this.#isValid(proof);
+  }
+
+  /** For how long after its certificate's `notAfter` time a connection still serves calls. */
+  graceMs(proof: VerifiedCertificate): number {
+    const connection = this.#open.get(proof);
+    return connection?.wasValid === true && !connection.hasWatches ? lastSecondMs : 0;
   }
 
   isDraining(proof: Proof | undefined): boolean {
