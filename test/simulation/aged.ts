@@ -32,6 +32,7 @@ export async function runAgedSeed({ seed, profile }: RunOptions): Promise<RunOut
     seed,
     logger,
     isDurable: true,
+    isAudited: true,
     partitioner: hashPartitioner,
   });
   const { network, random, time } = cluster;
@@ -40,7 +41,7 @@ export async function runAgedSeed({ seed, profile }: RunOptions): Promise<RunOut
   network.onArrival = (from, to) => trace.add(`${time.nowMs}${from}${to}`);
   const prober = new Prober(time);
   await new AgedRun(cluster, await time.settle(connectClient(cluster)), prober).run(durationMs);
-  const problems = [...prober.problems, ...errors];
+  const problems = [...prober.problems, ...errors, ...cluster.audit.problems()];
   return { problems, operations: prober.runs, hash: trace.hash, faults: [], calls: [] };
 }
 

@@ -125,6 +125,7 @@ class LivenessRun {
     }
     const { calls } = this.#clients.recorder;
     problems.push(
+      ...cluster.audit.problems(),
       ...problemsOf(calls, { isDiskLost: planned.some(({ kind }) => isDiskFault(kind)) }),
     );
     if (problems.length > 0) {

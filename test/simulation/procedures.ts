@@ -121,6 +121,7 @@ class ProceduresRun {
     const problems = [
       ...this.problems,
       ...this.#sites.flatMap(({ cluster }) => cluster.refusals.slice(0, 1)),
+      ...this.#sites.flatMap(({ cluster }) => cluster.audit.problems()),
     ];
     const log = this.#sites.flatMap(({ operator }) => operator.log);
     if (problems.length > 0) problems.push(`the operator's actions:\n    ${log.join('\n    ')}`);

@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict';
-import type { Release } from '../../src/model/capabilities.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import { everything } from '../../src/model/key-range.ts';
 import type { NodeAddress } from '../../src/model/node-address.ts';
-import { byteOrderedPartitioner, type Partitioner } from '../../src/model/partitioner.ts';
-import type { RepairMode } from '../../src/model/repair-mode.ts';
+import { byteOrderedPartitioner } from '../../src/model/partitioner.ts';
 import type {
   ConditionalChange,
   ConditionalRequest,
@@ -12,14 +10,13 @@ import type {
   ReadResult,
   WriteResult,
 } from '../../src/model/request.ts';
-import { evenOwners, Ring, type RingView } from '../../src/model/ring.ts';
+import { evenOwners, Ring } from '../../src/model/ring.ts';
 import type { Value, VersionedValue } from '../../src/model/versioned-value.ts';
 import { zonesOf } from '../../src/model/zones.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import { type Logger, silentLogger } from '../../src/runtime/logger.ts';
-import type { GcTiming } from '../../src/server/gc/gc-timing.ts';
-import { defaultHintLimits, type HintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
-import { type Membership, StaticMembership } from '../../src/server/membership/membership.ts';
+import { defaultHintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
+import { StaticMembership } from '../../src/server/membership/membership.ts';
 import { type Disk, openDisk } from '../../src/server/node/disk.ts';
 import { Engine } from '../../src/server/node/engine.ts';
 import { MemoryDirectory } from '../../src/server/node/memory-directory.ts';
@@ -27,49 +24,14 @@ import type { NodeContext } from '../../src/server/protocol/node-context.ts';
 import { beginChange } from '../../src/server/ring/ring-change.ts';
 import { withNode } from '../../src/server/ring/ring-nodes.ts';
 import { planLeave, type RingPlan } from '../../src/server/ring/ring-plan.ts';
+import type { SimulatedClusterOptions } from './simulated-cluster-options.ts';
 import { SimulatedDisk, simulatedClusterName } from './simulated-disk.ts';
 import type { UnsyncedFate } from './simulated-file.ts';
-import type { FlushMs } from './simulated-file-system.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
+import { WriteAudit } from './write-audit.ts';
 
-/** A cluster of real engines in virtual time on a virtual network: no process, no socket. */
-export interface SimulatedClusterOptions {
-  readonly nodes?: number;
-  /** The version baseline of a cluster with a preassigned ID; none by default. */
-  readonly versionBaseline?: bigint;
-  /** The zones of replica0, replica1 and so on, including nodes that join later. */
-  readonly zones?: readonly string[];
-  readonly mode?: RepairMode;
-  readonly seed?: number;
-  readonly replicationFactor?: number;
-  /** Byte-ordered by default, so that tests can choose a key's replicas. */
-  readonly partitioner?: Partitioner;
-  readonly hintLimits?: Partial<HintLimits>;
-  readonly logger?: Logger;
-  /** Supplies a node's storage at each start; empty memory by default. */
-  readonly diskOf?: (node: string, clock: Clock) => Partial<Disk>;
-  /** Disks that outlive their nodes; without it all is in memory. */
-  readonly isDurable?: boolean;
-  /** The cluster id; empty if the nodes must form a new cluster. */
-  readonly clusterId?: string;
-  /** How long each flush of a disk takes; 1 ms by default. */
-  readonly flushMs?: FlushMs;
-  /** Creates the membership service. By default nodes detect restarts through their peer links. */
-  readonly membershipOf?: (ring: RingView, clock: Clock) => Membership;
-  /** What every node announces to its peers; this release by default. */
-  readonly release?: Release | undefined;
-  /** Chooses the release of one node at each start; takes precedence over `release`. */
-  readonly releaseOf?: (node: string) => Release | undefined;
-  readonly scrubPassMs?: number;
-  /** The memory that scales each node's quotas; unlimited by default. */
-  readonly memoryBytes?: number;
-  readonly tombstoneAgeMs?: number;
-  readonly gcTiming?: GcTiming;
-  readonly onOutdated?: (node: string) => void;
-  /** Whether a node accepts the loss of records that several replicas have lost. */
-  readonly acceptsLoss?: (node: string) => boolean;
-}
+export type { SimulatedClusterOptions };
 
 /** The storage of a starting node, and the steps that make its engine ready. */
 export interface OpenedNode {
@@ -85,9 +47,11 @@ interface Running {
 
 const clusterIdDefault = 'c1'.repeat(16);
 
+/** A cluster of real engines in virtual time on a virtual network: no process, no socket. */
 export class SimulatedCluster {
   readonly time = new SimulatedTime();
   readonly network = new SimulatedNetwork(this.time);
+  readonly audit = new WriteAudit();
   readonly #names: string[];
   readonly random: SeededRandom;
   readonly #options: SimulatedClusterOptions;
@@ -220,6 +184,7 @@ export class SimulatedCluster {
         ...(this.#options.scrubPassMs !== undefined && { scrubPassMs: this.#options.scrubPassMs }),
       },
     );
+    if (this.#options.isAudited) this.audit.observe(engine, host);
     this.#running.set(node, { host, engine });
     this.network.attach(node, { host, accept: (channel) => engine.parts.links.accept(channel) });
     return engine;

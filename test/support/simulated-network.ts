@@ -30,6 +30,8 @@ export class SimulatedNetwork {
   readonly #streams = new Set<SimulatedStream>();
   /** How long a frame from one node to another takes. */
   delayMs: (from: string, to: string) => number = () => 1;
+  /** Called for each frame that a node sends, before {@link delayMs} is asked about it. */
+  onSend: (from: string, to: string, frame: RequestFrame | ResponseFrame) => void = () => undefined;
   /** Called for each delivered frame. */
   onArrival: (from: string, to: string) => void = () => undefined;
 
@@ -128,7 +130,12 @@ export class SimulatedNetwork {
   }
 
   /** One direction of a stream. */
-  #lane<Frame>(stream: SimulatedStream, from: string, to: string, deliver: (frame: Frame) => void) {
+  #lane<Frame extends RequestFrame | ResponseFrame>(
+    stream: SimulatedStream,
+    from: string,
+    to: string,
+    deliver: (frame: Frame) => void,
+  ) {
     const held: (() => void)[] = [];
     let readyAtMs = 0;
     const travel = (arrive: () => void) => {
@@ -141,6 +148,7 @@ export class SimulatedNetwork {
     };
     return {
       send: (frame: Frame) => {
+        this.onSend(from, to, frame);
         pass(() => {
           this.onArrival(from, to);
           deliver(frame);
