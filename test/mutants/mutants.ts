@@ -1245,4 +1245,5 @@ export const blindness: readonly Edit[] = [
     find: 'const isSound = problems.length === 0;',
     replace: 'const isSound = false;',
   },
+  { file: 'test/simulation/run-seed.js', find: '...cluster.audit.problems()', replace: '...[]' },
 ];

@@ -96,6 +96,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   problems.push(
     ...clients.late.map((call) => `no answer within 100 ms of its deadline: ${call}`),
     ...expirers.problems(),
+    ...cluster.audit.problems(),
     ...differences(cluster, [...keys, ...absent.keys]),
     ...problemsOf(calls, { isDiskLost }),
   );
@@ -136,6 +137,7 @@ export function clusterOptionsOf(
     partitioner: seed % 2 === 0 ? hashPartitioner : byteOrderedPartitioner,
     seed: seed ^ 0x5eed,
     isDurable: true,
+    isAudited: true,
     hintLimits: profile.hintLimits,
     ...(profile.gcAgeMs !== undefined && {
       tombstoneAgeMs: profile.gcAgeMs,
