@@ -5,6 +5,7 @@ import type { HeldLock } from '../../src/client/recipes/lease.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
+import { Holders } from './holders.ts';
 import { LockServiceCaller } from './lock-service-caller.ts';
 
 export interface LockersOptions {
@@ -16,17 +17,6 @@ export interface LockersOptions {
 }
 
 type Locker = QuorateClient | LockServiceCaller;
-
-interface Holder {
-  readonly name: string;
-  readonly lock: HeldLock;
-}
-
-/** The holders of one lock or leadership. */
-interface Holders {
-  readonly current: Set<Holder>;
-  lastToken: string;
-}
 
 const contendedLock = 'contended';
 /** Unused until the faults have ended, so that its queue holds no abandoned tickets. */
@@ -47,8 +37,8 @@ export class Lockers {
   readonly #ttlMs: number;
   readonly #hasFirstTtl: boolean;
   readonly #problems: string[] = [];
-  readonly #holders: Holders = { current: new Set(), lastToken: '' };
-  readonly #leaders: Holders = { current: new Set(), lastToken: '' };
+  readonly #holders: Holders;
+  readonly #leaders: Holders;
   readonly #stop = new AbortController();
   /** Each resolves with its client once that has stopped contending. */
   readonly #runs: readonly Promise<Locker>[];
@@ -58,6 +48,8 @@ export class Lockers {
     this.#cluster = cluster;
     this.#random = new SeededRandom(seed * 2 + 12);
     this.#ttlMs = ttlMs;
+    this.#holders = new Holders(cluster.time, this.#problems);
+    this.#leaders = new Holders(cluster.time, this.#problems);
     this.#hasFirstTtl = seed % 4 === 3;
     const runs = Array.from({ length: clients }, (_, index) => this.#run(index));
     this.#runs = hasIntruder ? [...runs, this.#intrude()] : runs;
@@ -118,7 +110,7 @@ export class Lockers {
       const workMs = this.#random.below(this.#random.pick([20, 20, 200, 4_000]));
       try {
         await client.lock(contendedLock, { ttlMs: this.#ttlMs, signal }, (lock) =>
-          this.#hold({ name, lock }, workMs),
+          this.#holders.hold(name, lock, workMs),
         );
       } catch (error: unknown) {
         if (!isExplainedByFaults(error)) this.#problems.push(`${name} failed with ${error}`);
@@ -131,8 +123,7 @@ export class Lockers {
     const { signal } = this.#stop;
     const options = { ttlMs: this.#ttlMs, signal };
     while (!signal.aborted) {
-      const work = (lock: HeldLock) =>
-        this.#hold({ name, lock }, this.#random.below(300), this.#leaders);
+      const work = (lock: HeldLock) => this.#leaders.hold(name, lock, this.#random.below(300));
       const term =
         client instanceof QuorateClient
           ? client.lead(contendedLock, options, (signal, token) => work({ signal, token }))
@@ -154,7 +145,7 @@ export class Lockers {
       const outcome = await client.put(key, 'intruder', options).catch(() => undefined);
       if (outcome?.applied) {
         const lock = { token: outcome.version, signal: AbortSignal.abort() };
-        await this.#hold({ name: 'intruder', lock }, 0);
+        await this.#holders.hold('intruder', lock, 0);
         await client.delete(key, { ifVersion: outcome.version }).catch(() => undefined);
       }
       await time.sleep(250);
@@ -170,24 +161,10 @@ export class Lockers {
     }
   }
 
-  /** A holder whose signal has aborted knows that it lost the lock, so it no longer counts. */
-  async #hold(holder: Holder, workMs: number, holders = this.#holders): Promise<void> {
-    const { time } = this.#cluster;
-    const { token } = holder.lock;
-    const grant = `${holder.name} got the lock with token ${token} at ${time.nowMs} ms`;
-    for (const { name, lock } of holders.current) {
-      if (!lock.signal.aborted) this.#problems.push(`${grant}, while ${name} held ${lock.token}`);
-    }
-    if (token <= holders.lastToken)
-      this.#problems.push(`${grant}, after token ${holders.lastToken}`);
-    holders.lastToken = token;
-    holders.current.add(holder);
-    await time.sleep(workMs);
-    holders.current.delete(holder);
-  }
-
   #takeTurn(client: Locker, name: string): Promise<void> {
-    return client.lock(contendedLock, { ttlMs: 10_000 }, (lock) => this.#hold({ name, lock }, 10));
+    return client.lock(contendedLock, { ttlMs: 10_000 }, (lock) =>
+      this.#holders.hold(name, lock, 10),
+    );
   }
 
   /** The first client holds a lock while the others take tickets, one after the other. */

@@ -66,6 +66,8 @@ export interface Profile {
   readonly gcAgeMs?: number;
   /** How long a node is absent with hints and requests that GC rounds then overtake. */
   readonly absenceMs?: number;
+  /** How many callers use the typed client, over faulty connections. */
+  readonly typedCallers?: number;
 }
 
 const allKeys = [7, 8, 70, 130, 200, 255, 0];
@@ -147,6 +149,20 @@ export function withGcRounds(seed: number, profile: Profile): Profile {
       mode: 'BOTH',
       faults: Math.min(2, profile.faults),
     }),
+  };
+}
+
+/** In a quarter of the seeds, callers of the typed client replace most of the direct callers. */
+export function withTypedCallers(seed: number, profile: Profile): Profile {
+  // This offset leaves the seeds that tests pin without typed callers.
+  const random = new SeededRandom(seed * 2 + 18_364);
+  if (random.fraction() >= 0.26 || profile.bulkKeys > 0) return profile;
+  return {
+    ...profile,
+    typedCallers: random.pick([4, 8, 12]),
+    clients: Math.min(profile.clients, 4),
+    // Lists of all keys would copy the large values again and again.
+    listers: 0,
   };
 }
 

@@ -18,9 +18,11 @@ import { Expirers } from './expirers.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { Listers } from './listers.ts';
 import { Lockers } from './lockers.ts';
-import { type Profile, profileOf, withGcRounds } from './profile.ts';
+import { type Profile, profileOf, withGcRounds, withTypedCallers } from './profile.ts';
 import { Releases } from './releases.ts';
 import { TraceHash } from './trace-hash.ts';
+import { TypedClients } from './typed-clients.ts';
+import type { TypedCall } from './typed-operation.ts';
 import { UnreliableMembership } from './unreliable-membership.ts';
 import { probeWatchedExpiries } from './watched-expiries.ts';
 import { Watchers } from './watchers.ts';
@@ -46,6 +48,8 @@ export interface RunOutcome {
   readonly hash: string;
   readonly faults: readonly Fault[];
   readonly calls: readonly Call[];
+  /** The calls that typed clients made during the faults. */
+  readonly typedCalls?: readonly TypedCall[];
 }
 
 /** The cluster must recover within this time after the last fault. */
@@ -54,7 +58,7 @@ const quietMsMax = 300_000;
 export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutcome> {
   const drawn = profileOf(seed, options.profile);
   const hasOwnWorkload = Object.keys(options.profile ?? {}).some((name) => name !== 'hasZones');
-  const profile = hasOwnWorkload ? drawn : withGcRounds(seed, drawn);
+  const profile = hasOwnWorkload ? drawn : withTypedCallers(seed, withGcRounds(seed, drawn));
   const random = new SeededRandom(seed);
   const trace = new TraceHash();
   const cluster = clusterOf(seed, profile, random);
@@ -69,6 +73,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   }
   await cluster.time.advance(3_000);
   const bulkKeys = await BulkKeys.load(cluster, profile.bulkKeys);
+  const typed = await TypedClients.connect(cluster, seed, profile);
   const absent = new AbsentNode(cluster, seed, profile);
   const planned = [...planFaults(seed, cluster.names, profile), ...absent.faults];
   faults.schedule(planned.filter((_, index) => options.keptFaults?.includes(index) ?? true));
@@ -78,12 +83,12 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   const lockers = new Lockers(cluster, seed, { clients: profile.lockers, ttlMs: 2_000 });
   const expirers = new Expirers(cluster, seed, profile);
   await cluster.time.settle(
-    Promise.all([clients.run(), expirers.run(), absent.run(clients.recorder)]),
+    Promise.all([clients.run(), expirers.run(), absent.run(clients.recorder), typed?.run()]),
     120_000,
   );
   lockers.stop();
   const problems = await quieten(cluster, faults, keys, profile);
-  problems.push(...(await lockers.problems()));
+  problems.push(...(await lockers.problems()), ...((await typed?.problems()) ?? []));
   for (const level of ['QUORUM', 'ALL'] as const) {
     await cluster.time.settle(clients.readAll(level), 600_000);
   }
@@ -104,7 +109,10 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   if (isSound) problems.push(...clients.recorder.losses({ isDiskLost }), ...bulkKeys.problems());
   if (problems.length === 0) problems.push(...(await probeWatchedExpiries(cluster, seed, profile)));
   for (const call of calls) trace.add(`${call.endMs}${call.outcome}${call.version}`);
-  return { problems, operations: calls.length, hash: trace.hash, faults: planned, calls };
+  const typedCalls = typed?.calls ?? [];
+  for (const call of typedCalls) trace.add(`${call.endMs}${call.outcome}`);
+  const operations = calls.length + typedCalls.length;
+  return { problems, operations, hash: trace.hash, faults: planned, calls, typedCalls };
 }
 
 /** The cluster of a seed, with no node started yet. */

@@ -10,6 +10,7 @@ export async function connectClient(
   cluster: SimulatedCluster,
   options: Pick<ConnectOptions, 'coordinator' | 'timeoutMs'> = {},
   host = new SimulatedHost(cluster.time),
+  open = (node: string) => new SimulatedConnection(cluster, node),
 ): Promise<QuorateClient> {
   const { coordinator } = options;
   const seeds = coordinator === undefined ? cluster.names : [coordinator];
@@ -18,7 +19,7 @@ export async function connectClient(
       clock: host,
       random: cluster.random,
       seeds: { list: async () => seeds.map((name) => ({ address: `${name}:1` })) },
-      open: (address) => new SimulatedConnection(cluster, address.split(':')[0] ?? ''),
+      open: (address) => open(address.split(':')[0] ?? ''),
     },
     { coordinator, isPipelining: true, isHedging: true },
   );

@@ -15,10 +15,8 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { Connection } from '../../src/client/routing/call-attempt.ts';
 import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
 import type { DescribedCluster } from '../../src/client/transport/responses.ts';
-import { silentLogger } from '../../src/runtime/logger.ts';
-import { PipelineSession } from '../../src/server/api/grpc/pipeline-session.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from '../../src/server/api/request/engine.ts';
-import { ResponseQuota } from '../../src/server/api/request/response-quota.ts';
+import { trackExecution } from '../../src/server/api/request/track-execution.ts';
 import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
 import { lockHandlers } from '../../src/server/handlers/lock-handlers.ts';
 import { rangeHandlers } from '../../src/server/handlers/range-handlers.ts';
@@ -29,6 +27,7 @@ import { clusterFromWire } from '../../src/wire/cluster-proto.ts';
 import { type Method, methods } from '../../src/wire/methods.ts';
 import { handlersOf } from './cluster-handlers.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
+import { type ClientLink, fastLink, SimulatedPipeline } from './simulated-pipeline.ts';
 import type { SimulatedHost } from './simulated-time.ts';
 
 interface ServedMethod<Request, Query, Part, Response> extends Method<Request, Response> {
@@ -50,9 +49,12 @@ export class SimulatedConnection implements Connection {
   readonly #node: string;
   readonly #host: SimulatedHost;
   readonly #onClose = new Set<() => void>();
+  readonly #link: ClientLink;
+  #pipeline: SimulatedPipeline | undefined;
   #isClosed = false;
 
-  constructor(cluster: SimulatedCluster, node: string) {
+  constructor(cluster: SimulatedCluster, node: string, link = fastLink) {
+    this.#link = link;
     this.#cluster = cluster;
     this.#node = node;
     this.#host = cluster.host(node);
@@ -70,37 +72,35 @@ export class SimulatedConnection implements Connection {
 
   openPipeline(events: PipelineEvents): PipelineStream {
     const { time } = this.#cluster;
-    const clock = this.#host;
-    const responseQuota = new ResponseQuota(clock, { cutOff: () => this.close() });
     const end = (error?: QuorateError) => {
       if (!this.#onClose.delete(abort)) return;
-      clock.run(() => session.onClosed());
+      pipeline.close();
       time.at(time.nowMs, () => events.onEnd(error));
     };
     const abort = () => end(connectionFailed());
-    const session = new PipelineSession(
-      { clock, responseQuota, logger: silentLogger, handlers: this.#handlers },
-      { getPeer: () => 'client' },
-      {
-        write: (message, onTaken) =>
-          clock.schedule(1, () => {
-            if (this.#onClose.has(abort)) events.onMessage(message);
-            onTaken();
-          }),
-        pause: () => undefined,
-        resume: () => undefined,
-        end,
-        fail: end,
+    const pipeline = new SimulatedPipeline({
+      host: this.#host,
+      handlers: this.#handlers,
+      link: this.#link,
+      onMessage: (message) => {
+        if (this.#onClose.has(abort)) events.onMessage(message);
       },
-    );
+      onEnd: end,
+      onCutOff: () => this.close(),
+    });
+    this.#pipeline = pipeline;
     this.#onClose.add(abort);
     if (this.#isClosed) abort();
     const write = (message: Buffer) => {
-      const copy = Buffer.from(message);
-      clock.schedule(0, () => session.onMessage(copy));
+      pipeline.write(message);
       return true;
     };
     return { write, cancel: abort };
+  }
+
+  /** Makes the node end the pipeline gracefully. */
+  drain(): void {
+    this.#pipeline?.drain();
   }
 
   call(): never {
@@ -146,7 +146,7 @@ export class SimulatedConnection implements Connection {
       sampleTraffic: (query, { onCancel }) =>
         gatherTraffic({ ...engine.context, ...engine.parts }, query, onCancel),
     });
-    return retryElsewhere(reporting);
+    return trackExecution(retryElsewhere(reporting));
   }
 
   #keepAlive(): void {
@@ -204,7 +204,8 @@ export class SimulatedConnection implements Connection {
         if (this.#isClosed || signal?.aborted) return abort();
         this.#onClose.add(abort);
         signal?.addEventListener('abort', abort);
-        this.#host.schedule(1, () => void work().then(resolve, reject));
+        const roundTripMs = this.#link.requestDelayMs() + this.#link.responseDelayMs();
+        this.#host.schedule(roundTripMs, () => void work().then(resolve, reject));
       });
     } finally {
       this.#onClose.delete(abort);

@@ -1,0 +1,48 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { seedsFrom } from './check-seeds.ts';
+import { profileOf, withTypedCallers } from './profile.ts';
+import { runSeed } from './run-seed.ts';
+import type { TypedCall } from './typed-operation.ts';
+
+describe('typed clients in the simulator', () => {
+  it('take part in about a quarter of the seeds', () => {
+    const seeds = seedsFrom(0, 1_000);
+    const { length } = seeds.filter((seed) => withTypedCallers(seed, profileOf(seed)).typedCallers);
+    assert.ok(length > 200 && length < 300, `${length} of 1,000`);
+  });
+
+  it('succeed with every method during faults, and also see both kinds of failure', async () => {
+    const profile = {
+      nodes: 3,
+      clients: 0,
+      listers: 0,
+      watchers: 0,
+      typedCallers: 8,
+      durationMs: 1_500,
+      timeoutsMs: [2_000],
+      faults: 2,
+    };
+    const calls: TypedCall[] = [];
+    for (const seed of seedsFrom(0, 4)) {
+      const { problems, typedCalls = [] } = await runSeed({ seed, profile });
+      assert.deepEqual(problems, [], `seed ${seed}`);
+      calls.push(...typedCalls);
+    }
+    const succeeded = calls.filter(({ outcome }) => outcome === 'ok');
+    assert.ok(succeeded.length > calls.length / 2, `${succeeded.length} of ${calls.length}`);
+    assert.equal(new Set(calls.map(({ outcome }) => outcome)).size, 3);
+    assert.deepEqual([...new Set(succeeded.map(({ method }) => method))].sort(), [
+      ...[
+        'claim',
+        'conditional delete',
+        'conditional put',
+        'delete',
+        'deleteMany',
+        'expire',
+        'get',
+      ],
+      ...['increment', 'lead', 'lock', 'put', 'putMany', 'register', 'runOnce', 'update'],
+    ]);
+  });
+});

@@ -1,0 +1,163 @@
+import { BulkWriteError } from '../../src/client/keys/bulk-write-error.ts';
+import type { KeyEntry, WriteOutcome } from '../../src/client/transport/responses.ts';
+import { problemsOf } from '../checkers/check-history.ts';
+import type { Call } from '../checkers/history.ts';
+import type {
+  Caller,
+  Observed,
+  Operation,
+  TypedWorkload,
+  WorkloadContext,
+} from './typed-operation.ts';
+
+/** The first bytes differ, so that the keys have different replicas under either partitioner. */
+const keys = ['a-register', 'R-register', '~-register'];
+
+/** Text that starts with its ID, or JSON that contains it. */
+type Value = string | { readonly id: string; readonly padding: string };
+/** What a write stores, and what its condition expects. */
+type Write = Pick<Call, 'key' | 'kind' | 'text' | 'replaced'>;
+
+/** Gets, plain and conditional writes and bulk writes, checked as a linearizable history. */
+export class TypedRegisters implements TypedWorkload {
+  readonly #context: WorkloadContext;
+  readonly #calls: Call[] = [];
+  #lastId = 0;
+
+  constructor(context: WorkloadContext) {
+    this.#context = context;
+  }
+
+  readonly operations: Readonly<Record<string, Operation>> = {
+    get: (caller) => this.#get(caller, this.#context.random.pick(keys)),
+    put: async (caller) => {
+      const { write, value } = this.#planPut();
+      const call = caller.client.put(write.key, value, caller.options);
+      const observed = await caller.observe('put', call);
+      this.#record(observed, { ...write, version: observed.result?.version ?? '' });
+    },
+    delete: async (caller) => {
+      const write = this.#planDelete();
+      const call = caller.client.delete(write.key, caller.options);
+      const observed = await caller.observe('delete', call);
+      this.#record(observed, { ...write, version: observed.result?.version ?? '' });
+    },
+    deleteIfPresent: (caller) => {
+      const write = this.#planDelete();
+      const call = caller.client.delete(write.key, { ...caller.options, ifPresent: true });
+      return this.#recordConditional(caller, write, call);
+    },
+    create: (caller) => {
+      const { write, value } = this.#planPut();
+      const call = caller.client.put(write.key, value, { ...caller.options, ifAbsent: true });
+      return this.#recordConditional(caller, { ...write, replaced: { text: undefined } }, call);
+    },
+    compareAndSet: (caller) => this.#compareAndSet(caller),
+    putMany: async (caller) => {
+      const puts = keys.map((key) => this.#planPut(key));
+      const entries = puts.map(({ write, value }) => [write.key, value] as const);
+      const call = caller.client.putMany(entries, caller.options);
+      const writes = puts.map(({ write }) => write);
+      this.#recordBulk(await caller.observe('putMany', call), writes);
+    },
+    deleteMany: async (caller) => {
+      const call = caller.client.deleteMany(keys, caller.options);
+      const writes = keys.map((key) => this.#planDelete(key));
+      this.#recordBulk(await caller.observe('deleteMany', call), writes);
+    },
+  };
+
+  finalReads(): readonly Operation[] {
+    return keys.map((key) => (caller) => this.#get(caller, key));
+  }
+
+  problems(): readonly string[] {
+    return problemsOf(this.#calls);
+  }
+
+  async #get(caller: Caller, key: string): Promise<Call | undefined> {
+    const observed = await caller.observe('get', caller.client.getEntry(key, caller.options));
+    return observed.result && this.#record(observed, readOf(key, observed.result));
+  }
+
+  /** Reads a key, and then creates, replaces or deletes what it found. */
+  async #compareAndSet(caller: Caller): Promise<void> {
+    const { client, options } = caller;
+    const { random } = this.#context;
+    const read = await this.#get(caller, random.pick(keys));
+    if (read === undefined) return;
+    const { key, text, version: ifVersion } = read;
+    const replaced = { text };
+    if (text !== undefined && random.fraction() < 0.25) {
+      const call = client.delete(key, { ...options, ifVersion });
+      return this.#recordConditional(caller, { ...this.#planDelete(key), replaced }, call);
+    }
+    const { write, value } = this.#planPut(key);
+    const condition = text === undefined ? ({ ifAbsent: true } as const) : { ifVersion };
+    const call = client.put(key, value, { ...options, ...condition });
+    return this.#recordConditional(caller, { ...write, replaced }, call);
+  }
+
+  #planPut(key = this.#context.random.pick(keys)): { write: Write; value: Value } {
+    const { random, padding } = this.#context;
+    const id = String(++this.#lastId);
+    const value =
+      random.fraction() < 0.3 ? `${id} ${padding('text')}` : { id, padding: padding('json') };
+    return { write: { key, kind: 'put', text: id }, value };
+  }
+
+  #planDelete(key = this.#context.random.pick(keys)): Write {
+    return { key, kind: 'delete', text: undefined };
+  }
+
+  async #recordConditional(
+    caller: Caller,
+    write: Write,
+    call: Promise<WriteOutcome<unknown>>,
+  ): Promise<void> {
+    const observed = await caller.observe(`conditional ${write.kind}`, call);
+    const { version = '', current } = observed.result ?? {};
+    if (current === undefined) this.#record(observed, { ...write, version });
+    else {
+      // A failed condition is a get, and a write that must never take effect.
+      this.#record(observed, readOf(write.key, current));
+      this.#record({ ...observed, outcome: 'failed' }, { ...write, version });
+    }
+  }
+
+  #recordBulk(observed: Observed<number>, writes: readonly Write[]): void {
+    const { error } = observed;
+    for (const [index, write] of writes.entries()) {
+      const isPartial = error instanceof BulkWriteError && error.mayHaveApplied;
+      const outcome = isPartial ? outcomeIn(error, write.key, index) : observed.outcome;
+      this.#record({ ...observed, outcome }, { ...write, version: '' });
+    }
+  }
+
+  #record(
+    { client, startMs, endMs, outcome }: Pick<Call, 'client' | 'startMs' | 'endMs' | 'outcome'>,
+    access: Write & Pick<Call, 'version'>,
+  ): Call {
+    const call: Call = { client, startMs, endMs, outcome, level: 'QUORUM', ...access };
+    this.#calls.push(call);
+    return call;
+  }
+}
+
+function readOf(key: string, entry: KeyEntry<unknown>): Write & Pick<Call, 'version'> {
+  const value = entry.value as Value | undefined;
+  const text = typeof value === 'string' ? value.split(' ', 1)[0] : value?.id;
+  return { key, kind: 'get', text, version: entry.version };
+}
+
+/** What a bulk write's error says about the item at `index`. */
+function outcomeIn(
+  { written, failures }: BulkWriteError,
+  key: string,
+  index: number,
+): Call['outcome'] {
+  if (index >= written + failures.length) return 'failed';
+  const failure = failures.find((each) => each.key === key);
+  if (failure === undefined) return 'ok';
+  return failure.error.mayHaveApplied ? 'uncertain' : 'failed';
+}
