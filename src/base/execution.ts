@@ -84,7 +84,7 @@ export class Execution {
 }
 
 /** Whether an error states that its write was not applied. An error that is silent proves nothing. */
-function isRefusal(thrown: unknown): boolean {
+export function isRefusal(thrown: unknown): boolean {
   return thrown instanceof QuorateError && thrown.details['mayHaveApplied'] === false;
 }
 

@@ -288,7 +288,7 @@ export class QuorateClient implements AsyncDisposable {
 
   /**
    * Stores any number of `[key, value]` entries, reading them only as fast as the cluster writes.
-   * It is not atomic. Entries with the same key are written in order.
+   * It is not atomic. Entries with the same key are sent in order.
    *
    *     await client.putMany(Object.entries(prices), { ttlMs: 60_000 });
    *

@@ -1,4 +1,5 @@
 import { ChurnMap } from '../../base/churn-map.ts';
+import { withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { cancelled } from '../../runtime/cancelled.ts';
@@ -100,8 +101,9 @@ export class BulkWrite<Item> {
     if (outcome.failures.length > 0 || (stop && signal.aborted)) {
       throw new BulkWriteError(outcome, stop?.cause);
     }
-    if (stop !== undefined) throw stop.cause;
-    return outcome.written;
+    if (stop === undefined) return outcome.written;
+    const { cause } = stop;
+    throw cause instanceof QuorateError && outcome.written > 0 ? withOutcome(cause, true) : cause;
   }
 
   async #feed(items: Iterable<Item> | AsyncIterable<Item>): Promise<void> {

@@ -1,3 +1,4 @@
+import { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -63,23 +64,25 @@ export async function mapInBatches<Given extends Key, Result>(
 }
 
 /** Implements `KeyView.clear`. */
-export async function clear(
+export function clear(
   view: Pick<KeyView<unknown>, 'list' | 'delete'>,
   options: CallOptions | undefined,
 ): Promise<number> {
-  let deleted = 0;
-  let keys: Uint8Array[] = [];
-  const deleteAll = async () => {
-    await Promise.all(keys.map((key) => view.delete(key, options)));
-    deleted += keys.length;
-    keys = [];
-  };
-  // A binary prefix returns binary keys, which covers keys that are not valid UTF-8.
-  const all = { prefix: new Uint8Array(), keysOnly: true } as const;
-  for await (const { key } of view.list(all, options)) {
-    keys.push(key);
-    if (keys.length === batchSize) await deleteAll();
-  }
-  await deleteAll();
-  return deleted;
+  return Execution.of(async (execution) => {
+    let deleted = 0;
+    let keys: Uint8Array[] = [];
+    const deleteAll = async () => {
+      await Promise.all(keys.map((key) => execution.run(() => view.delete(key, options))));
+      deleted += keys.length;
+      keys = [];
+    };
+    // A binary prefix returns binary keys, which covers keys that are not valid UTF-8.
+    const all = { prefix: new Uint8Array(), keysOnly: true } as const;
+    for await (const { key } of view.list(all, options)) {
+      keys.push(key);
+      if (keys.length === batchSize) await deleteAll();
+    }
+    await deleteAll();
+    return deleted;
+  });
 }

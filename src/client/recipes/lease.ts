@@ -1,4 +1,4 @@
-import { Execution } from '../../base/execution.ts';
+import { Execution, withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type AcquireOptions, acquire } from '../../locks/acquire.ts';
 import { cleanUp } from '../../locks/clean-up.ts';
@@ -142,7 +142,8 @@ export class Lease implements HeldLock {
   /**
    * Ends the lease by storing a final value with its own TTL.
    *
-   * @throws QuorateError LOCK_LOST if this process no longer holds the key.
+   * @throws QuorateError LOCK_LOST if this process no longer holds the key. Every error has
+   * `mayHaveApplied` set, because the lease was stored and the write may be retried in the background.
    */
   async leave(value: object, ttlMs: number): Promise<void> {
     const { keys } = this.#context;
@@ -150,7 +151,9 @@ export class Lease implements HeldLock {
     const put = (ifVersion: string) => keys.put(this.#key, finalValue, { ifVersion, ttlMs });
     const isOurs = await this.#finish(
       async (holding) => (await writeAsHolder(holding, put)).applied,
-    );
+    ).catch((thrown: unknown) => {
+      throw withOutcome(QuorateError.from(thrown), true);
+    });
     if (!isOurs) throw lockLost(this.#key);
   }
 

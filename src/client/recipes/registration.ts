@@ -1,3 +1,4 @@
+import { withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { PutCondition } from '../../locks/context.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
@@ -105,8 +106,10 @@ export async function register(
   };
   void openWork.add(closed);
   // A closing client waits only for work that had started, so the delete must finish in this call.
-  if (closing.signal.aborted) await closed;
-  openWork.signal.throwIfAborted();
+  if (closing.signal.aborted) {
+    await closed;
+    throw withOutcome(QuorateError.from(closing.signal.reason), true);
+  }
   return {
     get problem(): QuorateError | undefined {
       return problem;

@@ -1,3 +1,4 @@
+import { isRefusal, withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { Deadline, Deadlines } from '../../runtime/deadlines.ts';
@@ -224,8 +225,10 @@ export class Call<Result> implements CallAttempt, OpenCall {
     this.#end();
     try {
       this.#init.resolve(this.#init.take(response));
-    } catch (error: unknown) {
-      this.#init.reject(QuorateError.from(error));
+    } catch (thrown: unknown) {
+      const error = QuorateError.from(thrown);
+      // A response that cannot be read may have acknowledged the write.
+      this.#init.reject(this.#isWrite && !isRefusal(error) ? withOutcome(error, true) : error);
     }
   }
 

@@ -209,7 +209,8 @@ export class PipelineSession {
     } catch (thrown: unknown) {
       // Record the real size, so that the window admits fewer calls.
       this.#window.noteResponse(reserved, bytes);
-      this.#enqueue(bytes, { id, kind: 'error', error: QuorateError.from(thrown) });
+      const error = toHandlerError(thrown, this.#components.logger, execution);
+      this.#enqueue(bytes, { id, kind: 'error', error });
     }
   }
 
