@@ -3,6 +3,7 @@
  * The process exits quietly if stdout is closed early, as by `head`.
  */
 
+import { Execution } from '../base/execution.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import { settingsOfEnvironment } from '../server/config/settings.ts';
 import { allCommands } from './all-commands.ts';
@@ -36,7 +37,8 @@ try {
 }
 
 async function runCommand(words: readonly string[]): Promise<ExitCode> {
-  if (/^(--version|-v|-V)$/.test(words[0] ?? '')) return versionCommand.run({}, commandLineSession);
+  if (/^(--version|-v|-V)$/.test(words[0] ?? ''))
+    return versionCommand.run({}, commandLineSession, new Execution());
   return runWords(
     words.map((text) => ({ text, isQuoted: false })),
     {

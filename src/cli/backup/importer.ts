@@ -1,10 +1,11 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
+import { type Execution, withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { ImportMode, NodeClient } from '../../client/transport/node-client.ts';
+import type { ImportMode, ImportOutcome, NodeClient } from '../../client/transport/node-client.ts';
 import { type KeySpelling, keyBytes } from '../../model/key-bytes.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
-import { describeError, type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import { describeError, type ExitCode, exitCodeOf, usageError } from '../framework/exit-code.ts';
 import { BatchSize } from './batch-size.ts';
 import type { Chunked } from './formats/chunked.ts';
 import { type ImportItem, type ImportRecord, noVersion } from './formats/import-item.ts';
@@ -13,6 +14,7 @@ import type { ImportReport } from './import-report.ts';
 interface ImporterComponents {
   readonly clock: Clock;
   readonly client: Pick<NodeClient, 'importEntries'>;
+  readonly execution: Execution;
   readonly report: ImportReport;
   readonly say: (line: string) => void;
 }
@@ -163,18 +165,12 @@ export class Importer {
   }
 
   async #store(records: readonly ImportRecord[], asNew: boolean): Promise<void> {
-    const { client, clock, report } = this.#components;
-    const { overwrite, dryRun, foreign } = this.#mode;
-    const entries = records.map(({ entry }) => entry);
+    const { clock, report } = this.#components;
     const endMs = clock.monotonicMs() + retryMsMax;
     for (;;) {
       const startMs = clock.monotonicMs();
       try {
-        const outcomes = await client.importEntries(
-          entries,
-          { asNew, overwrite, dryRun, ...(foreign && { foreign }) },
-          (warning) => this.#warnOnce(warning),
-        );
+        const outcomes = await this.#request(records, asNew);
         this.#batchSize.addSuccess(records.length, clock.monotonicMs() - startMs);
         for (const [index, record] of records.entries()) {
           report.count(record, outcomes[index] ?? 'ahead-of-clock');
@@ -188,6 +184,15 @@ export class Importer {
         await sleep(clock, retryDelayMs);
       }
     }
+  }
+
+  #request(records: readonly ImportRecord[], asNew: boolean): Promise<readonly ImportOutcome[]> {
+    const { client, execution } = this.#components;
+    const { overwrite, dryRun, foreign } = this.#mode;
+    const entries = records.map(({ entry }) => entry);
+    const mode = { asNew, overwrite, dryRun, ...(foreign && { foreign }) };
+    const send = () => client.importEntries(entries, mode, (warning) => this.#warnOnce(warning));
+    return dryRun ? send() : execution.run(send, (outcomes) => outcomes.includes('stored'));
   }
 
   #warnOnce(warning: string): void {
@@ -217,8 +222,8 @@ export class Importer {
     if (remedy !== undefined) this.#components.say(`quorate: ${remedy}`);
     if (remedy === undefined || this.#resumeLine > 1)
       this.#components.say(`quorate: ${this.nextStep}`);
-    this.problem =
-      error.retryable || error.mayHaveApplied ? exitCodes.retryable : exitCodes.refused;
+    // A dry run applies nothing, whatever its errors say.
+    this.problem = exitCodeOf(withOutcome(error, this.#components.execution.mayHaveApplied));
   }
 }
 

@@ -1,3 +1,4 @@
+import type { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { QuorateClient } from '../../client/index.ts';
 import { credentialsOf } from '../../client/transport/credentials.ts';
@@ -65,7 +66,11 @@ export const benchCommand = defineCommand({
   run: runBench,
 });
 
-async function runBench(args: ValuesOf<typeof benchFlags>, session: Session): Promise<ExitCode> {
+async function runBench(
+  args: ValuesOf<typeof benchFlags>,
+  session: Session,
+  execution: Execution,
+): Promise<ExitCode> {
   if (selectsFullBenchmark(args)) return runFullBenchmark(args, givenTarget(args));
   const {
     keys,
@@ -80,7 +85,8 @@ async function runBench(args: ValuesOf<typeof benchFlags>, session: Session): Pr
     { consistency, timeoutMs: args.timeout, ...credentialsOf(args) },
   );
   const machine = { clock: new SystemClock(), random: new SystemRandom() };
-  const calls = keyCallsOf(client, valueBytes);
+  const { put, ...others } = keyCallsOf(client, valueBytes);
+  const calls = { ...others, put: (key: Buffer) => execution.run(() => put(key)) };
   const bench = new ClusterBench({ ...machine, stream: process.stderr, calls }, args);
   const interruption = listenForSignals();
   const { signal } = interruption;

@@ -1,3 +1,4 @@
+import type { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { quote } from '../../base/quote.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
@@ -35,7 +36,7 @@ export const deleteCommand = defineCommand({
   ],
   notes:
     'Deleting an absent key succeeds and writes a tombstone; use --if-present to detect it. Deleting several keys is not atomic. Keys written under a prefix during the deletion may remain.',
-  run: (args, session) => {
+  run: (args, session, execution) => {
     const { key: keys, prefix, dryRun } = args;
     checkFlags(args, keys.length);
     for (const key of keys.filter((each) => each.endsWith('*'))) {
@@ -43,8 +44,8 @@ export const deleteCommand = defineCommand({
         `the * in ${quote(key)} is not a wildcard: to preview deleting by prefix, omit it and use --prefix --dry-run`,
       );
     }
-    if (prefix) return deletePrefix(parseKey(keys[0] ?? ''), args, session);
-    return dryRun ? previewKeys(keys, args, session) : deleteKeys(keys, args, session);
+    if (prefix) return deletePrefix(parseKey(keys[0] ?? ''), args, session, execution);
+    return dryRun ? previewKeys(keys, args, session) : deleteKeys(keys, args, session, execution);
   },
 });
 
@@ -59,20 +60,23 @@ async function deleteKeys(
   keys: readonly string[],
   args: DeleteArgs,
   session: Session,
+  execution: Execution,
 ): Promise<ExitCode> {
   const { consistency, explain, ifPresent, ifVersion, output } = args;
   const options = { consistency, explain };
   const codes: ExitCode[] = [];
   const deleteKey = async (client: NodeClient, key: string): Promise<ExitCode> => {
+    const parsed = parseKey(key);
     if (ifPresent || ifVersion !== undefined) {
-      const outcome = await client.deleteIf(parseKey(key), ifVersion, options);
+      const deleteIf = () => client.deleteIf(parsed, ifVersion, options);
+      const outcome = await execution.run(deleteIf, ({ applied }) => applied);
       return printOutcome(session, 'delete', key, outcome, output);
     }
     // A delete does not report what it replaced, so read the key first if a person sees the result.
     const isShown = process.stdout.isTTY && output === 'table';
     const wasAbsent = isShown && (await isAbsent(client, key, args));
     session.interruption.throwIfAborted();
-    const written = await client.delete(parseKey(key), options);
+    const written = await execution.run(() => client.delete(parsed, options));
     printWrite(session, wasAbsent ? 'delete-absent' : 'delete', key, written, output);
     return exitCodes.ok;
   };
@@ -115,9 +119,10 @@ async function deletePrefix(
   prefix: KeySpelling,
   args: DeleteArgs,
   session: Session,
+  execution: Execution,
 ): Promise<ExitCode> {
   const { consistency, dryRun, output, timeout: timeoutMs } = args;
-  const deletes = new PipelinedDeletes({ consistency, timeoutMs });
+  const deletes = new PipelinedDeletes({ consistency, timeoutMs }, execution);
   const visit = (keys: readonly KeySpelling[], client: NodeClient): Promise<void> | void =>
     dryRun ? printKeys(keys, args, session) : deletes.deleteAll(keys, client);
   try {
@@ -131,12 +136,12 @@ async function deletePrefix(
   }
 }
 
-/** After some keys were deleted, an error must not claim that nothing was done. */
+/** Adds the number of deleted keys to an error's message. */
 function partialFailure(thrown: unknown, deleted: number): unknown {
   if (deleted === 0) return thrown;
   const { code, details, message } = QuorateError.from(thrown);
   const progress = `stopped after deleting ${countOf(deleted, 'key')}`;
-  return new QuorateError(code, { ...details, mayHaveApplied: true }, `${progress}: ${message}`);
+  return new QuorateError(code, details, `${progress}: ${message}`);
 }
 
 function printKeys(keys: readonly KeySpelling[], { output }: DeleteArgs, session: Session): void {

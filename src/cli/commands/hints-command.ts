@@ -28,11 +28,11 @@ export const hintsCommand = defineCommand({
   ],
   notes:
     'A hint is a write stored for a replica that missed it. A token is dirty if the replica may have missed a write for which no hint exists. Dirty tokens are repaired from the other replicas once those are reachable.',
-  run: (args, session) => {
+  run: (args, session, execution) => {
     const dropped = args.action === undefined ? undefined : readNode(args.node);
     return session.askOne(args, async (client) => {
       if (dropped !== undefined) {
-        const count = await client.dropHints(dropped);
+        const count = await execution.run(() => client.dropHints(dropped));
         session.say(
           `dropped ${countOf(count, 'hint')} for ${dropped}; the tokens are dirty until they have been copied`,
         );

@@ -40,8 +40,8 @@ export const importCommand = defineCommand({
     ['$0 import settings.csv --overwrite', 'a spreadsheet with key and value columns'],
   ],
   notes:
-    'An export keeps its versions and never replaces newer records, so it is safe to import again. Records without versions are new writes, as with --as-new. Invalid records are skipped and reported by line. The exit code is 4 if records were skipped or the file is incomplete, or 3 if records are only ahead of the clock.',
-  run: async (args, session) => {
+    'An export keeps its versions and never replaces newer records, so it is safe to import again. Records without versions are new writes, as with --as-new. Invalid records are skipped and reported by line. The exit code is 4 if records were skipped or the file is incomplete, 3 if records are only ahead of the clock, and 5 if the cluster failed after records may have been stored.',
+  run: async (args, session, execution) => {
     limitYoungGeneration();
     if (args.file === '-' && session.isConsole) {
       throw usageError('the console reads its commands from stdin: name a file to import');
@@ -68,7 +68,7 @@ export const importCommand = defineCommand({
         { clock, first, open },
         session.isConsole ? [] : otherAddresses,
       );
-      const importer = new Importer({ clock, client, report, say }, args);
+      const importer = new Importer({ clock, client, execution, report, say }, args);
       await store(job, importer).finally(() => client.close());
       const isNew = args.asNew || report.isUnversioned;
       printRows(

@@ -1,3 +1,4 @@
+import type { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { CallOptions } from '../../client/keys/key-view.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
@@ -10,16 +11,20 @@ export class PipelinedDeletes {
   /** The number of acknowledged deletes. */
   count = 0;
   readonly #options: CallOptions;
+  readonly #execution: Execution;
   #connection: { readonly coordinator: NodeClient; readonly client: QuorateClient } | undefined;
 
-  constructor(options: CallOptions) {
+  constructor(options: CallOptions, execution: Execution) {
+    this.#execution = execution;
     this.#options = options;
   }
 
   /** @throws QuorateError once every delete has ended, preferring one that may have been applied. */
   async deleteAll(keys: readonly KeySpelling[], coordinator: NodeClient): Promise<void> {
     const client = await this.#connect(coordinator);
-    const results = await Promise.allSettled(keys.map((key) => client.delete(key, this.#options)));
+    const results = await Promise.allSettled(
+      keys.map((key) => this.#execution.run(() => client.delete(key, this.#options))),
+    );
     const errors = results.flatMap((result) =>
       result.status === 'rejected' ? [QuorateError.from(result.reason)] : [],
     );

@@ -83,7 +83,7 @@ export const ringCommand = defineCommand({
   ],
   notes:
     'Without --commit, a change only prints its plan. A committed change runs in the background, while the cluster keeps serving requests and tolerates the failure of any one node.',
-  run: (args, session) =>
+  run: (args, session, execution) =>
     session.ask(args, async (client) => {
       const { action, commit: planId = '', output, watch, without = '' } = args;
       const extra = [args.what, args.node, ...args.labels][(action && argumentsMax[action]) ?? 0];
@@ -98,7 +98,9 @@ export const ringCommand = defineCommand({
         const given = without === '' ? words : `${words} --without ${without}`;
         return showPlan(session, output, `quorate ring ${given}`, plan);
       }
-      await client.changeRing(action, { without });
+      // After a failover during the report, the action must not run again.
+      if (!execution.mayHaveApplied)
+        await execution.run(() => client.changeRing(action, { without }));
       return showStatus(client, session, output, watch);
     }),
 });

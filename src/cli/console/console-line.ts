@@ -92,7 +92,7 @@ export function completeLine(
 function describeConsoleError(error: QuorateError, session: ConsoleSession): readonly string[] {
   const { code, details } = error;
   if (code === 'CANCELLED') return [error.message];
-  if (code === 'NOT_ENOUGH_REPLICAS') {
+  if (code === 'NOT_ENOUGH_REPLICAS' && !error.mayHaveApplied) {
     const { required, alive, replicas } = details;
     const states = replicas === undefined ? '' : ` (${replicas})`;
     return [

@@ -1,3 +1,4 @@
+import { Execution } from '../../base/execution.ts';
 import type { Settings } from '../../server/config/settings.ts';
 import type { Command, Word } from './command.ts';
 import { readArguments } from './command-arguments.ts';
@@ -59,7 +60,21 @@ export async function runWords(words: readonly Word[], init: LineInit): Promise<
     return exitCodes.ok;
   }
   const typed = readArguments(rest, command, { isConsole, isInteractive, warn });
-  return command.run(resolveValues(command, typed, { commands, settings, warn }), session);
+  return runCommand(command, resolveValues(command, typed, { commands, settings, warn }), session);
+}
+
+/** Runs a command. An error that follows a write gets `mayHaveApplied`. */
+async function runCommand(
+  command: Command,
+  values: Readonly<Record<string, unknown>>,
+  session: Session,
+): Promise<ExitCode> {
+  const execution = new Execution();
+  try {
+    return await command.run(values, session, execution);
+  } catch (thrown: unknown) {
+    throw execution.mayHaveApplied ? execution.errorFor(thrown) : thrown;
+  }
 }
 
 function withCommonFlags(command: Command, { isConsole, session }: LineInit): Command {

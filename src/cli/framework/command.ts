@@ -1,3 +1,4 @@
+import type { Execution } from '../../base/execution.ts';
 import type { ExitCode } from './exit-code.ts';
 import type { Session } from './session.ts';
 
@@ -82,8 +83,16 @@ export interface Command {
   readonly notes: string | (() => string);
   /** Settings of other commands that users may expect to apply here, with the advice to print. */
   readonly ignoredSettings?: Readonly<Record<string, string>>;
-  /** Returns the exit code. The caller reports thrown errors to the user. */
-  run(values: Readonly<Record<string, unknown>>, session: Session): Promise<ExitCode> | ExitCode;
+  /**
+   * Returns the exit code. The caller reports thrown errors to the user.
+   *
+   * @param execution a command that can fail after a write runs its writes through this.
+   */
+  run(
+    values: Readonly<Record<string, unknown>>,
+    session: Session,
+    execution: Execution,
+  ): Promise<ExitCode> | ExitCode;
 }
 
 type NoFlags = Readonly<Record<never, Flag>>;
@@ -96,6 +105,7 @@ interface CommandDefinition<Positionals extends Flags, Options extends Flags>
   readonly run: (
     values: ValuesOf<Positionals & Options>,
     session: Session,
+    execution: Execution,
   ) => Promise<ExitCode> | ExitCode;
 }
 
@@ -109,6 +119,6 @@ export function defineCommand<Positionals extends Flags = NoFlags, Options exten
     examples: [],
     notes: '',
     ...definition,
-    run: (values, session) => definition.run(values as ValuesOf<Positionals & Options>, session),
+    run: (values, ...rest) => definition.run(values as ValuesOf<Positionals & Options>, ...rest),
   };
 }

@@ -89,7 +89,7 @@ export function withLegacyKeys(command: Command, warn: Warn): Command {
   return {
     ...command,
     flags: { ...command.flags, legacyKeys: legacyKeysFlag },
-    run: ({ key, legacyKeys, ...values }, session) => {
+    run: ({ key, legacyKeys, ...values }, ...rest) => {
       const convert = (text: unknown): unknown => {
         if (typeof text !== 'string' || !text.startsWith(textPrefix)) return text;
         if (legacyKeys) return keyArgument.read(formatKey(text.slice(textPrefix.length)));
@@ -100,7 +100,7 @@ export function withLegacyKeys(command: Command, warn: Warn): Command {
         return text;
       };
       const converted = Array.isArray(key) ? key.map(convert) : convert(key);
-      return command.run({ ...values, key: converted }, session);
+      return command.run({ ...values, key: converted }, ...rest);
     },
   };
 }

@@ -1,3 +1,4 @@
+import { isRefusal } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 
 /** The process exit codes that scripts rely on. */
@@ -28,8 +29,8 @@ export function usageError(message: string): QuorateError {
 
 /** The exit code of an error. */
 export function exitCodeOf(error: QuorateError): ExitCode {
-  if (error.code === 'CONFIGURATION') return exitCodes.usage;
   if (error.mayHaveApplied) return exitCodes.uncertain;
+  if (error.code === 'CONFIGURATION') return exitCodes.usage;
   return error.retryable ? exitCodes.retryable : exitCodes.refused;
 }
 
@@ -42,7 +43,7 @@ export const exitCodesHelp = [
 
 /** Formats an error for stderr: the cause, then the next step. */
 export function describeError(error: QuorateError): readonly string[] {
-  if (error.code === 'CONFIGURATION') return [`quorate: ${error.message}`];
+  if (exitCodeOf(error) === exitCodes.usage) return [`quorate: ${error.message}`];
   const facts = Object.entries(error.details)
     .filter(([name]) => !hiddenDetails.includes(name))
     .map(([name, value]) => `${name}=${value}`)
@@ -63,6 +64,9 @@ function nextStep(error: QuorateError): string {
   if (error.code === 'CONNECTION_FAILED' || error.details['missing'] === 'connection') {
     return 'is a cluster running there? `quorate cluster` starts one; -s names other nodes.';
   }
+  // An unexpected failure can interrupt a command that changes local files.
+  if (error.code === 'INTERNAL' && !isRefusal(error))
+    return 'the command stopped early; check its result before you run it again.';
   if (error.retryable) return 'nothing was done; the same command may succeed later.';
   return 'nothing was done, and the same command will fail again.';
 }

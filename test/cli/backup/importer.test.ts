@@ -9,6 +9,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
+import { Execution } from '../../../src/base/execution.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { ExportFile, partialOf } from '../../../src/cli/backup/export-file.ts';
 import { ImportReport } from '../../../src/cli/backup/import-report.ts';
@@ -151,7 +152,10 @@ describe('an import', () => {
     const report = new ImportReport(say);
     const all = { ...asTheyWere, ...options, fromLine, nowMs: 0 };
     const source = new ImportSource(path, all, report);
-    const importer = new Importer({ clock, client: { importEntries }, report, say }, all);
+    const importer = new Importer(
+      { clock, client: { importEntries }, execution: new Execution(), report, say },
+      all,
+    );
     // Reading a file takes real time.
     let isOver = false;
     const running = importer
@@ -276,7 +280,7 @@ describe('an import', () => {
       };
       const { problem } = await run(1, { asNew: true, prefix });
       assert.equal(sent.length, mayHaveApplied ? 64 : 64 + 111);
-      assert.equal(problem, mayHaveApplied ? 3 : undefined);
+      assert.equal(problem, mayHaveApplied ? 5 : undefined);
     }
     assert.match(said.join(), /lines up to 29 are done: .* --from-line 30/);
   });
@@ -303,7 +307,7 @@ describe('an import', () => {
       return entries.map(() => 'stored');
     };
     const { problem } = await run();
-    assert.equal(problem, 3);
+    assert.equal(problem, 5);
     const from = Number(/--from-line (\d+)/.exec(said.join())?.[1]);
     assert.ok(from > 1 && from <= 1_501, said.join());
     const confirmed = new Set(sent.map(({ key }) => key));
@@ -314,6 +318,14 @@ describe('an import', () => {
     const { counts } = await run(from);
     assert.equal(counts.stored, 3_000 - (from - 1));
     assert.equal(sent[0]?.key, `key${from - 1}`);
+  });
+
+  it('exits as not applied if the cluster refuses every batch, or fails during a dry run', async () => {
+    await exported(3);
+    answer = () => Promise.reject(QuorateError.overloaded({}));
+    assert.equal((await run()).problem, 3);
+    answer = () => Promise.reject(new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true }));
+    assert.equal((await run(1, { asNew: true, dryRun: true })).problem, 3);
   });
 
   it('names the missing role instead of advising a retry', async () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { KeyValue, WatchResponse } from '../../../generated/quorate/v1/key_value.ts';
+import { Execution } from '../../../src/base/execution.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { listCommand } from '../../../src/cli/commands/list-command.ts';
 import { watchCommand } from '../../../src/cli/commands/watch-command.ts';
@@ -40,6 +41,7 @@ async function printedBy(context: TestContext, command: Command, node: object) {
   const running = command.run(
     { output: 'json', consistency: 'QUORUM', limit: keys.length },
     session,
+    new Execution(),
   );
   await settlePromises();
   const before = [...printed];
