@@ -1,0 +1,76 @@
+/** Server calls that take several steps, and fail after an earlier step may have taken effect. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { ChangeRingRequest } from '../../generated/quorate/v1/cluster.ts';
+import { sleep } from '../../src/runtime/clock.ts';
+import { RingProposer } from '../../src/server/topology/ring-proposer.ts';
+import { ringActions } from '../../src/wire/cluster-proto.ts';
+import { handlersOf } from '../support/cluster-handlers.ts';
+import { startSharedLock } from '../support/shared-lock.ts';
+import { connectClient } from '../support/simulated-client.ts';
+import { SimulatedCluster } from '../support/simulated-cluster.ts';
+
+describe('a ring change', () => {
+  async function start() {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
+    const changeRing = async (planId: string) => {
+      const zones = 'replica0=a,replica1=b,replica2=c';
+      const request = ChangeRingRequest.fromPartial({ action: ringActions.zone, zones, planId });
+      return handlersOf(cluster, 'replica0').changeRing(request, { timeoutMs: 2_000 });
+    };
+    return { cluster, changeRing, planId: (await changeRing('')).planId };
+  }
+
+  it('is not denied when it completes before its proposer learns that it was chosen', async (context) => {
+    const { cluster, changeRing, planId } = await start();
+    const { propose } = RingProposer.prototype;
+    async function inconclusive(this: RingProposer, ...args: Parameters<typeof propose>) {
+      await propose.apply(this, args);
+      await sleep(cluster.host('replica0'), 5_000);
+      return false;
+    }
+    context.mock.method(RingProposer.prototype, 'propose', inconclusive, { times: 1 });
+    const expected = { code: 'INVALID_ARGUMENT', mayHaveApplied: true };
+    await assert.rejects(cluster.time.settle(changeRing(planId)), expected);
+    assert.equal(cluster.ring.zones.size, 3);
+  });
+
+  it('is reported as not applied when its plan is outdated', async () => {
+    const { cluster, changeRing } = await start();
+    const expected = { details: { field: 'plan_id', mayHaveApplied: false } };
+    await assert.rejects(cluster.time.settle(changeRing('outdated')), expected);
+  });
+});
+
+describe('a cancelled wait for a lock', () => {
+  for (const isHeld of [true, false]) {
+    const outcome = isHeld
+      ? 'is not applied behind a holder'
+      : 'is unknown while it writes a lease';
+    for (const isTyped of [true, false]) {
+      it(`${outcome}, in ${isTyped ? 'the typed client' : 'LockService'}`, async () => {
+        const { cluster, time, first, acquire } = await startSharedLock();
+        const client = await time.settle(connectClient(cluster));
+        if (isHeld) await time.settle(acquire(first));
+        else for (const node of cluster.names) cluster.disk(node).fileSystem.slownessMs = 400;
+        const cancellation = new AbortController();
+        const { signal } = cancellation;
+        const query = {
+          key: Buffer.from('lock:a'),
+          ttlMs: 30_000,
+          isFair: true,
+          mayWait: true,
+          label: '',
+          waiterId: undefined,
+        };
+        const waiting = isTyped
+          ? client.lock('a', { signal }, () => undefined)
+          : cluster.engine(first).parts.locks.acquire(query, signal);
+        const rejected = assert.rejects(waiting, { code: 'CANCELLED', mayHaveApplied: !isHeld });
+        await time.advance(200);
+        cancellation.abort();
+        await time.settle(rejected);
+      });
+    }
+  }
+});
