@@ -138,7 +138,7 @@ export class ConsoleSession implements Session {
   /** Interrupts the running command. */
   interrupt(): void {
     const message = 'interrupted; an in-flight write may have been applied.';
-    this.#interruption.abort(new QuorateError('CANCELLED', { mayHaveApplied: true }, message));
+    this.#interruption.abort(new QuorateError('CANCELLED', {}, message));
   }
 
   /** Runs a command. Rejects if it is interrupted and does not finish within the grace period. */
