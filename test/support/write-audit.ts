@@ -1,5 +1,6 @@
 import { formatHex } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
+import type { VersionedValue } from '../../src/model/versioned-value.ts';
 import type { Engine } from '../../src/server/node/engine.ts';
 import type { ReplicaReply, ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
 import { ProofPremises } from '../checkers/proof-premises.ts';
@@ -62,14 +63,16 @@ export class WriteAudit {
     storage.applyBatch = (records, isFlushed) => {
       const applied = applyBatch(records, isFlushed);
       const onApplied = () => {
-        for (const { key, record } of records) {
-          this.stored.add(key, record);
-          this.#premises.addStored(key, record);
-        }
+        for (const { key, record } of records) this.#noteStored(key, record);
       };
       applied.then(onApplied, () => undefined);
       return applied;
     };
+  }
+
+  #noteStored(key: Uint8Array, record: VersionedValue): void {
+    this.stored.add(key, record);
+    this.#premises.addStored(key, record);
   }
 
   #observeReplica({ context: { node }, parts: { replica } }: Engine, host: SimulatedHost): void {
@@ -82,12 +85,16 @@ export class WriteAudit {
   }
 
   #noteReply(node: string, request: ReplicaRequest | undefined, reply: ReplicaReply): void {
-    if (request?.operation === 'accept' && reply.outcome === 'ok') {
+    // A record can survive a crash that prevented its acknowledgement.
+    if (request?.operation === 'read-value' && reply.outcome === 'ok' && reply.record) {
+      this.#noteStored(request.key, reply.record);
+    } else if (request?.operation === 'accept' && reply.outcome === 'ok') {
       const { key, ballot, proposal: record } = request;
       this.#premises.addVote(node, key, { ballot, record });
     } else if (request?.operation === 'prepare' && reply.outcome === 'prepared') {
       const { key, attempt, ballot: promised } = request;
       const { known, soleBallot, version: held } = reply;
+      if (reply.record && reply.hasFullValue) this.#noteStored(key, reply.record);
       if (attempt && known)
         this.#premises.addStatement(key, { node, attempt, promised, held, known, soleBallot });
     }
