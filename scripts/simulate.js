@@ -5,6 +5,7 @@
  *   node scripts/simulate.js --seeds 1 --from 447 --faults 0,3   one seed with some of its faults
  *
  *   --mode M   safety (default): no response is ever wrong
+ *              dense: every kind of write on one key, while peer messages trigger stalls and restarts
  *              liveness: a healthy majority serves every operation while the other nodes stay broken
  *              aged: no call fails in 30 days with default settings
  *              procedures: imports, backups, restores, rebuilds and ring changes under load and faults
@@ -26,8 +27,8 @@ import { fail, root } from './process.js';
 
 const { values } = readArgs();
 const { mode } = values;
-if (!['safety', 'liveness', 'aged', 'procedures'].includes(mode)) {
-  fail(`--mode is "${mode}": use safety, liveness, aged or procedures.`, 2);
+if (!['safety', 'dense', 'liveness', 'aged', 'procedures'].includes(mode)) {
+  fail(`--mode is "${mode}": use safety, dense, liveness, aged or procedures.`, 2);
 }
 if (values.zones && !['safety', 'liveness'].includes(mode))
   fail('--zones needs --mode safety or liveness.', 2);

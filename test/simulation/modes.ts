@@ -1,4 +1,5 @@
 import { runAgedSeed } from './aged.ts';
+import { runDenseSeed } from './dense.ts';
 import { runLivenessSeed } from './liveness.ts';
 import { runProceduresSeed } from './procedures.ts';
 import { runSeed } from './run-seed.ts';
@@ -6,6 +7,7 @@ import { runSeed } from './run-seed.ts';
 /** The simulator's modes, by the name that `--mode` takes. */
 export const modes = {
   safety: runSeed,
+  dense: runDenseSeed,
   liveness: runLivenessSeed,
   aged: runAgedSeed,
   procedures: runProceduresSeed,

@@ -1,0 +1,123 @@
+import { encodeText } from '../../src/base/bytes.ts';
+import type { Call } from '../checkers/history.ts';
+import { CallRecorder, type WantedCall } from '../support/call-recorder.ts';
+import type { SimulatedCluster } from '../support/simulated-cluster.ts';
+import type { SeededRandom } from '../support/simulated-time.ts';
+import type { Profile } from './profile.ts';
+
+export const key: Uint8Array = encodeText('7');
+export const callsPerSeed = 120;
+/** Enough to outlast the restart of a node. */
+const retriesMax = 12;
+/** `replace` and `remove` are conditional on a version. */
+const actions = ['put', 'delete', 'add', 'replace', 'create', 'remove', 'get'] as const;
+
+type Action = (typeof actions)[number];
+
+/** Swarm testing: each seed omits some actions, and gives the others unequal weights. */
+export function mixOf(random: SeededRandom): readonly Action[] {
+  const weighted = actions.flatMap((action) =>
+    Array<Action>(random.pick([0, 1, 1, 4])).fill(action),
+  );
+  return [...weighted, 'put', random.pick(['add', 'replace'] as const)];
+}
+
+/** The workload of the dense mode. */
+export class DenseClients {
+  readonly recorder: CallRecorder;
+  readonly #cluster: SimulatedCluster;
+  readonly #random: SeededRandom;
+  readonly #profile: Profile;
+  readonly #mix: readonly Action[];
+  /** The latest call that reported a version. Sharing it lets more conditions hold. */
+  #seen: Call | undefined;
+
+  constructor(
+    cluster: SimulatedCluster,
+    random: SeededRandom,
+    profile: Profile,
+    mix: readonly Action[],
+  ) {
+    this.recorder = new CallRecorder(cluster, { giveUpMs: 100 });
+    this.#cluster = cluster;
+    this.#random = random;
+    this.#profile = profile;
+    this.#mix = mix;
+  }
+
+  async run(onCall: () => void): Promise<void> {
+    const { names, time } = this.#cluster;
+    const random = this.#random;
+    // Writes that queue at one coordinator race differently from those of several coordinators.
+    const home = Array<string>(random.pick([0, 3, 10])).fill(random.pick(names));
+    let left = callsPerSeed;
+    const loop = async (client: string) => {
+      while (left-- > 0) {
+        await time.sleep(random.fraction() * this.#profile.restMsMax);
+        onCall();
+        const timeoutMs = random.pick(this.#profile.timeoutsMs);
+        const level = random.fraction() < 0.03 ? 'ALL' : 'QUORUM';
+        const wanted = {
+          ...this.#plan(random.pick(this.#mix)),
+          client,
+          key,
+          level,
+          timeoutMs,
+        } as const;
+        const call = await this.#call({ ...wanted, by: await this.#pickUp([...names, ...home]) });
+        if (call.outcome !== 'ok') await time.sleep(500);
+      }
+    };
+    await Promise.all(
+      Array.from({ length: this.#profile.clients }, (_, index) => loop(`c${index}`)),
+    );
+  }
+
+  /** Once the faults have ended, every kind of call must succeed. @returns those that failed. */
+  async probe(): Promise<string[]> {
+    const { names, time } = this.#cluster;
+    await time.sleep(2_000);
+    const problems: string[] = [];
+    for (const action of new Set(this.#mix)) {
+      const by = this.#random.pick(names);
+      const wanted = { ...this.#plan(action), client: 'last', by, key, timeoutMs: 2_000 };
+      const { outcome } = await this.#call(wanted);
+      if (outcome !== 'ok')
+        problems.push(`after the faults, ${action} through ${by} is ${outcome}`);
+    }
+    return problems;
+  }
+
+  /** Converges the replicas in any repair mode. */
+  async readAll(): Promise<void> {
+    for (const by of this.#cluster.names)
+      await this.#call({ client: 'last', by, key, kind: 'get', level: 'ALL', timeoutMs: 2_000 });
+  }
+
+  #plan(action: Action): Pick<WantedCall, 'kind' | 'condition'> {
+    if (action === 'create') return { kind: 'put', condition: 'absent' };
+    if (action !== 'replace' && action !== 'remove') return { kind: action };
+    if (this.#seen === undefined) return this.#plan('create');
+    return { kind: action === 'replace' ? 'put' : 'delete', condition: this.#seen };
+  }
+
+  /** Makes a call, and retries it with its attempt a few times while it is uncertain. */
+  async #call(wanted: WantedCall): Promise<Call> {
+    let call = await this.recorder.call(wanted);
+    for (let tries = 0; tries < retriesMax && this.recorder.mayRepeat(call); tries++) {
+      await this.#cluster.time.sleep(this.#random.below(250));
+      const by = await this.#pickUp(this.#cluster.names);
+      call = await this.recorder.call({ ...wanted, by, repeated: call });
+    }
+    if (call.outcome === 'ok' && call.version !== '') this.#seen = call;
+    return call;
+  }
+
+  async #pickUp(nodes: readonly string[]): Promise<string> {
+    for (;;) {
+      const up = nodes.filter((node) => this.#cluster.isUp(node));
+      if (up.length > 0) return this.#random.pick(up);
+      await this.#cluster.time.sleep(100);
+    }
+  }
+}
