@@ -1,0 +1,43 @@
+import type { Mutant, ScenarioPlant } from './mutants.ts';
+
+const dense = { mode: 'dense', profile: {} } as const;
+const outcomeCache = 'src/server/storage/records/outcome-cache.js';
+
+/** Bugs in the proof that a proposal was never chosen. Release 0.4.0 had the first two. */
+export const proofMutants: readonly Mutant[] = [
+  {
+    ...dense,
+    name: 'treats all ballots of a node as those of one request',
+    edits: [
+      {
+        file: outcomeCache,
+        find: 'compareVersions(outcome.firstBallot, ballot) !== 0',
+        replace: 'outcome.firstBallot.node !== ballot.node',
+      },
+    ],
+  },
+  {
+    ...dense,
+    name: 'names the ballot of a proposal that it also accepted before a restart',
+    edits: [{ file: outcomeCache, find: '!isComplete || own', replace: 'own' }],
+  },
+  {
+    ...dense,
+    name: 'denies a proposal that it accepted before a restart',
+    edits: [{ file: outcomeCache, find: "isComplete ? 'never' : 'forgotten'", replace: "'never'" }],
+  },
+];
+
+export const proofScenarioMutants: readonly ScenarioPlant[] = [
+  {
+    name: 'takes any ballot of its node for one that it has lost',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/prepare-core.js',
+        find: 'compareVersions(each, ballot) === 0',
+        replace: 'each.node === ballot?.node',
+      },
+    ],
+    test: ['test/server/coordinator/cas/prepare-core.test.js', 'a ballot of another request'],
+  },
+];
