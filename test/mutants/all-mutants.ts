@@ -8,6 +8,7 @@ import {
   scenarioPlants,
 } from './mutants.ts';
 import { importMutants, procedureMutants } from './procedure-mutants.ts';
+import { proofMutants, proofScenarioMutants } from './proof-mutants.ts';
 import { ringMutants } from './ring-mutants.ts';
 import { storageMutants, storageScenarioMutants } from './storage-mutants.ts';
 import { watchMutants, watchScenarioPlants } from './watch-mutants.ts';
@@ -21,6 +22,7 @@ export const simulatorMutants: readonly Mutant[] = [
   ...listMutants,
   ...livenessMutants,
   ...procedureMutants,
+  ...proofMutants,
   ...storageMutants,
   ...workloadMutants,
 ];
@@ -31,6 +33,7 @@ export const scenarioMutants: readonly ScenarioPlant[] = [
   ...watchScenarioPlants,
   ...ringMutants,
   ...importMutants,
+  ...proofScenarioMutants,
   ...listScenarioPlants,
   ...livenessScenarioMutants,
   ...storageScenarioMutants,
