@@ -5,6 +5,7 @@ import type { ConnectOptions } from '../../src/client/keys/key-view.ts';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { SimulatedConnection } from '../support/simulated-connection.ts';
 
 /** Enough names that each node is the first replica of some. */
 const names = [
@@ -142,5 +143,28 @@ describe('a node that resumes with a request that the client has given up on', (
     cluster.host('replica0').resume();
     assert.equal((await time.settle(sum)).value, 1);
     assert.equal(await time.settle(client.get(7)), '1');
+  });
+});
+
+describe('a registration that a node stores just before it falls silent', () => {
+  it('is not denied when the later puts are refused', async () => {
+    const { cluster, time, client: reader } = await start();
+    const [first, ...others] = cluster.replicasOf(Buffer.from('a'));
+    let isSilent = false;
+    const open = (node: string) =>
+      new SimulatedConnection(cluster, node, {
+        requestDelayMs: () => 0,
+        responseDelayMs: () => (isSilent && node === first ? 60_000 : 1),
+      });
+    const client = await time.settle(connectClient(cluster, {}, undefined, open));
+    await time.advance(100);
+    isSilent = true;
+    const registering = client.register('a', 'up');
+    // The copy of the put finds the key. Its node then refuses the put that would replace the key.
+    const coordinators = others.map((node) => cluster.engine(node).parts.coordinator);
+    await time.until(() => coordinators.some(({ inFlight }) => inFlight > 0));
+    for (const coordinator of coordinators) coordinator.accept(false);
+    await assert.rejects(time.settle(registering), { mayHaveApplied: true });
+    assert.equal(await time.settle(reader.get('a')), 'up');
   });
 });

@@ -1,6 +1,7 @@
-import { withOutcome } from '../../base/execution.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { Execution, withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { PutCondition } from '../../locks/context.ts';
+import type { ConditionalOutcome, PutCondition } from '../../locks/context.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { cancelled } from '../../runtime/cancelled.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
@@ -126,16 +127,38 @@ export async function register(
  * @returns the new version.
  * @throws QuorateError WRITE_TIMEOUT if the condition still fails after `timeoutMs`.
  */
-async function overwrite(
+function overwrite(
   context: LimitedContext,
   { key, value, ttlMs, signal }: RegisteredKey,
   guess: string | undefined,
   timeoutMs: number,
 ): Promise<string> {
+  return Execution.of((execution) =>
+    repeatUntilApplied(context, signal, guess, timeoutMs, async (condition) => {
+      const outcome = await context.keys.put(key, value, { ...condition, ttlMs, timeoutMs });
+      // A create that fails over may find the key that its first copy has stored.
+      if (
+        condition.ifAbsent &&
+        !outcome.applied &&
+        isDeepStrictEqual(outcome.current.value, value)
+      ) {
+        execution.noteEffect();
+      }
+      return outcome;
+    }),
+  );
+}
+
+async function repeatUntilApplied(
+  context: LimitedContext,
+  signal: AbortSignal,
+  guess: string | undefined,
+  timeoutMs: number,
+  put: (condition: PutCondition) => Promise<ConditionalOutcome>,
+): Promise<string> {
   const deadlineMs = context.clock.monotonicMs() + timeoutMs;
   for (let ifVersion = guess, conflicts = 0; ; conflicts++) {
-    const condition: PutCondition = ifVersion === undefined ? { ifAbsent: true } : { ifVersion };
-    const outcome = await context.keys.put(key, value, { ...condition, ttlMs, timeoutMs });
+    const outcome = await put(ifVersion === undefined ? { ifAbsent: true } : { ifVersion });
     if (outcome.applied) return outcome.version;
     ifVersion = outcome.current.value === undefined ? undefined : outcome.current.version;
     // A backoff makes the version stale, so it precedes only every second attempt.
