@@ -53,6 +53,14 @@ export class StoredRecords {
     return this.#records.get(formatHex(key)) ?? new Map();
   }
 
+  /** The versions under which a value is stored; `undefined` stands for a tombstone. */
+  versionsOf(key: Uint8Array, value: Uint8Array | undefined): string[] {
+    const wanted = value && contentOf(value);
+    return [...this.of(key).values()].flatMap(({ content, version }) =>
+      content === wanted ? version : [],
+    );
+  }
+
   /** @returns one message per violation. */
   problems(): string[] {
     const problems = [...this.#records].flatMap(([key, byVersion]) => {

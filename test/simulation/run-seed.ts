@@ -88,7 +88,8 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   );
   lockers.stop();
   const problems = await quieten(cluster, faults, keys, profile);
-  problems.push(...(await lockers.problems()), ...((await typed?.problems()) ?? []));
+  problems.push(...(await lockers.problems()));
+  await typed?.finish();
   for (const level of ['QUORUM', 'ALL'] as const) {
     await cluster.time.settle(clients.readAll(level), 600_000);
   }
@@ -101,6 +102,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   problems.push(
     ...clients.late.map((call) => `no answer within 100 ms of its deadline: ${call}`),
     ...expirers.problems(),
+    ...(typed?.problems() ?? []),
     ...cluster.audit.problems(),
     ...differences(cluster, [...keys, ...absent.keys]),
     ...problemsOf(calls, { isDiskLost }),

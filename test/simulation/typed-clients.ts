@@ -57,7 +57,7 @@ export class TypedClients {
     const largeShare = random.pick([0.1, 0.4, 0.8]);
     const padding = (kind: 'text' | 'json') =>
       'x'.repeat(random.fraction() < largeShare ? largeBytes[kind] + random.below(8_000) : 0);
-    const context = { time: cluster.time, random, padding };
+    const context = { time: cluster.time, random, stored: cluster.audit.stored, padding };
     this.#workloads = [
       new TypedRegisters(context),
       new TypedLedgers(context),
@@ -84,8 +84,8 @@ export class TypedClients {
     await Promise.all([...callers, this.#faults.run(endMs)]);
   }
 
-  /** Checks that operations succeed, and then the history. Call it once, after the faults. */
-  async problems(): Promise<readonly string[]> {
+  /** Checks that every operation succeeds, and closes the clients. Call it after the faults. */
+  async finish(): Promise<void> {
     const { time } = this.#cluster;
     const succeedAll = (operations: readonly Operation[]) =>
       Promise.all(operations.map((operation, index) => this.#succeed(operation, index)));
@@ -96,6 +96,10 @@ export class TypedClients {
     } catch (error: unknown) {
       this.#problems.push(`the typed clients did not finish after the faults: ${error}`);
     }
+  }
+
+  /** Checks the history and the stored records. */
+  problems(): readonly string[] {
     return [...this.#workloads.flatMap((workload) => workload.problems()), ...this.#problems];
   }
 

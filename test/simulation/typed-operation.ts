@@ -3,6 +3,7 @@ import type { QuorateError } from '../../src/base/quorate-error.ts';
 import type { CallOptions } from '../../src/client/keys/key-view.ts';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { Call } from '../checkers/history.ts';
+import type { StoredRecords } from '../checkers/stored-records.ts';
 import type { SeededRandom, SimulatedTime } from '../support/simulated-time.ts';
 
 /** One call of a client's method, as its caller saw it after the client's retries. */
@@ -37,7 +38,7 @@ export type Operation = (caller: Caller) => Promise<unknown>;
 /** Operations on keys that no other workload uses. */
 export interface TypedWorkload {
   readonly operations: Readonly<Record<string, Operation>>;
-  /** One operation for each key, which reads its final state. */
+  /** Operations that observe the final state of each key. */
   finalReads(): readonly Operation[];
   problems(): readonly string[];
 }
@@ -45,6 +46,8 @@ export interface TypedWorkload {
 export interface WorkloadContext {
   readonly time: SimulatedTime;
   readonly random: SeededRandom;
+  /** Every record that a replica has stored, including those that no read returned. */
+  readonly stored: StoredRecords;
   /** Filler for the next value, often so long that the response quota treats it as large. */
   padding(kind: 'text' | 'json'): string;
 }

@@ -1,3 +1,4 @@
+import { encodeText } from '../../src/base/bytes.ts';
 import type { HeldLock } from '../../src/client/recipes/lease.ts';
 import { brokenJobsIn, type JobCall } from '../checkers/one-time-jobs.ts';
 import { Holders } from './holders.ts';
@@ -42,22 +43,34 @@ export class TypedRecipes implements TypedWorkload {
     register: (caller) => this.#register(caller),
   };
 
+  /** Repeats every job, which must not run again if it was complete. */
   finalReads(): readonly Operation[] {
-    const expectAbsent = (key: string) => async (caller: Caller) => {
-      const { result } = await caller.observe('get', caller.client.get(key, caller.options));
-      if (result !== undefined) this.#problems.push(`${key} was reported as not applied, but was`);
-    };
-    const deniedJobs = this.#jobs
-      .filter(({ calls }) => calls.every(({ outcome }) => outcome === 'failed'))
-      .map(({ recipe, name }) => `${recipe === 'claim' ? 'claim' : 'once'}:${name}`);
-    return [...this.#deniedKeys, ...deniedJobs].map(expectAbsent);
+    return this.#jobs.map(
+      (job) => (caller) =>
+        job.recipe === 'claim' ? this.#claim(caller, job) : this.#runOnce(caller, job),
+    );
   }
 
   problems(): readonly string[] {
-    const jobs = this.#jobs.flatMap(({ recipe, name, calls }) =>
-      brokenJobsIn(recipe, calls).map((problem) => `${recipe} ${name}: ${problem}`),
+    const { stored } = this.#context;
+    const jobs = this.#jobs.flatMap((job) =>
+      [...brokenJobsIn(job.recipe, job.calls), ...this.#checkStoredJob(job)].map(
+        (problem) => `${job.recipe} ${job.name}: ${problem}`,
+      ),
     );
-    return [...this.#problems, ...jobs];
+    const registrations = this.#deniedKeys
+      .filter((key) => stored.of(encodeText(key)).size > 0)
+      .map((key) => `${key} is stored, but was reported as not applied`);
+    return [...this.#problems, ...jobs, ...registrations];
+  }
+
+  /** Each call of `runOnce` writes its own holder ID, unless it says that it has changed nothing. */
+  #checkStoredJob({ recipe, name, calls }: Job): string[] {
+    if (recipe !== 'runOnce') return [];
+    const records = this.#context.stored.of(encodeText(`once:${name}`));
+    const holders = new Set([...records.values()].flatMap(({ content }) => content ?? []));
+    const possible = calls.filter(({ outcome, produced }) => outcome === 'uncertain' || produced);
+    return holders.size > possible.length ? ['a caller that was refused has stored the key'] : [];
   }
 
   async #lock({ name, client, options, observe }: Caller): Promise<void> {

@@ -1,5 +1,7 @@
+import { encodeText } from '../../src/base/bytes.ts';
 import { BulkWriteError } from '../../src/client/keys/bulk-write-error.ts';
 import type { KeyEntry, WriteOutcome } from '../../src/client/transport/responses.ts';
+import { describeCall } from '../checkers/call-lines.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
 import type {
@@ -22,6 +24,8 @@ type Write = Pick<Call, 'key' | 'kind' | 'text' | 'replaced'>;
 export class TypedRegisters implements TypedWorkload {
   readonly #context: WorkloadContext;
   readonly #calls: Call[] = [];
+  /** The value of each put, by its ID. */
+  readonly #values = new Map<string, Value>();
   #lastId = 0;
 
   constructor(context: WorkloadContext) {
@@ -72,7 +76,33 @@ export class TypedRegisters implements TypedWorkload {
   }
 
   problems(): readonly string[] {
-    return problemsOf(this.#calls);
+    return [
+      ...problemsOf(this.#calls),
+      ...this.#calls.flatMap((call) => (call.kind === 'put' ? this.#checkStoredPut(call) : [])),
+      ...keys.flatMap((key) => this.#checkStoredDeletes(key)),
+    ];
+  }
+
+  /** A resent put is a new request to the coordinator, so only its value identifies it. */
+  #checkStoredPut(call: Call): string[] {
+    const { key, text = '', outcome, replaced } = call;
+    const value = this.#values.get(text);
+    const bytes = encodeText(typeof value === 'string' ? value : JSON.stringify(value));
+    const { length } = this.#context.stored.versionsOf(encodeText(key), bytes);
+    // A later write can overtake the commit of a conditional one.
+    const min = outcome === 'ok' && replaced === undefined ? 1 : 0;
+    const max = outcome === 'failed' ? 0 : 1;
+    if (length >= min && length <= max) return [];
+    return [`key ${key}: ${describeCall(call)} is stored under ${length} versions`];
+  }
+
+  #checkStoredDeletes(key: string): string[] {
+    const { length } = this.#context.stored.versionsOf(encodeText(key), undefined);
+    const possible = this.#calls.filter(
+      (call) => call.key === key && call.kind === 'delete' && call.outcome !== 'failed',
+    );
+    if (length <= possible.length) return [];
+    return [`key ${key}: ${possible.length} deletes have stored ${length} tombstones`];
   }
 
   async #get(caller: Caller, key: string): Promise<Call | undefined> {
@@ -103,6 +133,7 @@ export class TypedRegisters implements TypedWorkload {
     const id = String(++this.#lastId);
     const value =
       random.fraction() < 0.3 ? `${id} ${padding('text')}` : { id, padding: padding('json') };
+    this.#values.set(id, value);
     return { write: { key, kind: 'put', text: id }, value };
   }
 
