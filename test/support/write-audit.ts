@@ -27,8 +27,8 @@ export class WriteAudit {
   readonly stored = new StoredRecords();
   readonly #premises = new ProofPremises();
   readonly #submissions = new Map<string, Submissions>();
-  /** Keys that have been incremented. A sum may equal the value of a denied write. */
-  readonly #counters = new Set<string>();
+  /** Keys where an increment or a bulk import may store the same value as a denied write. */
+  readonly #ambiguousKeys = new Set<string>();
   #isObserving = false;
 
   /** Call for each new engine, before it starts. */
@@ -51,7 +51,7 @@ export class WriteAudit {
   problems(): string[] {
     if (!this.#isObserving) return ['no node was audited: start the cluster with `isAudited`'];
     for (const { key, write, undenied, isRetryDenied, isApplied } of this.#submissions.values()) {
-      if ('value' in write && this.#counters.has(formatHex(key))) continue;
+      if ('value' in write && this.#ambiguousKeys.has(formatHex(key))) continue;
       if (!isApplied && (undenied === 0 || isRetryDenied)) this.deny(key, write);
     }
     this.#submissions.clear();
@@ -91,6 +91,8 @@ export class WriteAudit {
     } else if (request?.operation === 'accept' && reply.outcome === 'ok') {
       const { key, ballot, proposal: record } = request;
       this.#premises.addVote(node, key, { ballot, record });
+    } else if (request?.operation === 'accept-batch') {
+      for (const { key } of request.records) this.#ambiguousKeys.add(formatHex(key));
     } else if (request?.operation === 'prepare' && reply.outcome === 'prepared') {
       const { key, attempt, ballot: promised } = request;
       const { known, soleBallot, version: held } = reply;
@@ -130,7 +132,7 @@ export class WriteAudit {
           result.then(({ isApplied }) => isApplied),
         );
       if (requestId !== undefined) track({ requestId });
-      if (change.kind === 'add') this.#counters.add(formatHex(key));
+      if (change.kind === 'add') this.#ambiguousKeys.add(formatHex(key));
       else if (change.value !== undefined) track({ value: change.value.bytes });
       return result;
     };
