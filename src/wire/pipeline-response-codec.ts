@@ -14,13 +14,7 @@ import type { QuorateError } from '../base/quorate-error.ts';
 import { errorFromStatus, errorToWire } from './error-status.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
 import type { KeyRequestKind } from './request-codec.ts';
-import {
-  type KeyResult,
-  returnedValueOf,
-  writeExpiry,
-  writeResult,
-  writeSum,
-} from './result-codec.ts';
+import { type KeyResult, writeExpiry, writeResult, writeSum } from './result-codec.ts';
 import { type PlainValue, plainFromResponse } from './value-proto.ts';
 
 const responseTag = bytes(1);
@@ -39,12 +33,24 @@ export type CallResponse =
   | { readonly id: number; readonly kind: KeyRequestKind; readonly result: KeyResult }
   | { readonly id: number; readonly kind: 'error'; readonly error: QuorateError };
 
+/** The response to queue for a result. It retains no value that it will not send. */
+export function responseOf(id: number, kind: KeyRequestKind, result: KeyResult): CallResponse {
+  // Of the applied writes, only an increment returns its value.
+  if (kind === 'increment' || !('isApplied' in result) || !result.isApplied)
+    return { id, kind, result };
+  const { record } = result;
+  const value = record.value && { ...record.value, bytes: noBytes };
+  return { id, kind, result: { ...result, record: { ...record, value } } };
+}
+
+const noBytes = new Uint8Array();
+
 /** Estimates the encoded size of a response. */
 export function estimateResponseBytes(response: CallResponse): number {
   if (response.kind === 'error') return errorBytes;
   const read = 'current' in response.result ? response.result.current : response.result;
   const overhead = read.explanation === undefined ? overheadBytes : explainedBytes;
-  const value = returnedValueOf(response.result);
+  const value = 'record' in read ? read.record?.value : undefined;
   if (value === undefined) return overhead;
   return overhead + value.bytes.length * (value.kind === 'json' ? jsonGrowth : 1);
 }

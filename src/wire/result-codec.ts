@@ -3,7 +3,6 @@
  * binary values without a TTL, are written directly. Everything else uses the generated encoder. A
  * test checks that both paths agree.
  */
-
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import {
   ExpireResponse,
@@ -15,19 +14,12 @@ import { assert } from '../base/assert.ts';
 import { decodeText } from '../base/bytes.ts';
 import type { ConditionalResult, ReadResult, WriteResult } from '../model/request.ts';
 import { clockToMs, formatVersion, type Version } from '../model/version.ts';
-import type { Value } from '../model/versioned-value.ts';
 import { explanationToWire } from './explanation-proto.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
 import { valueToResponse } from './value-proto.ts';
 import { timestampToWire, writeTimeToWire } from './version-proto.ts';
 
 export type KeyResult = ReadResult | WriteResult | ConditionalResult;
-
-/** The value that the response to a result carries. That of an applied write carries none. */
-export function returnedValueOf(result: KeyResult): Value | undefined {
-  if ('isApplied' in result) return result.isApplied ? undefined : result.current.record?.value;
-  return 'record' in result ? result.record?.value : undefined;
-}
 
 export function encodeResult(result: KeyResult): Buffer {
   return encodeMessage((writer) => writeResult(writer, result));

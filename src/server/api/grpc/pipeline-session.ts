@@ -11,6 +11,7 @@ import {
   type CallResponse,
   encodeResponses,
   estimateResponseBytes,
+  responseOf,
 } from '../../../wire/pipeline-response-codec.ts';
 import { handlerTimeoutMs, toHandlerError } from '../request/call-context.ts';
 import type { Handlers } from '../request/engine.ts';
@@ -185,7 +186,7 @@ export class PipelineSession {
     const onError = (thrown: unknown) => this.#onError(id, reserved, thrown, execution);
     try {
       Promise.resolve(this.#components.handlers[kind](request, context)).then(
-        (result) => this.#complete(reserved, { id, kind, result }, execution),
+        (result) => this.#complete(reserved, responseOf(id, kind, result), execution),
         onError,
       );
     } catch (thrown: unknown) {

@@ -2,7 +2,7 @@ import { requestBytesInFlightMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Pacer, workOfBytes } from '../../../runtime/pacer.ts';
-import { type KeyResult, returnedValueOf } from '../../../wire/result-codec.ts';
+import type { KeyResult } from '../../../wire/result-codec.ts';
 import type { OverloadListener } from '../../status/recent-refusals.ts';
 import type { Handlers, HandlersWith, StreamHandler, UnaryHandler } from './engine.ts';
 
@@ -69,7 +69,8 @@ export class ClientPacer {
 
   #paceUnary<Request>(handle: UnaryHandler<Request, KeyResult>): UnaryHandler<Request, KeyResult> {
     const pace = (result: KeyResult) => {
-      const bytes = returnedValueOf(result)?.bytes.length ?? 0;
+      const read = 'current' in result ? result.current : result;
+      const bytes = ('record' in read && read.record?.value?.bytes.length) || 0;
       return bytes > smallBytesMax ? this.#turn(bytes).then(() => result) : result;
     };
     return (request, context) => Promise.resolve(handle(request, context)).then(pace);

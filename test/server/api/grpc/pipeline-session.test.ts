@@ -1,6 +1,8 @@
 /** Tests a pipeline session with a fake stream and coordinator. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { serialize } from 'node:v8';
 import { Status } from '../../../../generated/google/rpc/status.ts';
 import {
   type PipelineAnswer,
@@ -19,6 +21,11 @@ import { PipelineSession } from '../../../../src/server/api/grpc/pipeline-sessio
 import { Delivery, ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
 import { keyHandlers } from '../../../../src/server/handlers/key-handlers.ts';
 import { errorFromStatus } from '../../../../src/wire/error-status.ts';
+import {
+  encodeResponses,
+  estimateResponseBytes,
+  responseOf,
+} from '../../../../src/wire/pipeline-response-codec.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
 
 type Call = PipelineRequest['calls'][number];
@@ -128,6 +135,16 @@ class ToldPipeline {
     return errorFromStatus(Status.encode(answer.answer.value).finish(), true);
   }
 }
+
+it('queues the response of an applied write without the written value', () => {
+  const value = { kind: 'json', bytes: Buffer.alloc(1024 * 1024, '1'), expireTimeMs: 7 } as const;
+  const result = { isApplied: true, record: { version, value }, explanation: undefined } as const;
+  for (const kind of ['put', 'expire'] as const) {
+    const queued = responseOf(1, kind, result);
+    assert.ok(serialize(queued).length < 1_024 && estimateResponseBytes(queued) < 1_024);
+    assert.deepEqual(encodeResponses([queued]), encodeResponses([{ id: 1, kind, result }]));
+  }
+});
 
 describe('a pipeline', () => {
   it('responds in completion order, batching each event-loop turn', async () => {
