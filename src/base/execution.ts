@@ -83,6 +83,13 @@ export class Execution {
   }
 }
 
+/** Awaits a step of a call that has already changed something, so no error of it may deny that. */
+export function afterEffect<Result>(step: Promise<Result>): Promise<Result> {
+  return step.catch((thrown: unknown) => {
+    throw thrown instanceof QuorateError ? withOutcome(thrown, true) : thrown;
+  });
+}
+
 /** Whether an error states that its write was not applied. An error that is silent proves nothing. */
 export function isRefusal(thrown: unknown): boolean {
   return thrown instanceof QuorateError && thrown.details['mayHaveApplied'] === false;

@@ -1,6 +1,7 @@
 import { QuorateError } from '../base/quorate-error.ts';
 import { reached } from '../base/rare-paths.ts';
 import { jitteredBackoffMs, pause } from '../runtime/backoff.ts';
+import { cleanUp } from './clean-up.ts';
 import type { RecipeContext } from './context.ts';
 import { create } from './create.ts';
 import { type Holding, isInDoubt, writeAsHolder } from './grant.ts';
@@ -249,8 +250,8 @@ export class LockContender {
     // The response may have come after the lease expired or the waiter gave up.
     const isValid = !isInDoubt(clock, grant.since, ttlMs);
     if (isValid && (this.#waiters.grant(waiter, grant) || (await this.#passOn(grant)))) return true;
-    // Best effort: the TTL frees the key anyway.
-    await LockContender.release(this.#context, this.#key, grant).catch(() => undefined);
+    const release = () => LockContender.release(this.#context, this.#key, grant);
+    await release().catch(() => cleanUp(this.#context, ttlMs, release));
     return true;
   }
 

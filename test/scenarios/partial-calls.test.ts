@@ -1,7 +1,9 @@
 /** Server calls that take several steps, and fail after an earlier step may have taken effect. */
+
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, mock } from 'node:test';
 import { ChangeRingRequest } from '../../generated/quorate/v1/cluster.ts';
+import { QuorateError } from '../../src/base/quorate-error.ts';
 import { sleep } from '../../src/runtime/clock.ts';
 import { RingProposer } from '../../src/server/topology/ring-proposer.ts';
 import { ringActions } from '../../src/wire/cluster-proto.ts';
@@ -43,6 +45,58 @@ describe('a ring change', () => {
 });
 
 describe('a cancelled wait for a lock', () => {
+  const query = {
+    key: Buffer.from('lock:a'),
+    ttlMs: 30_000,
+    isFair: true,
+    mayWait: true,
+    label: '',
+    waiterId: undefined,
+  };
+
+  it('that was forwarded is not applied unless the peer has begun to write its lease', async () => {
+    const outcomes = new Set<boolean>();
+    for (let delayMs = -1; delayMs < 12; delayMs++) {
+      const { cluster, time, first, second, at, holdWhile } = await startSharedLock();
+      const cancellation = new AbortController();
+      const label = 'cancelled';
+      const { locks } = cluster.engine(second).parts;
+      const { lease, waiting } = await holdWhile(() =>
+        locks.acquire({ ...query, label }, cancellation.signal).then(
+          () => undefined,
+          ({ mayHaveApplied }) => mayHaveApplied,
+        ),
+      );
+      const writes = mock.method(cluster.engine(first).parts.coordinator, 'writeIf');
+      if (delayMs >= 0) void at(first).release(lease);
+      await time.advance(Math.max(0, delayMs));
+      cancellation.abort();
+      const mayHaveApplied = await time.settle(waiting, 100);
+      await time.advance(1_000);
+      const isWritten = writes.mock.calls.some(
+        ({ arguments: [{ change }] }) =>
+          change.kind === 'write' && Buffer.from(change.value?.bytes ?? []).includes(label),
+      );
+      assert.equal(mayHaveApplied !== false, isWritten, `after ${delayMs} ms`);
+      outcomes.add(mayHaveApplied);
+    }
+    assert.ok(outcomes.has(true) && outcomes.has(false));
+  });
+
+  it('frees a lease that it was granted too late, although the first release fails', async () => {
+    const { cluster, time, first, second, acquire } = await startSharedLock();
+    const { coordinator, locks } = cluster.engine(first).parts;
+    const cancellation = new AbortController();
+    const writes = mock.method(coordinator, 'writeIf').mock;
+    writes.mockImplementationOnce(() => Promise.reject(QuorateError.overloaded({})), 1);
+    locks.acquire({ ...query, ttlMs: 600_000 }, cancellation.signal).catch(() => undefined);
+    await time.until(() => writes.callCount() === 1, 1_000, 1);
+    cancellation.abort();
+    await time.advance(100);
+    assert.equal((await time.settle(acquire(second, { noWait: true }))).acquired, false);
+    await time.settle(acquire(second), 3_000);
+  });
+
   for (const isHeld of [true, false]) {
     const outcome = isHeld
       ? 'is not applied behind a holder'
@@ -55,14 +109,6 @@ describe('a cancelled wait for a lock', () => {
         else for (const node of cluster.names) cluster.disk(node).fileSystem.slownessMs = 400;
         const cancellation = new AbortController();
         const { signal } = cancellation;
-        const query = {
-          key: Buffer.from('lock:a'),
-          ttlMs: 30_000,
-          isFair: true,
-          mayWait: true,
-          label: '',
-          waiterId: undefined,
-        };
         const waiting = isTyped
           ? client.lock('a', { signal }, () => undefined)
           : cluster.engine(first).parts.locks.acquire(query, signal);

@@ -22,8 +22,12 @@ export interface Acquired extends Validity {
   readonly grant: Holding | undefined;
 }
 
-interface Call extends Pick<WaitOptions, 'execution' | 'onAttempt'> {
+/** The cancellation and the writes of one Acquire call. */
+export interface WaitingCall extends Pick<WaitOptions, 'execution'> {
   readonly signal: AbortSignal;
+}
+
+interface Call extends WaitingCall, Pick<WaitOptions, 'onAttempt'> {
   /** How long to keep the waiter while this node's requests fail. */
   readonly retryForMs?: number;
   /** When the call reached this node, on the monotonic clock. */

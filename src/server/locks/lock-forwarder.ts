@@ -19,6 +19,7 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { failedReply, type ReplicaReply, refused } from '../protocol/replica-messages.ts';
 import { textOf } from './coordinator-keys.ts';
+import type { WaitingCall } from './local-locks.ts';
 import type { LockRouter } from './lock-router.ts';
 import type { WaiterQuota } from './waiter-quota.ts';
 
@@ -49,8 +50,8 @@ export class LockForwarder {
   readonly #context: RecipeContext;
   readonly #quota: WaiterQuota;
   readonly #router: LockRouter;
-  /** The holder IDs that were offered to each waiting call. */
-  readonly #offers = new Map<bigint, string[]>();
+  /** For each call that awaits its reply, a function that decides whether to accept an offer. */
+  readonly #onOffer = new Map<bigint, (holder: string) => boolean>();
 
   constructor(
     components: ForwarderComponents,
@@ -64,8 +65,16 @@ export class LockForwarder {
     this.#router = router;
   }
 
-  /** @returns `undefined` if the call was cancelled, or must continue on this node. */
-  acquire(node: string, query: AcquireQuery, signal: AbortSignal): Promise<LockReply | undefined> {
+  /**
+   * A cancelled call still waits for the peer's reply, because an offer may be on its way.
+   *
+   * @returns `undefined` if the call was cancelled, or must continue on this node.
+   */
+  acquire(
+    node: string,
+    query: AcquireQuery,
+    { signal, execution }: WaitingCall,
+  ): Promise<LockReply | undefined> {
     reached('lock: waiter is forwarded');
     const { clock, openWork, process: sender, random } = this.#context;
     const { key, ttlMs, firstTtlMs, label, waiterId } = query;
@@ -75,12 +84,14 @@ export class LockForwarder {
     const slot = this.#quota.admit(textOf(key));
     const stopListening = abortWith(ending, [signal, openWork.signal]);
     const offered: string[] = [];
-    this.#offers.set(round, offered);
+    this.#onOffer.set(round, (holder) => {
+      execution.noteEffect();
+      if (!ending.signal.aborted) offered.push(holder);
+      return !ending.signal.aborted;
+    });
     return new Promise<LockReply | undefined>((resolve) => {
       onAbort(ending.signal, () => {
-        this.#offers.delete(round);
         void askReplica(this.#components, node, { operation: 'cancel-acquire', round }, 'urgent');
-        resolve(undefined);
       });
       const call = { sender, round, key, ttlMs, firstTtlMs, label, waiterId };
       const timeoutMs = forwardedWaitMsMax + replyMsMax;
@@ -94,15 +105,16 @@ export class LockForwarder {
       const settle = async (reply: ReplicaReply): Promise<void> => {
         stopListening();
         slot.release();
-        this.#offers.delete(round);
+        this.#onOffer.delete(round);
+        if (reply.outcome === 'lock' && !ending.signal.aborted) return resolve(reply);
+        resolve(undefined);
         if (reply.outcome === 'unknown') {
+          execution.noteEffect();
           ending.abort();
           return this.#revoke(key, offered);
         }
         if (ending.signal.aborted) return revokeCancelled(reply);
-        if (reply.outcome === 'lock') return resolve(reply);
         if (clock.monotonicMs() - sentMs < forwardedWaitMsMax) this.#router.avoid(node);
-        resolve(undefined);
         // A peer with a stalled disk cannot release a lease that the other replicas have accepted.
         return this.#revoke(key, offered);
       };
@@ -121,10 +133,8 @@ export class LockForwarder {
   }
 
   acceptOffer(round: bigint, holder: string): ReplicaReply {
-    const offered = this.#offers.get(round);
-    if (offered === undefined) return refused('not-now');
-    offered.push(holder);
-    return { outcome: 'lock', isHeld: false };
+    const isAccepted = this.#onOffer.get(round)?.(holder);
+    return isAccepted ? { outcome: 'lock', isHeld: false } : refused('not-now');
   }
 
   /** @param onLate receives the reply if it arrives after the peer was given up. */

@@ -1,4 +1,4 @@
-import { Execution, withOutcome } from '../../base/execution.ts';
+import { afterEffect, Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { RecipeContext } from '../../locks/context.ts';
 import { validityMsOf } from '../../locks/grant.ts';
@@ -7,7 +7,7 @@ import { OpenWork } from '../../runtime/open-work.ts';
 import type { LockRequest } from '../protocol/lock-messages.ts';
 import type { ReplicaReply } from '../protocol/replica-messages.ts';
 import { CoordinatorKeys, type KeyComponents } from './coordinator-keys.ts';
-import { type Acquired, LocalLocks, promptMsMax } from './local-locks.ts';
+import { type Acquired, LocalLocks, promptMsMax, type WaitingCall } from './local-locks.ts';
 import { type ForwarderComponents, LockForwarder } from './lock-forwarder.ts';
 import { LockRouter, type RouterComponents } from './lock-router.ts';
 import { PeerLockCalls } from './peer-lock-calls.ts';
@@ -57,7 +57,7 @@ export class Locks {
 
   async #acquire(
     query: AcquireQuery,
-    call: { readonly signal: AbortSignal; readonly execution: Execution },
+    call: WaitingCall,
     onWait: (() => void) | undefined,
   ): Promise<Acquired> {
     const { clock, random } = this.#context;
@@ -75,9 +75,7 @@ export class Locks {
     onWait?.();
     // The ID lets the waiter keep its place if it returns to this node.
     const named = { ...query, waiterId: query.waiterId ?? random.uint64().toString(36) };
-    // The peer may have written a lease even if it sends no grant.
-    const forward = () => this.#forwarder.acquire(node, named, call.signal);
-    const { grant } = (await call.execution.run(forward)) ?? {};
+    const { grant } = (await this.#forwarder.acquire(node, named, call)) ?? {};
     if (grant === undefined) return this.#local.acquire(named, { startMs, onHeld, ...call });
     const { validForMs, ...holding } = grant;
     const isStated = query.firstTtlMs !== undefined || clock.monotonicMs() - startMs <= promptMsMax;
@@ -119,12 +117,8 @@ export class Locks {
     if (node === undefined) return this.#local.asHolder(request);
     const reply = await this.#forwarder.ask(node, request);
     if (reply !== undefined) return reply.isHeld;
-    try {
-      // If a release finds no lease, the peer has probably ended it.
-      return (await this.#local.asHolder(request)) || operation === 'release-lock';
-    } catch (thrown: unknown) {
-      throw withOutcome(QuorateError.from(thrown), true);
-    }
+    // If a release finds no lease, the peer has probably ended it.
+    return (await afterEffect(this.#local.asHolder(request))) || operation === 'release-lock';
   }
 
   /** Ends a call by its deadline. The work continues, within the timeouts of its own requests. */
