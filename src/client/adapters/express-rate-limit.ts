@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { Execution } from '../../base/execution.ts';
+import { afterEffect } from '../../base/execution.ts';
 import { keyBytesMax } from '../../base/limits.ts';
 import { dateAt } from '../../runtime/format-time.ts';
 import type { QuorateClient } from '../quorate-client.ts';
@@ -51,10 +51,7 @@ export function rateLimitStore(
       if (client.view !== undefined && ((await get(key))?.totalHits ?? 0) <= 0) return;
       // Undoes a decrement that raced with another one or a reset. Unlike a CAS loop, this keeps
       // the window's expiry time and cannot starve on a busy counter.
-      await Execution.of(async (execution) => {
-        const { totalHits } = await execution.run(() => add(key, -1));
-        if (totalHits < 0) await execution.run(() => add(key, 1));
-      });
+      if ((await add(key, -1)).totalHits < 0) await afterEffect(add(key, 1));
     },
     resetKey: async (key: string): Promise<void> => {
       await client.delete(counterKey(prefix, key), { consistency });

@@ -1,4 +1,4 @@
-import { Execution } from '../../base/execution.ts';
+import { afterEffect, Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type AnyValue, text } from '../keys/codec.ts';
 import { mapInBatches } from '../keys/many-keys.ts';
@@ -44,19 +44,20 @@ export class KeyvEntries {
 
   async set(key: string, value: AnyValue, lifetimeMs: number | undefined): Promise<void> {
     const ttlMs = Number(lifetimeMs) === 0 ? undefined : configuredTtlOf("Keyv's ttl", lifetimeMs);
-    await Execution.of(async (execution) => {
-      const put = (stored: string) =>
-        execution.run(() => this.#client.put(stored, value, { ttlMs }));
-      if (ttlMs === 0) await this.#delete(key, execution);
-      else if (this.namespaces.isPrefixed(key)) await put(key);
-      else if ((await unlessUnusable(put(this.#prefixed(key)))) === undefined) await put(key);
-      // The legacy value would reappear when the new one expires.
-      else await unlessUnusable(this.#remove(key, execution));
-    });
+    const put = (stored: string): Promise<unknown> => this.#client.put(stored, value, { ttlMs });
+    if (ttlMs === 0) await this.delete(key);
+    else if (this.namespaces.isPrefixed(key)) await put(key);
+    else if ((await unlessUnusable(put(this.#prefixed(key)))) === undefined) await put(key);
+    // The legacy value would reappear when the new one expires.
+    else await afterEffect(unlessUnusable(this.#remove(key)));
   }
 
-  delete(key: string): Promise<boolean> {
-    return Execution.of((execution) => this.#delete(key, execution));
+  async delete(key: string): Promise<boolean> {
+    if (this.namespaces.isPrefixed(key)) return this.#remove(key);
+    const wasPresent = await unlessUnusable(this.#remove(this.#prefixed(key)));
+    if (wasPresent === undefined) return this.#remove(key);
+    const legacy = unlessUnusable(this.#remove(key));
+    return (await (wasPresent ? afterEffect(legacy) : legacy)) || wasPresent;
   }
 
   /** @returns whether every key was present, as with Keyv's own store. */
@@ -71,10 +72,8 @@ export class KeyvEntries {
     this.namespaces.requireSingle();
     const { prefix, clearedKey } = this.#layout;
     const hidesLegacyKeys = this.#hasUnprefixedKeys || (await this.#client.get(clearedKey));
-    await Execution.of(async (execution) => {
-      await execution.run(() => this.#client.view(text, { prefix }).clear(), Boolean);
-      if (hidesLegacyKeys) await execution.run(() => this.#client.put(clearedKey, true));
-    });
+    await this.#client.view(text, { prefix }).clear();
+    if (hidesLegacyKeys) await afterEffect(this.#client.put(clearedKey, true));
   }
 
   async *iterate(namespace: string | undefined): AsyncGenerator<[string, unknown], void> {
@@ -94,16 +93,8 @@ export class KeyvEntries {
     return this.#layout.unprefixed + key;
   }
 
-  async #delete(key: string, execution: Execution): Promise<boolean> {
-    if (this.namespaces.isPrefixed(key)) return this.#remove(key, execution);
-    const wasPresent = await unlessUnusable(this.#remove(this.#prefixed(key), execution));
-    if (wasPresent === undefined) return this.#remove(key, execution);
-    return (await unlessUnusable(this.#remove(key, execution))) || wasPresent;
-  }
-
-  async #remove(key: string, execution: Execution): Promise<boolean> {
-    const remove = () => this.#client.delete(key, { ifPresent: true, consistency: 'QUORUM' });
-    return (await execution.run(remove, ({ applied }) => applied)).applied;
+  async #remove(key: string): Promise<boolean> {
+    return (await this.#client.delete(key, { ifPresent: true, consistency: 'QUORUM' })).applied;
   }
 }
 

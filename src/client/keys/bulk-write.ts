@@ -103,7 +103,10 @@ export class BulkWrite<Item> {
     }
     if (stop === undefined) return outcome.written;
     const { cause } = stop;
-    throw cause instanceof QuorateError && outcome.written > 0 ? withOutcome(cause, true) : cause;
+    // Callers recognize the error of their input by its identity or class, so it is not copied.
+    if (cause instanceof QuorateError && outcome.written > 0)
+      Reflect.set(cause, 'details', withOutcome(cause, true).details);
+    throw cause;
   }
 
   async #feed(items: Iterable<Item> | AsyncIterable<Item>): Promise<void> {

@@ -1,4 +1,4 @@
-import { Execution, withOutcome } from '../../base/execution.ts';
+import { afterEffect, Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type AcquireOptions, acquire } from '../../locks/acquire.ts';
 import { cleanUp } from '../../locks/clean-up.ts';
@@ -149,11 +149,9 @@ export class Lease implements HeldLock {
     const { keys } = this.#context;
     const finalValue = { ...value, ...this.#value };
     const put = (ifVersion: string) => keys.put(this.#key, finalValue, { ifVersion, ttlMs });
-    const isOurs = await this.#finish(
-      async (holding) => (await writeAsHolder(holding, put)).applied,
-    ).catch((thrown: unknown) => {
-      throw withOutcome(QuorateError.from(thrown), true);
-    });
+    const isOurs = await afterEffect(
+      this.#finish(async (holding) => (await writeAsHolder(holding, put)).applied),
+    );
     if (!isOurs) throw lockLost(this.#key);
   }
 

@@ -221,6 +221,17 @@ describe('putMany', () => {
     assert.deepEqual(cluster.writes, ['a k=x']);
   });
 
+  it('marks a QuorateError of its input as following a write, without replacing it', async () => {
+    const { time, client } = await start();
+    const error = new QuorateError('READ_TIMEOUT');
+    function* broken(): Generator<[string, string]> {
+      yield ['k', 'x'];
+      throw error;
+    }
+    await assert.rejects(time.settle(client.putMany(broken())), (thrown) => thrown === error);
+    assert.equal(error.mayHaveApplied, true);
+  });
+
   it('copies a buffer that its input reuses', async () => {
     const { cluster, time, client } = await start();
     function* reusing(buffer = Buffer.alloc(1)): Generator<[string, Buffer]> {
