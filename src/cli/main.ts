@@ -1,6 +1,6 @@
 /**
  * Entry point of the `quorate` command. Importing it runs `process.argv` and sets the exit code.
- * The process exits quietly if stdout is closed early, as by `head`.
+ * The process exits quietly if stdout is closed early, as by `head`, unless it has begun to write.
  */
 
 import { Execution } from '../base/execution.ts';
@@ -19,7 +19,11 @@ import {
 import { commandLineSession } from './framework/session.ts';
 import { say } from './framework/terminal.ts';
 
+const execution = new Execution();
+
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+  // Exiting now would report success with some of the writes not made.
+  if (error.code === 'EPIPE' && execution.mayHaveApplied) return;
   if (error.code === 'EPIPE') process.exit();
   say(`quorate: cannot write the output: ${error.message}`);
   // The lost output may have acknowledged a write.
@@ -38,7 +42,7 @@ try {
 
 async function runCommand(words: readonly string[]): Promise<ExitCode> {
   if (/^(--version|-v|-V)$/.test(words[0] ?? ''))
-    return versionCommand.run({}, commandLineSession, new Execution());
+    return versionCommand.run({}, commandLineSession, execution);
   return runWords(
     words.map((text) => ({ text, isQuoted: false })),
     {
@@ -47,6 +51,7 @@ async function runCommand(words: readonly string[]): Promise<ExitCode> {
       session: commandLineSession,
       settings: settingsOfEnvironment(process.env),
       isConsole: false,
+      execution,
     },
   );
 }

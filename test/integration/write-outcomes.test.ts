@@ -1,6 +1,8 @@
 /** Fails every changing call after it has taken effect, and checks what its caller is told. */
 
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it, mock, type TestContext } from 'node:test';
@@ -26,7 +28,7 @@ import { connectStreamError } from '../support/connect-call.ts';
 import { FailingNode, type Fault } from '../support/failing-node.ts';
 import { SingleReplicaEngine } from '../support/http-test-server.ts';
 import { isLong } from '../support/long-suite.ts';
-import { runCli, temporaryFolder } from '../support/processes.ts';
+import { mainPath, runCli, temporaryFolder } from '../support/processes.ts';
 import * as table from './changing-calls.ts';
 
 const faults: Record<string, Fault> = {
@@ -248,4 +250,13 @@ describe('a write is acknowledged although the response quota is nearly full', (
     const body = await response.text();
     assert.deepEqual([response.status, body.length > 64 * 1024], [200, true], body.slice(0, 200));
   });
+});
+
+it('a command finishes its writes although its output is closed', async () => {
+  const keys = Array.from({ length: 20 }, (_, index) => `piped:${index}`);
+  await pipelined.putMany(keys.map((key) => [key, '1'] as const));
+  const command = spawn(process.execPath, [mainPath, 'delete', '-s', node.address, ...keys]);
+  command.stdout.destroy();
+  assert.deepEqual(await once(command, 'exit'), [0, null]);
+  assert.deepEqual((await pipelined.getMany(keys)).filter(Boolean), []);
 });

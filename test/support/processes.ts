@@ -19,7 +19,7 @@ import { freePorts, host } from '../../src/testing/free-ports.ts';
 import type { HostedCall, HostedExit } from './cli-host.ts';
 import { ClusterCertificates } from './cluster-certificates.ts';
 
-const mainPath = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
+export const mainPath = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 const untilMsDefault = 10_000;
 /** Many nodes that start at once have to share the machine. */
 const readyMsMax = 30_000;

@@ -7,6 +7,7 @@
  * the first node. New writes use only the first node, because repeating one could undo a later put
  * or delete.
  */
+import { afterEffect, isRefusal } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ImportMode, ImportOutcome, NodeClient } from '../../client/transport/node-client.ts';
 import type { DescribedCluster, ImportedEntry } from '../../client/transport/responses.ts';
@@ -79,7 +80,7 @@ export class CoordinatorPool {
     } catch (error: unknown) {
       this.#members.delete(member);
       if (this.#isClosed) throw error;
-      return send(this.#first);
+      return isRefusal(error) ? send(this.#first) : afterEffect(send(this.#first));
     }
   }
 

@@ -25,6 +25,8 @@ export interface LineInit {
   readonly isConsole: boolean;
   /** Whether the line was typed at a console's prompt, rather than read from a script. */
   readonly isInteractive?: boolean;
+  /** Records the command's writes, for a caller that needs to know of them. */
+  readonly execution?: Execution;
 }
 
 /**
@@ -60,16 +62,15 @@ export async function runWords(words: readonly Word[], init: LineInit): Promise<
     return exitCodes.ok;
   }
   const typed = readArguments(rest, command, { isConsole, isInteractive, warn });
-  return runCommand(command, resolveValues(command, typed, { commands, settings, warn }), session);
+  return runCommand(command, resolveValues(command, typed, { commands, settings, warn }), init);
 }
 
 /** Runs a command. An error that follows a write gets `mayHaveApplied`. */
 async function runCommand(
   command: Command,
   values: Readonly<Record<string, unknown>>,
-  session: Session,
+  { session, execution = new Execution() }: LineInit,
 ): Promise<ExitCode> {
-  const execution = new Execution();
   try {
     return await command.run(values, session, execution);
   } catch (thrown: unknown) {

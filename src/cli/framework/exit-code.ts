@@ -8,7 +8,7 @@ export const exitCodes = {
   absent: 1,
   /** The condition of a write does not hold. */
   unmet: 1,
-  /** An invalid command line, file or port; no request was sent. */
+  /** An invalid command line, file or port. */
   usage: 2,
   /** Definitely not applied; a retry may succeed. */
   retryable: 3,
@@ -29,8 +29,8 @@ export function usageError(message: string): QuorateError {
 
 /** The exit code of an error. */
 export function exitCodeOf(error: QuorateError): ExitCode {
-  if (error.mayHaveApplied) return exitCodes.uncertain;
   if (error.code === 'CONFIGURATION') return exitCodes.usage;
+  if (error.mayHaveApplied) return exitCodes.uncertain;
   return error.retryable ? exitCodes.retryable : exitCodes.refused;
 }
 
@@ -43,7 +43,10 @@ export const exitCodesHelp = [
 
 /** Formats an error for stderr: the cause, then the next step. */
 export function describeError(error: QuorateError): readonly string[] {
-  if (exitCodeOf(error) === exitCodes.usage) return [`quorate: ${error.message}`];
+  if (error.code === 'CONFIGURATION') {
+    const partial = error.mayHaveApplied ? ['quorate: earlier writes may have been applied.'] : [];
+    return [`quorate: ${error.message}`, ...partial];
+  }
   const facts = Object.entries(error.details)
     .filter(([name]) => !hiddenDetails.includes(name))
     .map(([name, value]) => `${name}=${value}`)

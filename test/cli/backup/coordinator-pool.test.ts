@@ -49,6 +49,12 @@ async function openPool(overrides: Readonly<Record<string, Partial<PoolClient>>>
   return { pool, send, closed, time };
 }
 
+/** Stores some batches and refuses the rest. */
+function refuseAfter(batches: number): PoolClient['importEntries'] {
+  let left = batches;
+  return async () => (left-- > 0 ? ['stored'] : fail(false)());
+}
+
 describe('the coordinators of an import', () => {
   it('share the batches, and only the additional ones are closed', async () => {
     const { pool, send, closed } = await openPool();
@@ -95,6 +101,18 @@ describe('the coordinators of an import', () => {
 
   it('resend exported records that may have been applied', async () => {
     assert.equal(await (await openPool({ b: { importEntries: fail(true) } })).send(3), 'aac');
+  });
+
+  it('do not let a refusal of the first node hide an uncertain batch', async () => {
+    const { pool } = await openPool({
+      a: { importEntries: refuseAfter(2) },
+      b: { importEntries: fail(true) },
+      c: { importEntries: fail(true) },
+    });
+    const errors = [1, 2].map(() =>
+      pool.importEntries([], restore).catch((error) => error.mayHaveApplied),
+    );
+    assert.deepEqual(await Promise.all(errors), [false, true]);
   });
 
   it('are limited to the first node for new writes, which cannot be retried', async () => {
