@@ -109,8 +109,8 @@ async function sendRequest(request: KeyRequest): Promise<KeyResponse | KeyError>
     headers: jsonType,
     body: JSON.stringify({ ...keyField(key), consistency: level, explain: true, ...written }),
   });
-  const result = (await response.json()) as KeyResponse | KeyError;
-  if (isError(result)) return result;
+  if (!response.ok) return errorOf(response, verb);
+  const result = (await response.json()) as KeyResponse;
   if (verb === 'write' && condition && !result.applied) return conflict;
   const { json, ...rest } = { ...result, clockOffsetMs: clockOffsetOf(response) };
   if (json === undefined) return rest;
@@ -138,7 +138,14 @@ async function putVerbatim({
   const put = { method: 'PUT', headers: { ...jsonType, ...precondition }, body: value };
   const response = await fetch(`${urlOf(key)}&${query}`, put);
   if (response.ok) return { version: response.headers.get('etag')?.split('"')[1] ?? '' };
-  return response.status === 412 ? conflict : ((await response.json()) as KeyError);
+  return response.status === 412 ? conflict : errorOf(response, 'write');
+}
+
+/** A proxy's error has no `mayHaveApplied`, and may follow a write that the node has applied. */
+async function errorOf(response: Response, verb: KeyRequest['verb']): Promise<KeyError> {
+  const body = (await response.json()) as Partial<KeyError>;
+  const { message = `HTTP status ${response.status}`, mayHaveApplied = verb !== 'read' } = body;
+  return { ...body, message, mayHaveApplied };
 }
 
 /** How far the node's clock is ahead. The Date header has whole seconds, so a small offset is noise. */

@@ -102,6 +102,18 @@ describe('the outcome of a dashboard request', () => {
   });
 });
 
+it("treats a proxy's error as an unknown outcome", async (context) => {
+  for (const body of [{ message: 'timed out' }, { error: 'bad gateway' }]) {
+    context.mock.method(globalThis, 'fetch', async () => Response.json(body, { status: 504 }));
+    // The second value is written through the REST route.
+    for (const value of ['1', '1.10']) {
+      const outcome = await callKey({ ...outcomeOf('write', {}).request, kind: 'json', value });
+      assert.match(outcomeLabel(outcome, ago), /^It may have been written/);
+    }
+    context.mock.restoreAll();
+  }
+});
+
 describe('JSON on the dashboard', () => {
   const server = new HttpTestServer();
   const fetched = globalThis.fetch;
