@@ -18,6 +18,7 @@ export async function connectClient(
     {
       clock: host,
       random: cluster.random,
+      capacity: cluster.capacity,
       seeds: { list: async () => seeds.map((name) => ({ address: `${name}:1` })) },
       open: (address) => open(address.split(':')[0] ?? ''),
     },

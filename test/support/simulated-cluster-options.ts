@@ -1,3 +1,4 @@
+import type { CapacityLimits } from '../../src/base/capacity-limits.ts';
 import type { Release } from '../../src/model/capabilities.ts';
 import type { Partitioner } from '../../src/model/partitioner.ts';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
@@ -43,6 +44,8 @@ export interface SimulatedClusterOptions {
   readonly scrubPassMs?: number;
   /** The memory that scales each node's quotas; unlimited by default. */
   readonly memoryBytes?: number;
+  /** The limits of the nodes and their clients; those of production by default. */
+  readonly capacity?: CapacityLimits;
   readonly tombstoneAgeMs?: number;
   readonly gcTiming?: GcTiming;
   readonly onOutdated?: (node: string) => void;

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { type CapacityLimits, capacityOf } from '../../src/base/capacity-limits.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import { everything } from '../../src/model/key-range.ts';
 import type { NodeAddress } from '../../src/model/node-address.ts';
@@ -72,6 +73,10 @@ export class SimulatedCluster {
       addresses: this.names.map(addressOf),
       zones: zonesOf(this.names.map((name) => ({ name, zone: this.zoneOf(name) }))),
     });
+  }
+
+  get capacity(): CapacityLimits {
+    return capacityOf(this.#options);
   }
 
   /** All nodes, in the order in which they were added. */
@@ -434,7 +439,8 @@ export class SimulatedCluster {
 
   #context(node: string, clock: Clock): Omit<NodeContext, 'ring'> {
     const { memoryBytes } = this.#options;
-    const context = { node, clock, random: this.random, logger: this.loggerOf(node) };
+    const { random, capacity } = this;
+    const context = { node, clock, random, capacity, logger: this.loggerOf(node) };
     return { ...context, ...(memoryBytes !== undefined && { memoryBytes }) };
   }
 

@@ -81,6 +81,7 @@ export class SimulatedConnection implements Connection {
     const pipeline = new SimulatedPipeline({
       host: this.#host,
       handlers: this.#handlers,
+      capacity: this.#cluster.capacity,
       link: this.#link,
       onMessage: (message) => {
         if (this.#onClose.has(abort)) events.onMessage(message);

@@ -1,4 +1,5 @@
 /** The server's end of a simulated Pipeline stream: the real session, without gRPC. */
+import type { CapacityLimits } from '../../src/base/capacity-limits.ts';
 import type { QuorateError } from '../../src/base/quorate-error.ts';
 import type { PipelineEvents } from '../../src/client/transport/pipeline-stream.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
@@ -22,11 +23,13 @@ const quotas = new WeakMap<SimulatedHost, ResponseQuota>();
 const disconnects = new WeakMap<Client, () => void>();
 
 /** The quota that all clients of a node's process share. */
-export function responseQuotaOf(host: SimulatedHost): ResponseQuota {
+export function responseQuotaOf(host: SimulatedHost, capacity: CapacityLimits): ResponseQuota {
   const cutOff = (clients: readonly Client[]) => {
     for (const client of clients) disconnects.get(client)?.();
   };
-  const quota = quotas.get(host) ?? new ResponseQuota(host, { cutOff });
+  const quota =
+    quotas.get(host) ??
+    new ResponseQuota(host, { bytesMax: capacity.responseQuotaBytesMax, cutOff });
   quotas.set(host, quota);
   return quota;
 }
@@ -34,6 +37,7 @@ export function responseQuotaOf(host: SimulatedHost): ResponseQuota {
 interface SimulatedPipelineInit {
   readonly host: SimulatedHost;
   readonly handlers: PipelineComponents['handlers'];
+  readonly capacity: CapacityLimits;
   readonly link: ClientLink;
   readonly onMessage: PipelineEvents['onMessage'];
   /** The node has ended the stream, after its last response. */
@@ -50,13 +54,14 @@ export class SimulatedPipeline {
   readonly #arrivalsMs = { request: 0, response: 0 };
 
   constructor(init: SimulatedPipelineInit) {
-    const { host, handlers, link, onMessage, onEnd, onCutOff } = init;
+    const { host, handlers, capacity, link, onMessage, onEnd, onCutOff } = init;
     const client = { getPeer: () => 'client' };
     disconnects.set(client, onCutOff);
     const end = (error?: QuorateError) => this.#afterLast('response', () => onEnd(error));
+    const responseQuota = responseQuotaOf(host, capacity);
     this.#init = init;
     this.#session = new PipelineSession(
-      { clock: host, responseQuota: responseQuotaOf(host), logger: silentLogger, handlers },
+      { clock: host, responseQuota, capacity, logger: silentLogger, handlers },
       client,
       {
         write: (message, onSent) =>

@@ -4,6 +4,7 @@ import type {
   WatchRequest,
   WatchResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
+import type { CapacityLimits } from '../../base/capacity-limits.ts';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
@@ -113,6 +114,7 @@ export interface Connection {
 /** A sender's dependencies and callbacks. */
 export interface SenderInit {
   readonly clock: Clock;
+  readonly capacity?: CapacityLimits | undefined;
   readonly connection: Pick<Connection, 'call' | 'openPipeline'>;
   /** Whether requests may be written to the connection now. */
   readonly mayTransmit: () => boolean;

@@ -1,3 +1,4 @@
+import { capacityOf } from '../../base/capacity-limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Deadlines } from '../../runtime/deadlines.ts';
@@ -21,8 +22,6 @@ export interface CallsInit {
   readonly isHedging: boolean;
 }
 
-/** Maximum number of concurrent calls. */
-const openMax = 65_536;
 /** Overload rejections per event loop iteration. Further ones are deferred to the next. */
 const immediateRejectionsMax = 1_000;
 const deadlineStepMs = 16;
@@ -33,6 +32,7 @@ export class Calls {
   readonly random: Random;
   readonly #links: ClusterLinks;
   readonly #context: SharedCallState & StreamingCallComponents;
+  readonly #openMax: number;
   #open = 0;
   #onEmpty: () => void = () => undefined;
   #onFirstNode: () => void = () => undefined;
@@ -47,6 +47,8 @@ export class Calls {
   constructor(components: ClusterLinksComponents, init: CallsInit) {
     const { clock, random } = components;
     const { clusterId, coordinator, isPipelining, isHedging } = init;
+    const { clientCallsMax, retryReserve } = capacityOf(components);
+    this.#openMax = clientCallsMax;
     this.clock = clock;
     this.random = random;
     const latencies = new RecentLatencies();
@@ -60,7 +62,7 @@ export class Calls {
       slowReads:
         isHedging && coordinator === undefined ? new SlowReads(clock, latencies) : undefined,
       latencies,
-      budget: new RetryBudget(clock.monotonicMs()),
+      budget: new RetryBudget(clock.monotonicMs(), retryReserve),
       waiting: new Set(),
       refuse: (reject, error) => this.#refuse(reject, error),
       onOver: () => this.#onOver(),
@@ -103,7 +105,7 @@ export class Calls {
     const trace = CallTrace.start(this.clock, operation, outgoing.level);
     const result = new Promise<Result>((resolve, reject) => {
       if (this.#isClosed) return reject(clientClosed());
-      if (this.#open >= openMax) return this.#refuse(reject, overloaded());
+      if (this.#open >= this.#openMax) return this.#refuse(reject, overloaded(this.#openMax));
       const nowMs = this.clock.monotonicMs();
       const deadlineMs = nowMs + timeoutMs;
       const init = { outgoing, deadlineMs, signal, trace, take, recovery, resolve, reject };
@@ -188,7 +190,7 @@ export class Calls {
   }
 }
 
-function overloaded(): QuorateError {
+function overloaded(openMax: number): QuorateError {
   const message = `this client already has ${openMax} calls in flight: wait for some to finish`;
   return QuorateError.overloaded({ inFlight: openMax }, message);
 }

@@ -1,4 +1,4 @@
-import { pipelineCallsMax } from '../../base/limits.ts';
+import { defaultCapacity } from '../../base/capacity-limits.ts';
 
 /**
  * Adaptive limit on the calls in flight on one pipeline.
@@ -9,11 +9,21 @@ import { pipelineCallsMax } from '../../base/limits.ts';
  * and grows when it recovers. It starts at its maximum, so bursts see no slow start.
  */
 export class InFlightWindow {
-  #size = sizeMax;
+  readonly #sizeMax: number;
+  readonly #sizeMin: number;
+  #size: number;
   /** The lowest latency seen, which approximates the network round trip. */
   #latencyMsMin = Number.POSITIVE_INFINITY;
   #averageMs = 0;
   #steppedAtMs = 0;
+
+  constructor({ pipelineCallsMax } = defaultCapacity) {
+    // Half of what a node accepts on one stream, and a quarter of what it coordinates at once.
+    this.#sizeMax = Math.ceil(pipelineCallsMax / 2);
+    // A node that is slow because it waits for peers can still handle many concurrent calls.
+    this.#sizeMin = Math.ceil(this.#sizeMax / 4);
+    this.#size = this.#sizeMax;
+  }
 
   /** Maximum number of calls in flight. */
   get size(): number {
@@ -33,14 +43,10 @@ export class InFlightWindow {
     this.#steppedAtMs = nowMs;
     const isLate = this.#averageMs - this.#latencyMsMin > delayMsMax;
     const size = isLate ? this.#size * shrinkFactor : this.#size / shrinkFactor;
-    this.#size = Math.min(Math.max(Math.ceil(size), sizeMin), sizeMax);
+    this.#size = Math.min(Math.max(Math.ceil(size), this.#sizeMin), this.#sizeMax);
   }
 }
 
-/** Half of what a node accepts on one stream, and a quarter of what it coordinates at once. */
-const sizeMax = pipelineCallsMax / 2;
-/** A node that is slow because it waits for peers can still handle many concurrent calls. */
-const sizeMin = 512;
 /** Queueing delay limit: an eighth of the default timeout, five times a busy node's latency. */
 const delayMsMax = 250;
 /** Lets the window shrink from its maximum to its minimum in under a second. */

@@ -1,3 +1,4 @@
+import type { CapacityLimits } from '../../base/capacity-limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Timer } from '../../runtime/clock.ts';
@@ -18,6 +19,7 @@ import { pacersByClass, type WritePacer, writeClassOf } from './write-pacer.ts';
 /** Dependencies of a `NodeLink`. */
 export interface NodeLinkComponents extends ConnectionComponents {
   readonly random: Random;
+  readonly capacity?: CapacityLimits | undefined;
   readonly pauses: Pick<PauseDetector, 'check'>;
 }
 
@@ -250,6 +252,7 @@ export class NodeLink {
     this.#backlog = backlog;
     const init = {
       clock,
+      capacity: this.#components.capacity,
       connection,
       mayTransmit: () => {
         pauses.check();

@@ -34,7 +34,7 @@ export class PipelineSender implements Sender {
   /** Takes over the expire calls that an older node rejects, because `NodeClient` has a fallback. */
   readonly #fallback: UnarySender;
   readonly #writer = new PipelineMessageWriter();
-  readonly #window = new InFlightWindow();
+  readonly #window: InFlightWindow;
   readonly #queue = new Queue<CallAttempt>();
   readonly #open = new ChurnMap<number, CallAttempt>();
   #abandoned = 0;
@@ -47,6 +47,7 @@ export class PipelineSender implements Sender {
 
   constructor(init: SenderInit) {
     this.#init = init;
+    this.#window = new InFlightWindow(init.capacity);
     this.#fallback = new UnarySender(init);
     this.#stream = init.connection.openPipeline({
       onMessage: (message) => this.#onMessage(message),

@@ -1,3 +1,4 @@
+import { defaultCapacity } from '../../base/capacity-limits.ts';
 import type { QuorateErrorCode } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import type { Random } from '../../runtime/random.ts';
@@ -61,10 +62,13 @@ export function backoffMs({ error }: Failure, tries: number, random: Random): nu
  * they cannot multiply the load on a slow cluster. The reserve absorbs a burst of failures.
  */
 export class RetryBudget {
-  #balance = reserve;
+  readonly #reserve: number;
+  #balance: number;
   #atMs: number;
 
-  constructor(nowMs: number) {
+  constructor(nowMs: number, reserve = defaultCapacity.retryReserve) {
+    this.#reserve = reserve;
+    this.#balance = reserve;
     this.#atMs = nowMs;
   }
 
@@ -73,13 +77,13 @@ export class RetryBudget {
    * which rejects its whole share of the calls, cannot exhaust the budget.
    */
   deposit(wasRetried: boolean): void {
-    if (this.#balance < reserve) this.#balance += wasRetried ? 1 + perSuccess : perSuccess;
+    if (this.#balance < this.#reserve) this.#balance += wasRetried ? 1 + perSuccess : perSuccess;
   }
 
   /** @returns whether one more retry may be sent. */
   withdraw(nowMs: number): boolean {
     const earned = ((nowMs - this.#atMs) / 1_000) * perSecond;
-    this.#balance = Math.min(this.#balance + earned, reserve);
+    this.#balance = Math.min(this.#balance + earned, this.#reserve);
     this.#atMs = nowMs;
     if (this.#balance < 1) return false;
     this.#balance--;
@@ -87,6 +91,5 @@ export class RetryBudget {
   }
 }
 
-const reserve = 200;
 const perSuccess = 0.1;
 const perSecond = 10;

@@ -1,12 +1,9 @@
-import {
-  readBytesInFlightMax,
-  requestBytesInFlightMax,
-  requestsInFlightMax,
-} from '../../base/limits.ts';
+import { capacityOf } from '../../base/capacity-limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import type { OperationContext } from './plan/context.ts';
 
-type AdmissionContext = Pick<OperationContext, 'node' | 'counts'>;
+type AdmissionContext = Pick<OperationContext, 'node' | 'counts' | 'capacity'>;
 
 /**
  * Bounds the number and size of the requests that a coordinator has in flight, and tracks when it
@@ -55,11 +52,12 @@ export class AdmissionControl {
 
   /** Whether a request of this size may start now. */
   admits(bytes: number): boolean {
+    const capacity = capacityOf(this.#context);
     return (
       this.isAccepting &&
-      this.#inFlight < requestsInFlightMax &&
-      this.#bytesInFlight + bytes <= requestBytesInFlightMax &&
-      this.#context.counts.readBytes <= readBytesInFlightMax
+      this.#inFlight < capacity.requestsInFlightMax &&
+      this.#bytesInFlight + bytes <= capacity.requestBytesInFlightMax &&
+      this.#context.counts.readBytes <= capacity.readBytesInFlightMax
     );
   }
 
@@ -68,10 +66,12 @@ export class AdmissionControl {
     bytes: number,
     start: (resolve: (result: Result) => void, reject: (error: QuorateError) => void) => void,
   ): Promise<Result> {
-    if (!this.admits(bytes))
+    if (!this.admits(bytes)) {
+      if (this.isAccepting) reached('limit: coordinator refuses a request');
       return Promise.reject(
         this.refusal() ?? QuorateError.overloaded({ inFlight: this.#inFlight }),
       );
+    }
     this.#inFlight++;
     this.#bytesInFlight += bytes;
     return new Promise<Result>((resolve, reject) => {

@@ -1,3 +1,4 @@
+import { capacityOf } from '../../base/capacity-limits.ts';
 import type { Ring } from '../../model/ring.ts';
 import { clockAtMs } from '../../model/version.ts';
 import type { HintLimits } from '../hinted-handoff/hint-store.ts';
@@ -145,7 +146,13 @@ export async function openDisk(
   const bootstrapStates = new BootstrapStates(runtime.node, tables, firstRing);
   const writeGuard = new DurableWriteGuard(context.clock, state);
   const latestMs = context.clock.realtimeMs() + clockDriftMsMax;
-  const promises = new PromisedBallots(tables, context.clock, clockAtMs(latestMs));
+  const { promisedBallotsMax, cachedOutcomesMax } = capacityOf(context);
+  const promises = new PromisedBallots(
+    tables,
+    context.clock,
+    clockAtMs(latestMs),
+    promisedBallotsMax,
+  );
   tables.onState((tablesState, error) => {
     if (tablesState === 'failed') onFailure(error);
   });
@@ -162,7 +169,7 @@ export async function openDisk(
     sharedDigests: new SharedDigests({ ring, storage, gcThresholds }),
     bootstrapStates,
     promises,
-    outcomes: new OutcomeCache(promises.all),
+    outcomes: new OutcomeCache(promises.all, cachedOutcomesMax),
     comparedAt: new StoredTimestamps(tables, 'compared-at'),
     scrubProgress: new ScrubProgress(tables),
     restoreMarker: new RestoreMarker(tables),

@@ -355,7 +355,7 @@ function createRequestParts(
 ): RequestParts {
   const { ring, storage, gcThresholds, backlog, writeGuard } = disk;
   const { capabilities } = links;
-  const readRepair = new ReadRepair(context.clock, replicas);
+  const readRepair = new ReadRepair(context.clock, replicas, context.capacity);
   const coordinator = new Coordinator({
     ...context,
     hybridClock,

@@ -1,4 +1,6 @@
-import { frameBytesMax, linkBytesMax, linkRequestsMax } from '../../base/limits.ts';
+import type { CapacityLimits } from '../../base/capacity-limits.ts';
+import { frameBytesMax } from '../../base/limits.ts';
+import { reached } from '../../base/rare-paths.ts';
 import { SequenceMap } from '../../base/sequence-map.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
 import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
@@ -24,6 +26,7 @@ const notSent = refused('not-sent');
  * while the outcome of an in-flight request is unknown.
  */
 export class OpenRequests {
+  readonly #capacity: CapacityLimits;
   readonly #open = new SequenceMap<OpenRequest>();
   /** The ids of queued requests, oldest first. */
   #queue: number[] = [];
@@ -31,11 +34,16 @@ export class OpenRequests {
   /** The queued `query-clock` request. Later queries share it only until it is sent. */
   #clockQuery: OpenRequest | undefined;
 
+  constructor(capacity: CapacityLimits) {
+    this.#capacity = capacity;
+  }
+
   get count(): number {
     return this.#open.size;
   }
 
   hasCapacity(bytes: number): boolean {
+    const { linkRequestsMax, linkBytesMax } = this.#capacity;
     return this.#open.size < linkRequestsMax && this.#bytes + bytes <= linkBytesMax;
   }
 
@@ -51,6 +59,7 @@ export class OpenRequests {
     }
     const bytes = requestBytes(request);
     if (!this.hasCapacity(bytes)) {
+      reached('limit: peer link is full');
       onReply(notSent);
       return false;
     }

@@ -1,3 +1,4 @@
+import { capacityOf } from '../../base/capacity-limits.ts';
 import type { ClockReading } from '../../model/clock-reading.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
@@ -93,7 +94,7 @@ interface PeerLinkListener {
 export class PeerLink {
   readonly #context: PeerLinkContext;
   readonly #options: PeerLinkOptions;
-  readonly #requests = new OpenRequests();
+  readonly #requests: OpenRequests;
   readonly #warnings: RepeatedWarnings;
   readonly #connectFailures: ConnectFailureLog;
   /** The streams that the peer has yet to confirm. */
@@ -110,6 +111,7 @@ export class PeerLink {
 
   constructor(context: PeerLinkContext, options: PeerLinkOptions) {
     this.#context = context;
+    this.#requests = new OpenRequests(capacityOf(context));
     this.#warnings = new RepeatedWarnings(context);
     this.#connectFailures = new ConnectFailureLog(context, 'cannot connect to peer');
     this.#options = options;

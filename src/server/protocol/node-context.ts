@@ -1,3 +1,4 @@
+import type { CapacityLimits } from '../../base/capacity-limits.ts';
 import type { RingView } from '../../model/ring.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
@@ -14,6 +15,8 @@ export interface NodeContext {
   readonly ring: RingView;
   /** The memory limit that scales quotas; without it they have their full size. */
   readonly memoryBytes?: number;
+  /** Set only by tests. Without it, the defaults apply. */
+  readonly capacity?: CapacityLimits;
   /** Collects the failures of background tasks for status. */
   readonly failingTasks?: FailingTasks;
 }

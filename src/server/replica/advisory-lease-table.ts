@@ -1,4 +1,5 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
+import { defaultCapacity } from '../../base/capacity-limits.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { FailureDetector } from '../protocol/failure-detector.ts';
@@ -20,9 +21,10 @@ export class AdvisoryLeaseTable {
   readonly #failures: FailureDetector;
   /** The waiters of each key; the first holds the lease. */
   readonly #queues = new Map<string, Waiter[]>();
-  readonly #ballots = new RecentMap<Pick<LeaseRequest, 'chosen' | 'epoch'>>(ballotsMax);
+  readonly #ballots: RecentMap<Pick<LeaseRequest, 'chosen' | 'epoch'>>;
 
-  constructor(clock: Clock, failures: FailureDetector) {
+  constructor(clock: Clock, failures: FailureDetector, capacity = defaultCapacity) {
+    this.#ballots = new RecentMap(capacity.grantorBallotsMax);
     this.#failures = failures;
     this.#clock = clock;
   }
@@ -90,8 +92,6 @@ interface Waiter {
 }
 
 const leaseMsMax = 1_000;
-/** Each entry holds a value of at most 1 KiB. */
-const ballotsMax = 1_024;
 const ballotReply = {
   outcome: 'prepared',
   isPromised: true,

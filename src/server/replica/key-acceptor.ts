@@ -1,3 +1,4 @@
+import { capacityOf } from '../../base/capacity-limits.ts';
 import { decisiveMsMax } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { holds } from '../../model/condition.ts';
@@ -59,8 +60,6 @@ type AcceptBatch = Extract<BatchRequest, { readonly operation: 'accept-batch' }>
 type TokenOf = (key: Uint8Array) => Token | undefined;
 type ListRequest = Extract<VoteRequest, { readonly operation: 'list-proposals' }>;
 
-/** Pending proposals come from writes in progress and from failed coordinators. */
-const proposalsMax = 10_000;
 const listedMax = 256;
 const listedBytesMax = 1024 * 1024;
 const neverAccepted: AttemptHistory = { known: 'never' };
@@ -140,6 +139,7 @@ export class KeyAcceptor {
     if (isTooFarAhead(newestClock, this.#versionTimeMs())) return refused('clock-ahead');
     const refusal = this.#refusalOf(token, key, proposal);
     if (refusal !== undefined) return refusal;
+    const { proposalsMax } = capacityOf(this.#context);
     if (storage.proposals.count >= proposalsMax && storage.proposalOf(key) === undefined)
       return refused('not-now');
     outcomes.noteAccepted(key, record, ballot);
@@ -213,7 +213,7 @@ export class KeyAcceptor {
     const timeMs = this.#versionTimeMs();
     const succeeded = new Uint8Array(records.length);
     // The other half is reserved for conditional writes of other keys.
-    const room = proposalsMax / 2 - storage.proposals.count;
+    const room = capacityOf(this.#context).proposalsMax / 2 - storage.proposals.count;
     const accepted: KeyedProposal[] = [];
     for (const [index, { key, record }] of records.entries()) {
       const proposal = { key, ballot, record };

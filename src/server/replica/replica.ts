@@ -46,7 +46,7 @@ export class Replica {
     this.#context = context;
     this.#writes = writes;
     this.#router = new RequestRouter(context, { reads, writes, acceptor }, status);
-    this.#leases = new AdvisoryLeaseTable(context.clock, context.failures);
+    this.#leases = new AdvisoryLeaseTable(context.clock, context.failures, context.capacity);
     context.ring.onChange((ring, before) => {
       if (ring.lastMove !== before.lastMove) this.#raiseFlushBarrier();
     });

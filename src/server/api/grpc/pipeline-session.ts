@@ -1,3 +1,4 @@
+import { type CapacityLimits, capacityOf } from '../../../base/capacity-limits.ts';
 import { ChurnMap } from '../../../base/churn-map.ts';
 import { Execution } from '../../../base/execution.ts';
 import { timeoutMsDefault } from '../../../base/limits.ts';
@@ -38,6 +39,7 @@ export interface PipelineComponents {
   readonly handlers: Pick<Handlers, KeyRequest['kind']>;
   readonly logger: Logger;
   readonly responseQuota: ResponseQuota;
+  readonly capacity?: CapacityLimits | undefined;
 }
 
 /** The client that opened the stream. Each call is authorized separately. */
@@ -66,7 +68,7 @@ interface WaitingMessage {
 export class PipelineSession {
   readonly #components: PipelineComponents;
   readonly #stream: ServerPipelineStream;
-  readonly #window = new PipelineWindow();
+  readonly #window: PipelineWindow;
   #waiting: WaitingMessage[] = [];
   /** Calls in progress by id, with a cancellation callback for reads. */
   readonly #open = new ChurnMap<number, (() => void) | undefined>();
@@ -90,6 +92,7 @@ export class PipelineSession {
     stream: ServerPipelineStream,
   ) {
     this.#components = components;
+    this.#window = new PipelineWindow(capacityOf(components));
     this.#caller = client.caller;
     this.#delivery = new Delivery(client);
     this.#stream = stream;

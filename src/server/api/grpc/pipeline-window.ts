@@ -1,4 +1,4 @@
-import { pipelineBytesMax, pipelineCallsMax } from '../../../base/limits.ts';
+import type { CapacityLimits } from '../../../base/capacity-limits.ts';
 
 /**
  * Limits the calls and bytes that one pipeline holds, from reading a call until its response is
@@ -7,12 +7,19 @@ import { pipelineBytesMax, pipelineCallsMax } from '../../../base/limits.ts';
  * reading them.
  */
 export class PipelineWindow {
+  readonly #capacity: CapacityLimits;
   #calls = 0;
   #bytes = 0;
-  #expectedBytes = firstExpectedBytes;
+  #expectedBytes: number;
+
+  constructor(capacity: CapacityLimits) {
+    this.#capacity = capacity;
+    this.#expectedBytes = Math.ceil(capacity.pipelineBytesMax / firstCallsMax);
+  }
 
   /** Whether another call may start. */
   get hasCapacity(): boolean {
+    const { pipelineCallsMax, pipelineBytesMax } = this.#capacity;
     return this.#calls < pipelineCallsMax && this.#bytes < pipelineBytesMax;
   }
 
@@ -43,6 +50,6 @@ export class PipelineWindow {
   }
 }
 
-/** Assumed response size until real sizes are known. */
-const firstExpectedBytes = 256 * 1024;
+/** How many calls fit until real response sizes are known. */
+const firstCallsMax = 64;
 const decayFactor = 0.95;

@@ -2,6 +2,7 @@ import type { Http2Stream } from 'node:http2';
 import type { Execution } from '../../../base/execution.ts';
 import { responseQuotaBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import { reached } from '../../../base/rare-paths.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 import type { OverloadListener } from '../../status/recent-refusals.ts';
 
@@ -177,6 +178,7 @@ export class ResponseQuota {
   }
 
   #reject(): QuorateError {
+    reached('limit: response quota refuses a call');
     this.#refused++;
     this.#onOverload?.('responses');
     return QuorateError.overloaded({}, exhaustedMessage);

@@ -1,4 +1,5 @@
 import { bytesToMapKey } from '../../../base/bytes.ts';
+import { capacityOf } from '../../../base/capacity-limits.ts';
 import { requestLifeMsMax } from '../../../base/limits.ts';
 import { reached } from '../../../base/rare-paths.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
@@ -20,7 +21,7 @@ import type { LastWrite } from './reject-from-last-write.ts';
 export class AdvisoryLeases {
   readonly #context: OperationContext;
   readonly #lastWrites: RecentMap<LastWrite>;
-  readonly #contended = new RecentMap<Contention>(contendedMax);
+  readonly #contended: RecentMap<Contention>;
   /** The leases that this node holds, by key. */
   readonly #held = new Map<string, HeldLease>();
   /** How long this node last held a lease, on any key. */
@@ -30,6 +31,7 @@ export class AdvisoryLeases {
   constructor(context: OperationContext, lastWrites: RecentMap<LastWrite>) {
     this.#context = context;
     this.#lastWrites = lastWrites;
+    this.#contended = new RecentMap(capacityOf(context).contendedKeysMax);
   }
 
   /** Records another coordinator's ballot that a write has encountered. Only a recent one indicates contention. */
@@ -209,6 +211,5 @@ interface HeldLease {
 const slowShare = 0.1;
 /** How long queued local writes may keep inheriting one lease. */
 const sharedMsMax = 50;
-const contendedMax = 4_096;
 const contendedMs = 5_000;
 const releaseTimeoutMs = 1_000;

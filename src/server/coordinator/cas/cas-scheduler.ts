@@ -1,7 +1,9 @@
 import { bytesToMapKey } from '../../../base/bytes.ts';
+import { capacityOf } from '../../../base/capacity-limits.ts';
 import { ChurnMap } from '../../../base/churn-map.ts';
 import { decisiveMsMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import { reached } from '../../../base/rare-paths.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
 import { keepsHints } from '../../../model/repair-mode.ts';
 import type { ConditionalRequest } from '../../../model/request.ts';
@@ -18,8 +20,6 @@ import { IncrementBatch, type PendingWrite, resumeMember } from './increment-bat
 import { KeyLatches } from './key-latches.ts';
 import { type LastWrite, rejectFromLastWrite } from './reject-from-last-write.ts';
 
-/** Each entry holds a value of at most 1 KiB. */
-const cachedBallotsMax = 4_096;
 /** With more requests in flight, the CPU time of another message outweighs the latency of an fsync. */
 const overlappedInFlightMax = 2;
 /** How much longer than its predecessor a round may take. After a failure it needs a prepare. */
@@ -51,7 +51,7 @@ export class CasScheduler {
   readonly #latches: KeyLatches;
   readonly #leases: AdvisoryLeases;
   /** The ballot of each key's last conditional write. */
-  readonly #lastWrites = new RecentMap<LastWrite>(cachedBallotsMax);
+  readonly #lastWrites: RecentMap<LastWrite>;
   /** Each key's batches that have not started and have only increments behind them, oldest first. */
   readonly #openBatches = new ChurnMap<string, IncrementBatch[]>();
   /** Sequence number of the latest queued write. */
@@ -62,7 +62,9 @@ export class CasScheduler {
   constructor(context: OperationContext, host: CasHost) {
     this.#context = context;
     this.#host = host;
-    this.#latches = new KeyLatches(context.clock, context.deadlines);
+    const capacity = capacityOf(context);
+    this.#lastWrites = new RecentMap(capacity.cachedBallotsMax);
+    this.#latches = new KeyLatches(context.clock, context.deadlines, capacity);
     this.#leases = new AdvisoryLeases(context, this.#lastWrites);
   }
 
@@ -88,6 +90,7 @@ export class CasScheduler {
     };
     if (this.#latches.enter(key, write.deadlineMs, onLatched, onOverdue)) return;
     this.#close(mapKey, batch);
+    reached('limit: queue of a key is full');
     const message = 'Too many conditional writes are queued for this key';
     write.reject(QuorateError.overloaded({ inFlight: this.#host.inFlight() }, message));
   }

@@ -1,4 +1,5 @@
 import { bytesToMapKey } from '../../../base/bytes.ts';
+import type { CapacityLimits } from '../../../base/capacity-limits.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Deadline, Deadlines } from '../../../runtime/deadlines.ts';
 import type { Operation } from '../plan/context.ts';
@@ -17,8 +18,10 @@ export class KeyLatches {
   readonly #queues = new Map<string, KeyQueue>();
   /** Keys whose latches were released and are being passed on. */
   readonly #released: string[] = [];
+  readonly #capacity: CapacityLimits;
 
-  constructor(clock: Clock, deadlines: Deadlines<Operation>) {
+  constructor(clock: Clock, deadlines: Deadlines<Operation>, capacity: CapacityLimits) {
+    this.#capacity = capacity;
     this.#clock = clock;
     this.#deadlines = deadlines;
   }
@@ -48,7 +51,7 @@ export class KeyLatches {
       onAcquired(release);
       return true;
     }
-    if (waiters.length >= waitersMax) return false;
+    if (waiters.length >= this.#capacity.latchWaitersMax) return false;
     const waiter: Waiter = {
       take: () => onAcquired(release),
       shed: onOverdue,
@@ -109,7 +112,6 @@ interface Waiter {
   deadline: Deadline<Operation> | undefined;
 }
 
-const waitersMax = 1_024;
 /** Allowance for a write that is slower than the previous ones. */
 const marginFactor = 4;
 const marginMsMax = 50;

@@ -1,3 +1,4 @@
+import { type CapacityLimits, defaultCapacity } from '../../../base/capacity-limits.ts';
 import { compareVersions, type Version } from '../../../model/version.ts';
 import { thresholdTombstone, type VersionedValue } from '../../../model/versioned-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -20,7 +21,6 @@ export interface ReadFinding {
   readonly readable: readonly string[];
 }
 
-const repairsInFlightMax = 256;
 /** How many keys are queued for or in comparison with one replica. */
 const comparedMax = 4_096;
 /** Keys per `compare` request. */
@@ -57,13 +57,15 @@ interface Comparisons {
  */
 export class ReadRepair {
   readonly #clock: Clock;
+  readonly #capacity: CapacityLimits;
   readonly #replicas: ReplicaDirectory;
   readonly #comparisons = new Map<string, Comparisons>();
   #repairsInFlight = 0;
   #sent = 0;
   #isStopped = false;
 
-  constructor(clock: Clock, replicas: ReplicaDirectory) {
+  constructor(clock: Clock, replicas: ReplicaDirectory, capacity = defaultCapacity) {
+    this.#capacity = capacity;
     this.#clock = clock;
     this.#replicas = replicas;
   }
@@ -166,7 +168,7 @@ export class ReadRepair {
   }
 
   #takeBudget(): boolean {
-    if (this.#repairsInFlight >= repairsInFlightMax) return false;
+    if (this.#repairsInFlight >= this.#capacity.readRepairsInFlightMax) return false;
     this.#repairsInFlight++;
     return true;
   }

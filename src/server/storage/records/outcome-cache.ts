@@ -1,4 +1,5 @@
 import { bytesToMapKey } from '../../../base/bytes.ts';
+import { defaultCapacity } from '../../../base/capacity-limits.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
 import {
   compareVersions,
@@ -23,7 +24,7 @@ export class OutcomeCache {
    * @param horizon an upper bound on the clocks of writes that previous runs accepted.
    * @param recentMax minimum number of versions retained before eviction.
    */
-  constructor(horizon: bigint, recentMax: number = recentMaxDefault) {
+  constructor(horizon: bigint, recentMax = defaultCapacity.cachedOutcomesMax) {
     this.#horizon = horizon;
     this.#recent = new RecentMap(recentMax, (forgotten) => {
       for (const { madeAtClock } of forgotten) this.forget(madeAtClock);
@@ -100,6 +101,3 @@ function cacheKeyOf(key: Uint8Array, { version }: Pick<VersionedValue, 'version'
   // `join` yields one flat string, whereas a concatenation retains all of its parts.
   return [formatVersion(version), bytesToMapKey(key)].join(' ');
 }
-
-/** About 10 MiB. */
-const recentMaxDefault = 32 * 1024;

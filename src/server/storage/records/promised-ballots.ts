@@ -1,5 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { bytesToMapKey, encodeText } from '../../../base/bytes.ts';
+import { defaultCapacity } from '../../../base/capacity-limits.ts';
 import { boundRenewal } from '../../../base/limits.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
 import { clockAtMs, compareVersions, laterClock, type Version } from '../../../model/version.ts';
@@ -33,7 +34,12 @@ export class PromisedBallots {
    * @param latest an upper bound on the promises of previous runs, used if the mark is corrupt.
    * @param recentMax minimum number of promises retained before eviction.
    */
-  constructor(tables: Tables, clock: Clock, latest: bigint, recentMax: number = recentMaxDefault) {
+  constructor(
+    tables: Tables,
+    clock: Clock,
+    latest: bigint,
+    recentMax = defaultCapacity.promisedBallotsMax,
+  ) {
     this.#tables = tables;
     this.#renewals = new LingeringTimer(clock, boundRenewal, (idleMs) =>
       this.#renew(this.#latest + clockAtMs(Math.floor(idleMs))),
@@ -139,4 +145,3 @@ interface MarkWrite {
 
 const markKey: Uint8Array = encodeText('promised');
 const aheadBy = clockAtMs(500);
-const recentMaxDefault = 32 * 1024;

@@ -1,0 +1,74 @@
+/**
+ * The limits on queued and cached work, as one object. Production always uses the defaults. The
+ * simulator scales them down together, so that a few callers reach the refusals and evictions that
+ * otherwise need thousands.
+ */
+import {
+  linkBytesMax,
+  linkRequestsMax,
+  pipelineBytesMax,
+  pipelineCallsMax,
+  readBytesInFlightMax,
+  requestBytesInFlightMax,
+  requestsInFlightMax,
+  responseQuotaBytesMax,
+} from './limits.ts';
+
+export interface CapacityLimits {
+  // limits.ts describes the first eight.
+  readonly requestsInFlightMax: number;
+  readonly requestBytesInFlightMax: number;
+  readonly readBytesInFlightMax: number;
+  readonly pipelineCallsMax: number;
+  readonly pipelineBytesMax: number;
+  readonly responseQuotaBytesMax: number;
+  readonly linkRequestsMax: number;
+  readonly linkBytesMax: number;
+  /** Conditional writes that wait for one key on a coordinator. */
+  readonly latchWaitersMax: number;
+  /** Pending proposals of a replica. They come from writes in progress and failed coordinators. */
+  readonly proposalsMax: number;
+  readonly readRepairsInFlightMax: number;
+  /** Keys whose last ballot a coordinator caches. Each entry holds a value of at most 1 KiB. */
+  readonly cachedBallotsMax: number;
+  /** Keys that a coordinator remembers as contended. */
+  readonly contendedKeysMax: number;
+  /** Ballots that a grantor of advisory leases passes on. Each holds a value of at most 1 KiB. */
+  readonly grantorBallotsMax: number;
+  /** Keys whose promised ballot a replica remembers individually. */
+  readonly promisedBallotsMax: number;
+  /** Outcomes of proposals that a replica remembers, in about 10 MiB. */
+  readonly cachedOutcomesMax: number;
+  /** Concurrent calls of one client. */
+  readonly clientCallsMax: number;
+  /** Failed retries that a client may make in one burst. */
+  readonly retryReserve: number;
+}
+
+export const defaultCapacity: CapacityLimits = {
+  requestsInFlightMax,
+  requestBytesInFlightMax,
+  readBytesInFlightMax,
+  pipelineCallsMax,
+  pipelineBytesMax,
+  responseQuotaBytesMax,
+  linkRequestsMax,
+  linkBytesMax,
+  latchWaitersMax: 1_024,
+  proposalsMax: 10_000,
+  readRepairsInFlightMax: 256,
+  cachedBallotsMax: 4_096,
+  contendedKeysMax: 4_096,
+  grantorBallotsMax: 1_024,
+  promisedBallotsMax: 32 * 1024,
+  cachedOutcomesMax: 32 * 1024,
+  clientCallsMax: 65_536,
+  retryReserve: 200,
+};
+
+/** The limits of a node's or client's context. */
+export function capacityOf(context: {
+  readonly capacity?: CapacityLimits | undefined;
+}): CapacityLimits {
+  return context.capacity ?? defaultCapacity;
+}
