@@ -1,4 +1,3 @@
-import { responseQuotaBytesMax } from '../../src/base/limits.ts';
 import { Delivery } from '../../src/server/api/request/response-quota.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SimulatedConnection } from '../support/simulated-connection.ts';
@@ -104,10 +103,12 @@ export class ClientFaults {
     const random = this.#random;
     if (time.nowMs >= this.#endMs || random.fraction() >= this.#consumerShare) return;
     const host = this.#cluster.host(node);
+    const { capacity } = this.#cluster;
+    const bytesMax = capacity.responseQuotaBytesMax;
     host.schedule(arrivalInMs + logUniform(random, 1, 50), () => {
-      const quota = responseQuotaOf(host);
+      const quota = responseQuotaOf(host, capacity);
       const delivery = new Delivery({ getPeer: () => 'consumer' });
-      const bytes = responseQuotaBytesMax - quota.bytes - logUniform(random, 4_096, 2 ** 22);
+      const bytes = bytesMax - quota.bytes - logUniform(random, 4_096, bytesMax / 64);
       if (bytes <= 0) return;
       quota.add(delivery, bytes);
       host.schedule(logUniform(random, 10, 300), () => quota.close(delivery));

@@ -68,6 +68,8 @@ export interface Profile {
   readonly absenceMs?: number;
   /** How many callers use the typed client, over faulty connections. */
   readonly typedCallers?: number;
+  /** Divides all capacity limits while the workload runs. */
+  readonly capacityDivisor?: number;
 }
 
 const allKeys = [7, 8, 70, 130, 200, 255, 0];
@@ -160,6 +162,7 @@ export function withTypedCallers(seed: number, profile: Profile): Profile {
   return {
     ...profile,
     typedCallers: random.pick([4, 8, 12]),
+    capacityDivisor: random.pick([1, 1, 1, 256, 512, 1_024]),
     clients: Math.min(profile.clients, 4),
     // Lists of all keys would copy the large values again and again.
     listers: 0,

@@ -1,4 +1,5 @@
 import { formatHex } from '../../src/base/bytes.ts';
+import { defaultCapacity } from '../../src/base/capacity-limits.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../src/model/partitioner.ts';
 import { keepsHints } from '../../src/model/repair-mode.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
@@ -20,6 +21,7 @@ import { Listers } from './listers.ts';
 import { Lockers } from './lockers.ts';
 import { type Profile, profileOf, withGcRounds, withTypedCallers } from './profile.ts';
 import { Releases } from './releases.ts';
+import { ScaledCapacity } from './scaled-capacity.ts';
 import { TraceHash } from './trace-hash.ts';
 import { TypedClients } from './typed-clients.ts';
 import type { TypedCall } from './typed-operation.ts';
@@ -61,7 +63,8 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   const profile = hasOwnWorkload ? drawn : withTypedCallers(seed, withGcRounds(seed, drawn));
   const random = new SeededRandom(seed);
   const trace = new TraceHash();
-  const cluster = clusterOf(seed, profile, random);
+  const capacity = new ScaledCapacity(profile.capacityDivisor);
+  const cluster = clusterOf(seed, profile, random, undefined, capacity.limits);
   const keys = keysOf(profile);
   const faults = new Faults(cluster, keys);
   cluster.network.delayMs = (from, to) =>
@@ -87,6 +90,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
     120_000,
   );
   lockers.stop();
+  capacity.restore();
   const problems = await quieten(cluster, faults, keys, profile);
   problems.push(...(await lockers.problems()));
   await typed?.finish();
@@ -123,11 +127,13 @@ export function clusterOf(
   profile: Profile,
   random: SeededRandom,
   releases = new Releases(seed, profile.olderReleases),
+  capacity = defaultCapacity,
 ): SimulatedCluster {
   // A cluster that 0.1.0 created has no baseline, and that release cannot join one that has.
   const hasBaseline = seed % 4 !== 3 && !profile.olderReleases.includes('0.1.0');
   return new SimulatedCluster({
     ...clusterOptionsOf(seed, profile, random),
+    capacity,
     releaseOf: () => releases.draw(),
     ...(hasBaseline && { versionBaseline: clockAtMs(realtimeStartMs) }),
   });

@@ -1,4 +1,5 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
+import { Semaphore } from '../../src/base/semaphore.ts';
 import type { CallOptions } from '../../src/client/keys/key-view.ts';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { connectClient } from '../support/simulated-client.ts';
@@ -17,6 +18,8 @@ const lateMs = 100;
 const unlimitedMethods = ['putMany', 'deleteMany', 'lock', 'lead', 'claim', 'runOnce', 'register'];
 /** Slow frames and flushes outlast the faults, so a call after them may need a retry. */
 const finalTriesMax = 3;
+/** Few enough for the smallest scaled limit on a client's calls. */
+const finalCallersMax = 12;
 /** Just above the size from which the response quota may refuse a value. */
 const largeBytes = { text: 66_000, json: 9_500 };
 
@@ -55,8 +58,13 @@ export class TypedClients {
     this.#random = random;
     this.#faults = new ClientFaults(cluster, random);
     const largeShare = random.pick([0.1, 0.4, 0.8]);
-    const padding = (kind: 'text' | 'json') =>
-      'x'.repeat(random.fraction() < largeShare ? largeBytes[kind] + random.below(8_000) : 0);
+    // Under scaled limits, a value must still fit a link and an idle response quota.
+    const { linkBytesMax, responseQuotaBytesMax } = cluster.capacity;
+    const bytesMax = { text: linkBytesMax / 4, json: responseQuotaBytesMax / 128 };
+    const padding = (kind: 'text' | 'json') => {
+      const bytes = random.fraction() < largeShare ? largeBytes[kind] + random.below(8_000) : 0;
+      return 'x'.repeat(Math.min(bytes, bytesMax[kind]));
+    };
     const context = { time: cluster.time, random, stored: cluster.audit.stored, padding };
     this.#workloads = [
       new TypedRegisters(context),
@@ -87,8 +95,9 @@ export class TypedClients {
   /** Checks that every operation succeeds, and closes the clients. Call it after the faults. */
   async finish(): Promise<void> {
     const { time } = this.#cluster;
+    const window = new Semaphore(finalCallersMax);
     const succeedAll = (operations: readonly Operation[]) =>
-      Promise.all(operations.map((operation, index) => this.#succeed(operation, index)));
+      Promise.all(operations.map((each, index) => window.run(() => this.#succeed(each, index))));
     try {
       await time.settle(succeedAll(this.#operations), 300_000);
       await time.settle(succeedAll(this.#workloads.flatMap((each) => each.finalReads())), 300_000);
