@@ -1,3 +1,4 @@
+import { clientMutants, clientScenarioMutants } from './client-mutants.ts';
 import { listMutants, listScenarioPlants } from './list-mutants.ts';
 import { livenessMutants, livenessScenarioMutants } from './liveness-mutants.ts';
 import {
@@ -25,6 +26,7 @@ export const simulatorMutants: readonly Mutant[] = [
   ...proofMutants,
   ...storageMutants,
   ...workloadMutants,
+  ...clientMutants,
 ];
 
 /** Mutants that a named test must detect. */
@@ -38,6 +40,7 @@ export const scenarioMutants: readonly ScenarioPlant[] = [
   ...livenessScenarioMutants,
   ...storageScenarioMutants,
   ...workloadScenarioMutants,
+  ...clientScenarioMutants,
 ];
 
 /** The mutants that the slow suite runs: one or two quick ones for each guarantee. */
@@ -49,6 +52,7 @@ export const representatives: readonly string[] = [
   'leaves a pending proposal below the GC threshold',
   // Truthful outcomes
   'reports a write as not applied when its connection broke',
+  'refuses an applied conditional write when the response quota is full',
   // Durability
   'acknowledges before the flush',
   // Deletes and expiry
