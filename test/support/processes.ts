@@ -267,6 +267,8 @@ export interface StartClusterOptions {
   readonly isDurable?: boolean;
   /** More flags of `quorate replica`, for every node. */
   readonly args?: readonly string[];
+  /** More flags of `quorate replica`, for one node. */
+  readonly argsOf?: (node: string) => readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   /** Selects the program each time a node starts; see {@link CliOptions.program}. */
   readonly programOf?: (node: string) => string | undefined;
@@ -442,7 +444,7 @@ export class ProcessCluster {
     const { mode = 'BOTH', args = [], env, isDurable = false } = this.#options;
     const place = isDurable ? `--data-dir=${this.directory(name)}` : '--in-memory';
     const given = [String(this.#port(name)), this.#fileOf(name), mode, place, ...args, ...flags];
-    const words = ['replica', name, ...given];
+    const words = ['replica', name, ...given, ...(this.#options.argsOf?.(name) ?? [])];
     const node = new CliProcess(words, {
       program: this.#options.programOf?.(name),
       env: { ...this.#environmentOf(name), ...env },
