@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import { busyFaultKinds } from '../nemesis/busy-faults.ts';
 import { calibrate } from '../nemesis/calibrate.ts';
+import { unreachedOperationsIn } from '../nemesis/caller-counts.ts';
 import { faultKinds } from '../nemesis/faults.ts';
 import { allProcedures } from '../nemesis/procedures.ts';
 import { formatReport, type Report } from '../nemesis/report.ts';
 import { allRingSteps } from '../nemesis/ring-operator.ts';
 import { type NemesisOptions, runNemesis } from '../nemesis/run-nemesis.ts';
 import { isLong } from '../support/long-suite.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 
 /** A short `npm run nemesis` that can share a small machine with other tests. */
 const shortForm = {
@@ -25,12 +28,16 @@ const quickProcedures = ['import', 'import as new', 'export', 'snapshot'] as con
 const successPercentMin = 98;
 const operatedPercentMin = isLong ? 100 : 99.5;
 
-function check(report: Report, t: TestContext): void {
+function checkGuarantees(report: Report, t: TestContext): void {
   for (const line of formatReport(report).trim().split('\n')) t.diagnostic(line);
   assert.deepEqual(report.violations, []);
   assert.deepEqual(report.procedureFailures, []);
   assert.ok(report.races > 0, 'nodes raced to create keys');
   assert.deepEqual([report.unread, report.owed, report.differing], [[], [], []]);
+}
+
+function check(report: Report, t: TestContext): void {
+  checkGuarantees(report, t);
   const { calls, successPercent } = report.whileOperated;
   assert.ok(calls > 0 && successPercent >= operatedPercentMin, 'operators disturb nobody');
 }
@@ -57,6 +64,27 @@ describe('real nodes and real faults, one node at a time', () => {
     check(report, t);
     assert.ok(Object.values(report.procedures).every((count) => count > 0));
     assert.ok(report.whileFaulty.successPercent >= successPercentMin, 'enough calls succeed');
+  });
+
+  it('report true outcomes to every kind of client', { skip: skipWithoutLinux }, async (t) => {
+    const report = await runNemesis({
+      ...shortForm,
+      rate: rateMin,
+      warmUpMs: 1_000,
+      quietMs: [0, 0],
+      isDurable: true,
+      tls: true,
+      workers: true,
+      rolling: false,
+      faults: busyFaultKinds,
+      faultMs: [400, 600],
+      faultsMin: busyFaultKinds.length,
+      durationMs: 0,
+    });
+    checkGuarantees(report, t);
+    assert.deepEqual(report.faults, Object.fromEntries(busyFaultKinds.map((kind) => [kind, 1])));
+    assert.equal(Object.keys(report.callers).length, 4);
+    assert.deepEqual(unreachedOperationsIn(report.callers), []);
   });
 
   it('fail no call during ring changes and leave every key on exactly its replicas', async (t) => {

@@ -2,6 +2,7 @@ import { SeededRandom } from '../support/simulated-time.ts';
 import { Load } from './load.ts';
 import { NemesisCluster } from './nemesis-cluster.ts';
 import { callerOf, type NemesisOptions } from './run-nemesis.ts';
+import { SteadyWorkload } from './steady-workload.ts';
 
 /** Newly started processes are slow. */
 const warmUpMs = 5_000;
@@ -23,7 +24,8 @@ export async function calibrate(options: Omit<NemesisOptions, 'rate'>): Promise<
   const cluster = await NemesisCluster.start(options);
   try {
     const caller = await callerOf(cluster, options);
-    const load = new Load(new SeededRandom(options.seed), caller, { rate: 0, warmUpMs: 0 });
+    const workload = new SteadyWorkload(new SeededRandom(options.seed));
+    const load = new Load(workload, [caller], { rate: 0, warmUpMs: 0 });
     await load.saturate(warmUpMs);
     const capacity = Math.round(await load.saturate(measureMs));
     await caller.stop();

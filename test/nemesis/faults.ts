@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeededRandom } from '../support/simulated-time.ts';
+import { type BusyFaultKind, drawBusyFault, isBusyFault } from './busy-faults.ts';
 import type { NemesisCluster } from './nemesis-cluster.ts';
+import type { OutcomeLoad } from './outcome-load.ts';
 
-/** The default faults, each of which affects one node. */
+/** The faults of processes, peer links and clocks, each of which affects one node. */
 export const faultKinds = [
   'kill',
   'pause',
@@ -15,6 +17,7 @@ export const faultKinds = [
 
 export type FaultKind =
   | (typeof faultKinds)[number]
+  | BusyFaultKind
   /** Needs ZooKeeper. */
   | 'ZooKeeper kill'
   /** Loses data in an in-memory cluster, to prove that the checkers detect data loss. */
@@ -27,6 +30,8 @@ export interface Fault {
   readonly victim: string;
   /** Describes the target and parameters for the log. */
   readonly words: string;
+  /** Set by `begin` if the fault did not take effect. The report does not count it then. */
+  hasMissed?: boolean;
   readonly begin: () => Promise<void> | void;
   readonly end: () => Promise<void> | void;
 }
@@ -39,7 +44,22 @@ const skewMsMin = 100;
 const skewMsMax = 3_000;
 
 /** Chooses a random target and parameters for a fault. */
-export function drawFault(kind: FaultKind, cluster: NemesisCluster, random: SeededRandom): Fault {
+export function drawFault(
+  kind: FaultKind,
+  cluster: NemesisCluster,
+  outcomes: OutcomeLoad,
+  random: SeededRandom,
+): Fault {
+  return isBusyFault(kind)
+    ? drawBusyFault(kind, cluster, outcomes, random)
+    : drawNodeFault(kind, cluster, random);
+}
+
+function drawNodeFault(
+  kind: Exclude<FaultKind, BusyFaultKind>,
+  cluster: NemesisCluster,
+  random: SeededRandom,
+): Fault {
   const victim = random.pick(networkKinds.includes(kind) ? cluster.founders : cluster.names);
   const { nodes, network } = cluster;
   const fault = (words: string, begin: Fault['begin'], end: Fault['end']): Fault => ({

@@ -1,13 +1,20 @@
 import type { Call } from '../checkers/history.ts';
-import type { SeededRandom } from '../support/simulated-time.ts';
-import type { Caller, Wish } from './caller.ts';
+import { type Caller, type Operation, operationOf, type Wish } from './caller.ts';
 
-/** Options of an open-loop load generator that records a history. */
+/** A source of requests. */
+export interface Workload {
+  /** Every key that was requested so far. */
+  readonly keys: readonly Uint8Array[];
+  draw(): Wish;
+}
+
 export interface LoadOptions {
   /** Calls per second after the warm-up. */
   readonly rate: number;
   /** The rate ramps up from zero over this time, because newly started processes are slow. */
   readonly warmUpMs: number;
+  /** A caller skips its turn while it has this many calls in flight; unlimited by default. */
+  readonly inFlightMax?: number;
 }
 
 /** A recorded call. Latency is measured from its scheduled time, `dueMs`. */
@@ -15,47 +22,43 @@ export interface TimedCall extends Call {
   readonly dueMs: number;
   /** The errors of failed attempts. */
   readonly errors: readonly string[];
+  /** The kind of client. */
+  readonly caller: string;
+  readonly operation: Operation;
+}
+
+interface CallerState {
+  readonly caller: Caller;
+  /** The names of its clients in the history that have no open call. */
+  readonly idle: string[];
+  inFlight: number;
 }
 
 const tickMs = 2;
 const saturatingClients = 64;
-const keysCount = 300;
-const hotKeysCount = 4;
-/** Percentages of calls on hot keys, of gets and of puts. The other calls are deletes. */
-const hotPercent = 20;
-const getPercent = 50;
-const putPercent = 40;
-/** Percentages of calls at ALL and at ONE. The rest use QUORUM. */
-const allPercent = 1;
-const onePercent = 2;
-/** Only one key in this many is written at ONE, so the rest keep stronger guarantees. */
-const weakKeyEvery = 8;
-/** Applies to puts on keys that are neither hot nor written at ONE. */
-const conditionalPercent = 33;
-/** One key in this many is a counter, which is only read and incremented. */
-const counterEvery = 8;
+const finalReaders = 16;
+const readAttemptsMax = 5;
+/** Client names are unique among all loads, because several may share a history. */
+let clientsCount = 0;
 
+/** An open-loop load generator that records a history. It uses its callers in turn. */
 export class Load {
+  /** One call for each request. */
   readonly calls: TimedCall[] = [];
-  readonly #random: SeededRandom;
-  readonly #caller: Caller;
+  /** The calls, and the steps of conditional puts. */
+  readonly history: Call[] = [];
+  readonly #workload: Workload;
+  readonly #callers: readonly CallerState[];
   readonly #options: LoadOptions;
-  readonly #keys: readonly Uint8Array[];
-  readonly #idle: string[] = [];
   readonly #open = new Set<Promise<void>>();
-  #clients = 0;
   #made = 0;
   #startMs = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(random: SeededRandom, caller: Caller, options: LoadOptions) {
-    this.#random = random;
-    this.#caller = caller;
+  constructor(workload: Workload, callers: readonly Caller[], options: LoadOptions) {
+    this.#workload = workload;
+    this.#callers = callers.map((caller) => ({ caller, idle: [], inFlight: 0 }));
     this.#options = options;
-    // 151 is coprime to 256, so consecutive keys are scattered around the ring.
-    this.#keys = Array.from({ length: keysCount }, (_, index) =>
-      Uint8Array.of((index * 151) % 256, 1 + (index >> 8), index % 256),
-    );
   }
 
   start(): void {
@@ -69,8 +72,7 @@ export class Load {
     let successes = 0;
     const loop = async (): Promise<void> => {
       while (performance.now() < startMs + durationMs) {
-        this.#made++;
-        const { outcome } = await this.#make(this.#draw(), performance.now());
+        const { outcome } = await this.#make(this.#workload.draw(), performance.now());
         if (outcome === 'ok') successes++;
       }
     };
@@ -86,24 +88,32 @@ export class Load {
 
   /** Reads every key at QUORUM, as part of the history. @returns the unreadable keys. */
   async readAll(): Promise<readonly string[]> {
+    const left = [...this.#workload.keys];
     const unread: string[] = [];
-    for (const key of this.#keys) {
-      const wish: Wish = { key, kind: 'get', level: 'QUORUM', text: '' };
-      let { outcome } = await this.#make(wish, performance.now());
-      for (let tries = 1; outcome !== 'ok' && tries < 5; tries++) {
-        outcome = (await this.#make(wish, performance.now())).outcome;
+    const read = async (): Promise<void> => {
+      for (let key = left.pop(); key !== undefined; key = left.pop()) {
+        const wish: Wish = { key, kind: 'get', level: 'QUORUM', text: '' };
+        let isRead = false;
+        for (let attempt = 0; !isRead && attempt < readAttemptsMax; attempt++) {
+          isRead = (await this.#make(wish, performance.now())).outcome === 'ok';
+        }
+        if (!isRead) unread.push(nameOf(key));
       }
-      if (outcome !== 'ok') unread.push(nameOf(key));
-    }
+    };
+    await Promise.all(Array.from({ length: finalReaders }, read));
     return unread;
   }
 
   #makeDue(): void {
     const nowMs = performance.now();
-    for (; ; this.#made++) {
+    for (;;) {
       const dueMs = this.#startMs + this.#dueMs(this.#made);
       if (dueMs > nowMs) return;
-      const made: Promise<void> = this.#make(this.#draw(), dueMs).then(() => {
+      if (this.#nextCaller.inFlight === this.#options.inFlightMax) {
+        this.#made++;
+        continue;
+      }
+      const made: Promise<void> = this.#make(this.#workload.draw(), dueMs).then(() => {
         this.#open.delete(made);
       });
       this.#open.add(made);
@@ -119,47 +129,47 @@ export class Load {
       : warmUpMs + ((index - duringWarmUp) * 1_000) / rate;
   }
 
-  #draw(): Wish {
-    const isHot = this.#random.below(100) < hotPercent;
-    const index = this.#random.below(isHot ? hotKeysCount : keysCount);
-    const kindAt = this.#random.below(100);
-    const writes = kindAt < getPercent + putPercent ? 'put' : 'delete';
-    const isCounter = index >= hotKeysCount && index % counterEvery === 0;
-    const kind = kindAt < getPercent ? 'get' : isCounter ? 'add' : writes;
-    const levelAt = this.#random.below(100);
-    const mayBeWeak = kind === 'get' || index % weakKeyEvery === weakKeyEvery - 1;
-    const isWeak = levelAt < allPercent + onePercent && mayBeWeak;
-    const level = levelAt < allPercent ? 'ALL' : isWeak ? 'ONE' : 'QUORUM';
-    const isConditional =
-      kind === 'put' &&
-      index >= hotKeysCount &&
-      !mayBeWeak &&
-      this.#random.below(100) < conditionalPercent;
-    const key = this.#keys[index] ?? Uint8Array.of(0);
-    return { key, kind, level, text: `w${this.#made}`, isConditional };
+  get #nextCaller(): CallerState {
+    const state = this.#callers[this.#made % this.#callers.length];
+    if (state === undefined) throw new Error('there is no caller');
+    return state;
   }
 
   async #make(wish: Wish, dueMs: number): Promise<TimedCall> {
-    const client = this.#idle.pop() ?? `client${this.#clients++}`;
-    const told = await this.#caller.call(wish);
-    const isHeard = told.outcome !== 'uncertain';
+    const state = this.#nextCaller;
+    const { caller, idle } = state;
+    this.#made++;
+    state.inFlight++;
+    const client = idle.pop() ?? `${caller.kind} ${clientsCount++}`;
+    const told = await caller.call(wish);
+    state.inFlight--;
+    const { outcome, startMs, steps = [] } = told;
+    const isHeard = outcome !== 'uncertain';
+    const key = nameOf(wish.key);
     const call: TimedCall = {
       client,
-      key: nameOf(wish.key),
+      key,
       kind: told.isUnmet ? 'get' : wish.kind,
       level: wish.level,
-      startMs: told.startMs,
+      startMs,
       endMs: isHeard ? performance.now() : undefined,
-      outcome: told.outcome,
-      text: wish.kind === 'put' && !told.isUnmet ? wish.text : told.text,
+      outcome,
+      text: wish.kind === 'put' && !told.isUnmet ? (told.text ?? wish.text) : told.text,
       version: told.version ?? '',
       dueMs,
       errors: told.errors,
+      caller: caller.kind,
+      operation: operationOf(wish),
+      ...(told.isVersionTold === false && { isVersionTold: false }),
       ...(told.replaced && { replaced: told.replaced }),
+      ...(wish.step !== undefined && { step: wish.step }),
     };
     this.calls.push(call);
+    for (const step of steps)
+      this.history.push({ client, key, level: wish.level, startMs, ...step });
+    this.history.push(call);
     // Retire the client id after an uncertain outcome, because its call is still open.
-    if (isHeard) this.#idle.push(client);
+    if (isHeard) idle.push(client);
     return call;
   }
 }

@@ -1,4 +1,7 @@
+import { writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { formatHex } from '../../src/base/bytes.ts';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
@@ -7,6 +10,7 @@ import { peerPortOffset } from '../../src/model/node-address.ts';
 import { keyFromWire, spellingToWire } from '../../src/wire/key-proto.ts';
 import { freePorts, ProcessCluster } from '../support/processes.ts';
 import { startZookeeper } from '../support/zookeeper.ts';
+import { clientUser } from './client-certificates.ts';
 import type { FaultKind } from './faults.ts';
 import { Outages } from './outages.ts';
 import { PeerNetwork } from './peer-network.ts';
@@ -16,15 +20,19 @@ export interface NemesisClusterOptions {
   readonly isDurable: boolean;
   /** Whether ZooKeeper keeps the membership. */
   readonly zookeeper: boolean;
-  /** Whether clients and peers use mutual TLS; not by default. */
+  /** Whether clients and peers use mutual TLS, with a users file; not by default. */
   readonly tls?: boolean;
+  /** Whether some nodes serve clients through a worker process; not by default. */
+  readonly workers?: boolean;
   readonly faults: readonly FaultKind[];
 }
 
 const nodesCount = 4;
+/** These nodes never have a worker, so that a run covers both ways of serving clients. */
+const withoutWorkers = ['replica1', 'replica3'];
 /** Generous, because a starting node competes with the load for CPU. */
 const metMsMax = 60_000;
-const metRoundMs = 2_000;
+const metPollMs = 100;
 
 export class NemesisCluster {
   readonly nodes: ProcessCluster;
@@ -33,19 +41,30 @@ export class NemesisCluster {
   readonly outages = new Outages();
   /** The nodes that are expected to be in the cluster. */
   #names: readonly string[];
+  readonly #options: NemesisClusterOptions;
   readonly #clients = new Map<string, NodeClient>();
   #turns = 0;
   #ringEpoch = 0;
 
   private constructor(
-    nodes: ProcessCluster,
+    options: NemesisClusterOptions,
+    ports: readonly number[],
     network: PeerNetwork,
     zookeeper: LocalZookeeper | undefined,
   ) {
-    this.nodes = nodes;
+    this.#options = options;
+    this.nodes = new ProcessCluster(
+      {
+        mode: 'BOTH',
+        isDurable: options.isDurable,
+        argsOf: (name) => this.#flagsOf(name),
+        ...(options.faults.length > 0 && { peerPort: (from, to) => network.port(from, to) }),
+      },
+      ports,
+    );
     this.network = network;
     this.zookeeper = zookeeper;
-    this.#names = nodes.names;
+    this.#names = this.nodes.names;
   }
 
   /** Starts the cluster. @throws Error if ZooKeeper is requested but not installed. */
@@ -57,19 +76,11 @@ export class NemesisCluster {
     await network.listen();
     const zookeeper = options.zookeeper ? await startZookeeper() : undefined;
     if (options.zookeeper && zookeeper === undefined) throw new Error('there is no ZooKeeper here');
-    const nodes = new ProcessCluster(
-      {
-        mode: 'BOTH',
-        isDurable: options.isDurable,
-        args: membershipFlags(zookeeper),
-        ...(options.faults.length > 0 && { peerPort: (from, to) => network.port(from, to) }),
-      },
-      ports,
-    );
-    const cluster = new NemesisCluster(nodes, network, zookeeper);
+    const cluster = new NemesisCluster(options, ports, network, zookeeper);
     try {
-      nodes.setTls(options.tls ?? false);
-      await nodes.start();
+      cluster.nodes.setTls(options.tls ?? false);
+      writeFileSync(cluster.#usersFile, `user ${clientUser} admin\n`);
+      await cluster.nodes.start();
       return cluster;
     } catch (error: unknown) {
       await cluster.stop();
@@ -84,6 +95,11 @@ export class NemesisCluster {
   /** The remaining nodes of the replicas file. */
   get founders(): readonly string[] {
     return this.names.filter((name) => this.nodes.names.includes(name));
+  }
+
+  /** The nodes that serve clients through a worker process. */
+  get withWorkers(): readonly string[] {
+    return this.names.filter((name) => this.#hasWorker(name));
   }
 
   /** Returns the nodes in turn, skipping the one that is broken or rebuilding. */
@@ -121,7 +137,7 @@ export class NemesisCluster {
   /** Starts an extra node that owns no tokens yet. Peers reach it without a proxy. */
   async join(name: string): Promise<void> {
     await this.network.addLinksFrom(name);
-    await this.nodes.join(name, this.nextHealthy(), ...membershipFlags(this.zookeeper));
+    await this.nodes.join(name, this.nextHealthy(), ...this.#flagsOf(name));
     this.#names = [...this.names, name];
     await this.untilWhole();
   }
@@ -155,14 +171,27 @@ export class NemesisCluster {
   /** Settles when every node sees every other. */
   async untilWhole(): Promise<void> {
     const endMs = performance.now() + metMsMax;
-    // The wait is split into rounds because a node may leave the ring meanwhile.
-    for (;;) {
-      try {
-        return await this.nodes.untilMet(this.names, metRoundMs);
-      } catch (cause: unknown) {
-        if (performance.now() < endMs) continue;
-        throw new Error(`the nodes have not met within ${metMsMax} ms`, { cause });
-      }
+    for (; ; await sleep(metPollMs)) {
+      // A node may leave the ring meanwhile, so each round reads the names again.
+      const gaps = (await Promise.all(this.names.map((name) => this.#gapsOf(name)))).flat();
+      if (gaps.length === 0) return;
+      if (performance.now() < endMs) continue;
+      throw new Error(`the nodes have not met within ${metMsMax} ms: ${gaps.join('; ')}`);
+    }
+  }
+
+  /** Describes what a node lacks to be a full member of the cluster. */
+  async #gapsOf(name: string): Promise<readonly string[]> {
+    try {
+      const { status, clock, nodes } = await this.client(name).describeCluster();
+      const up = nodes.filter(({ liveness }) => liveness === 'up').map((node) => node.name);
+      return [
+        ...(status === 'ready' ? [] : [`${name} is ${status}`]),
+        ...(clock === 'uncompared' ? [`${name} has not compared its clock`] : []),
+        ...this.names.filter((peer) => !up.includes(peer)).map((peer) => `${name} misses ${peer}`),
+      ];
+    } catch (error: unknown) {
+      return [`${name} does not respond: ${error}`];
     }
   }
 
@@ -212,8 +241,20 @@ export class NemesisCluster {
     this.network.close();
     await this.zookeeper?.stop();
   }
-}
 
-function membershipFlags(zookeeper: LocalZookeeper | undefined): readonly string[] {
-  return zookeeper === undefined ? [] : ['--zookeeper', `${zookeeper.address}/nemesis`];
+  get #usersFile(): string {
+    return join(this.nodes.folder.path, 'users.txt');
+  }
+
+  #flagsOf(name: string): readonly string[] {
+    return [
+      ...(this.zookeeper ? ['--zookeeper', `${this.zookeeper.address}/nemesis`] : []),
+      ...(this.#options.tls ? ['--users', this.#usersFile] : []),
+      ...(this.#hasWorker(name) ? ['--workers', '1'] : []),
+    ];
+  }
+
+  #hasWorker(name: string): boolean {
+    return this.#options.workers === true && !withoutWorkers.includes(name);
+  }
 }

@@ -10,6 +10,7 @@ import { type Coordinator, type Coordinators, suspectAfterMs } from './coordinat
  * uncertain outcome is never resent.
  */
 export class PlainCaller implements Caller {
+  readonly kind = 'plain client';
   readonly #coordinators: Coordinators;
   readonly #timeoutMs: number;
 
@@ -60,12 +61,12 @@ export class PlainCaller implements Caller {
     }
   }
 
-  async #send({ kind, key, text, level: consistency }: Wish, client: NodeClient) {
+  async #send({ kind, key, text, step = 1, level: consistency }: Wish, client: NodeClient) {
     const options = { consistency, timeoutMs: this.#timeoutMs };
     if (kind === 'put') {
       return { version: (await client.put(key, { kind: 'text', text }, options)).version };
     }
-    if (kind === 'add') return textIn(await client.increment(key, 1n, options));
+    if (kind === 'add') return textIn(await client.increment(key, BigInt(step), options));
     if (kind === 'delete') return { version: (await client.delete(key, options)).version };
     return textIn(await client.get(key, options));
   }

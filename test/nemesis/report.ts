@@ -1,4 +1,5 @@
 import { formatTable } from '../../src/cli/framework/table.ts';
+import { type CallerCounts, formatCallerCounts, unreachedOperationsIn } from './caller-counts.ts';
 import type { TimedCall } from './load.ts';
 
 /** Outcome counts and latencies for a group of calls. */
@@ -41,12 +42,14 @@ export interface Report {
   readonly rate: number;
   readonly seconds: number;
   readonly membership: 'static' | 'zookeeper';
-  /** The number of injected faults of each kind. */
+  /** How often each scheduled fault took effect. */
   readonly faults: Readonly<Record<string, number>>;
   /** How often each scheduled procedure completed. */
   readonly procedures: Readonly<Record<string, number>>;
   /** Procedures that failed, stalled or gave a wrong result. */
   readonly procedureFailures: readonly string[];
+  /** The calls of the outcome load. */
+  readonly callers: CallerCounts;
   /** Races to create a key in which at least two nodes gave a definite answer. */
   readonly races: number;
   /** Calls at QUORUM by kind of phase; `healthy` covers the rest of the time. */
@@ -130,7 +133,7 @@ function rounded(ms: number): number {
 /** What a run must achieve besides keeping the guarantees. */
 export interface Targets {
   readonly successPercentMin: number;
-  /** Whether the run was long enough for every scheduled procedure. */
+  /** Whether the run was long enough for every scheduled procedure and fault. */
   readonly needsEveryProcedure: boolean;
 }
 
@@ -153,6 +156,10 @@ export function problemsOf(report: Report, targets: Targets): readonly string[] 
   for (const [procedure, count] of Object.entries(report.procedures)) {
     say(needsEveryProcedure && count === 0, `the procedure "${procedure}" never completed`);
   }
+  for (const [fault, count] of Object.entries(report.faults)) {
+    say(needsEveryProcedure && count === 0, `the fault "${fault}" never took effect`);
+  }
+  problems.push(...unreachedOperationsIn(report.callers).map((name) => `no ${name} succeeded`));
   say(report.races === 0, 'no race to create a key was answered by two nodes');
   say(unread.length > 0, `${unread.length} keys cannot be read at the end`);
   say(owed.length > 0, `${owed.length} nodes are owed something at the end`);
@@ -189,11 +196,12 @@ export function formatReport(report: Report): string {
       line('all calls', report.all),
     ],
   );
-  const procedures = Object.entries(report.procedures).map(([kind, count]) => `${kind} x${count}`);
   return [
     `seed ${report.seed}, rate ${report.rate}, ${report.seconds.toFixed(0)} s, ${report.membership} membership`,
     table,
-    `procedures completed: ${procedures.join(', ') || 'none scheduled'}`,
+    formatCallerCounts(report.callers),
+    `faults that took effect: ${countsOf(faults)}`,
+    `procedures completed: ${countsOf(report.procedures)}`,
     `races to create a key ${report.races}, failed procedures ${report.procedureFailures.length}`,
     `violations ${violations.length}, owed at the end ${owed.length}, keys that differ ${differing.length}`,
     ...Object.entries(report.losses)
@@ -205,6 +213,11 @@ export function formatReport(report: Report): string {
       .map((sentence) => `  ${sentence}`),
     '',
   ].join('\n');
+}
+
+function countsOf(counts: Readonly<Record<string, number>>): string {
+  const entries = Object.entries(counts).map(([kind, count]) => `${kind} x${count}`);
+  return entries.join(', ') || 'none scheduled';
 }
 
 /** Rounds down, so a rate below 99.9 never prints as 99.9. */

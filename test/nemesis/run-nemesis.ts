@@ -1,17 +1,22 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { problemsOf } from '../checkers/check-history.ts';
+import type { Call } from '../checkers/history.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { BackupOperator } from './backup-operator.ts';
 import type { Caller } from './caller.ts';
+import { callerCountsOf } from './caller-counts.ts';
 import { Coordinators } from './coordinators.ts';
+import { miscountedIncrementsIn } from './counters.ts';
 import { CreationRaces } from './creation-races.ts';
 import { drawFault, type Fault, kindsInRounds, type Range, restFor } from './faults.ts';
 import { Load } from './load.ts';
 import { NemesisCluster, type NemesisClusterOptions } from './nemesis-cluster.ts';
+import { OutcomeLoad } from './outcome-load.ts';
 import { PlainCaller } from './plain-caller.ts';
 import { Procedures, type ProceduresOptions } from './procedures.ts';
 import { type Cause, type Phase, type Report, rowsOf } from './report.ts';
 import { RingOperator, type RingStep } from './ring-operator.ts';
+import { SteadyWorkload } from './steady-workload.ts';
 import { TypedCaller } from './typed-caller.ts';
 
 /**
@@ -24,7 +29,11 @@ export interface NemesisOptions extends NemesisClusterOptions {
   readonly seed: number;
   /** How long new faults are injected. The last fault and the final checks take extra time. */
   readonly durationMs: number;
-  /** Calls per second. */
+  /** How many faults to inject, even if that takes longer; none by default. */
+  readonly faultsMin?: number;
+  /** Whether to stop injecting faults once a client has reported a wrong outcome. */
+  readonly stopsAtWrongOutcome?: boolean;
+  /** Calls per second of the steady load. */
   readonly rate: number;
   /** `typed` uses the published client; `plain` uses unary calls with at most two attempts. */
   readonly client: 'typed' | 'plain';
@@ -51,6 +60,10 @@ const typedClients = 4;
 /** Hints are replayed when their target returns; dirty tokens may need several repair rounds. */
 const settledMsMax = 60_000;
 const callsPerRace = 100;
+/** The rate of the outcome load, relative to the steady load. */
+const outcomeShare = 1 / 8;
+const outcomeRateMin = 12;
+const outcomeCallsInFlightMax = 16;
 const noProcedures: ProceduresOptions = { kinds: [], restMs: [0, 0], roundsMin: 0 };
 
 /** Starts a cluster, runs it, checks it and stops it. */
@@ -72,7 +85,7 @@ export async function callerOf(
   const { credentials } = nodes;
   if (options.client === 'typed') {
     const addresses = names.map((name) => nodes.address(name));
-    return TypedCaller.connect(addresses, { clients: typedClients, timeoutMs, credentials });
+    return TypedCaller.connect(addresses, { ...credentials, timeoutMs }, typedClients);
   }
   const clients = new Map(
     names.map((name) => [name, nodes.client(name, { ...credentials, timeoutMs })] as const),
@@ -87,11 +100,14 @@ class NemesisRun {
   readonly #random: SeededRandom;
   readonly #caller: Caller;
   readonly #load: Load;
+  readonly #outcomes: OutcomeLoad;
   readonly #races: CreationRaces;
   readonly #ring: RingOperator;
   readonly #backups: BackupOperator;
   readonly #procedures: Procedures;
   readonly #phases: Phase[] = [];
+  /** How often each kind of fault took effect. */
+  readonly #faults: Record<string, number>;
   readonly #startMs = performance.now();
 
   constructor(cluster: NemesisCluster, caller: Caller, options: NemesisOptions) {
@@ -100,7 +116,15 @@ class NemesisRun {
     this.#random = new SeededRandom(options.seed);
     this.#caller = caller;
     const { rate, warmUpMs } = options;
-    this.#load = new Load(new SeededRandom(options.seed + 1), caller, { rate, warmUpMs });
+    this.#faults = Object.fromEntries(options.faults.map((kind) => [kind, 0]));
+    const workload = new SteadyWorkload(new SeededRandom(options.seed + 1));
+    this.#load = new Load(workload, [caller], { rate, warmUpMs });
+    this.#outcomes = new OutcomeLoad(cluster, new SeededRandom(options.seed + 5), {
+      rate: Math.max(rate * outcomeShare, outcomeRateMin),
+      warmUpMs,
+      timeoutMs,
+      inFlightMax: outcomeCallsInFlightMax,
+    });
     this.#races = new CreationRaces(cluster, new SeededRandom(options.seed + 3), {
       rate: rate / callsPerRace,
       timeoutMs,
@@ -119,6 +143,7 @@ class NemesisRun {
 
   async run(): Promise<Report> {
     try {
+      await this.#outcomes.start();
       this.#load.start();
       await this.#phase('warm-up', 'start', () => sleep(this.#options.warmUpMs));
       this.#races.start();
@@ -128,14 +153,18 @@ class NemesisRun {
       this.#procedures.start();
       await this.#befall();
       await this.#procedures.finish();
-      await Promise.all([this.#load.stop(), this.#races.stop()]);
+      await this.#stopLoads();
       return await this.#conclude();
     } finally {
       // A procedure that is still running could start a node after the cluster has stopped.
       await this.#procedures.cancel();
-      await Promise.all([this.#load.stop(), this.#races.stop()]);
-      await this.#caller.stop();
+      await this.#stopLoads();
+      await Promise.all([this.#caller.stop(), this.#outcomes.close()]);
     }
+  }
+
+  async #stopLoads(): Promise<void> {
+    await Promise.all([this.#load.stop(), this.#outcomes.stop(), this.#races.stop()]);
   }
 
   async #restartInTurn(): Promise<void> {
@@ -161,18 +190,22 @@ class NemesisRun {
   async #befall(): Promise<void> {
     const endMs = performance.now() + this.#options.durationMs;
     const kinds = kindsInRounds(this.#options.faults, this.#random);
-    while (performance.now() < endMs) {
+    const { faultsMin = 0, stopsAtWrongOutcome } = this.#options;
+    for (let count = 0; performance.now() < endMs || count < faultsMin; count++) {
       await this.#cluster.outages.exclusively((setVictim) => {
-        const fault = drawFault(kinds.next().value, this.#cluster, this.#random);
+        const fault = drawFault(kinds.next().value, this.#cluster, this.#outcomes, this.#random);
         setVictim(fault.victim);
         return this.#phase(fault.kind, 'fault', () => this.#suffer(fault), fault.words);
       });
       await restFor(this.#random, this.#options.quietMs);
+      if (stopsAtWrongOutcome && hasWrongOutcome(this.#outcomes.history)) return;
     }
   }
 
   async #suffer(fault: Fault): Promise<void> {
     await fault.begin();
+    if (fault.hasMissed) this.#log(`the ${fault.kind} did not take effect`);
+    else this.#faults[fault.kind] = (this.#faults[fault.kind] ?? 0) + 1;
     await restFor(this.#random, this.#options.faultMs);
     await fault.end();
     await this.#cluster.untilWhole();
@@ -199,12 +232,15 @@ class NemesisRun {
     await this.#cluster.untilWhole();
     const calls = [...this.#load.calls];
     const owed = await untilEmpty(() => this.#cluster.owed());
-    const unread = [...(await this.#load.readAll()), ...(await this.#races.readAll())];
+    const unread: string[] = [];
+    for (const load of [this.#load, this.#outcomes, this.#races])
+      unread.push(...(await load.readAll()));
     const lostImports = await this.#backups.lostImports();
     const differing = await untilEmpty(() => this.#cluster.differences());
-    const faults: Record<string, number> = {};
+    const faults = { ...this.#faults };
     for (const { kind, cause } of this.#phases) {
-      if (cause === 'fault') faults[kind] = (faults[kind] ?? 0) + 1;
+      // Procedures inject faults of their own.
+      if (cause === 'fault' && !(kind in this.#faults)) faults[kind] = (faults[kind] ?? 0) + 1;
     }
     return {
       seed,
@@ -214,13 +250,15 @@ class NemesisRun {
       faults,
       procedures: this.#procedures.completed,
       procedureFailures: this.#procedures.failures,
+      callers: callerCountsOf(this.#outcomes.calls),
       races: this.#races.contested,
       ...rowsOf(calls, this.#phases),
       owed,
       differing,
       unread,
       violations: [
-        ...problemsOf(this.#load.calls),
+        ...violationsIn(this.#outcomes.history),
+        ...violationsIn(this.#load.history),
         ...problemsOf(this.#races.calls),
         ...lostImports,
       ],
@@ -231,6 +269,19 @@ class NemesisRun {
     const seconds = (performance.now() - this.#startMs) / 1_000;
     this.#options.log(`${seconds.toFixed(1).padStart(6)} s  ${line}`);
   }
+}
+
+function violationsIn(history: readonly Call[]): readonly string[] {
+  return [...miscountedIncrementsIn(history), ...problemsOf(history)];
+}
+
+/** Checks a history that is still growing, so it ignores values whose write is not yet recorded. */
+function hasWrongOutcome(history: readonly Call[]): boolean {
+  const denied = history.filter(({ kind, outcome }) => kind === 'put' && outcome === 'failed');
+  const deniedTexts = new Set(denied.map(({ text }) => text));
+  const isDeniedValue = ({ kind, outcome, text }: Call) =>
+    kind === 'get' && outcome === 'ok' && deniedTexts.has(text);
+  return history.some(isDeniedValue) || miscountedIncrementsIn(history).length > 0;
 }
 
 /** Polls until `find` returns nothing or time runs out, and returns its last result. */
