@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { representatives, scenarioMutants, simulatorMutants } from './all-mutants.ts';
 import { blindness } from './mutants.ts';
+import { nemesisMutants } from './nemesis-mutants.ts';
 
 function readCompiled(file: string): string {
   return readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8');
@@ -12,7 +13,12 @@ describe('every mutant', () => {
   it('has patterns that match the compiled code exactly once', () => {
     const mismatches: string[] = [];
     const control = { name: 'disabled checkers', edits: blindness };
-    for (const { name, edits } of [...simulatorMutants, ...scenarioMutants, control]) {
+    for (const { name, edits } of [
+      ...simulatorMutants,
+      ...scenarioMutants,
+      ...nemesisMutants,
+      control,
+    ]) {
       const edited = new Map<string, string>();
       for (const { file, find, replace } of edits) {
         const parts = (edited.get(file) ?? readCompiled(file)).split(find);
