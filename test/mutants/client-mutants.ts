@@ -44,13 +44,18 @@ export const clientMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/wire/pipeline-response-codec.js',
-        find: 'returnedValueOf(response.result)',
-        replace: 'read.record?.value',
+        find: '{ ...record.value, bytes: noBytes }',
+        replace: 'record.value',
       },
       {
         file: 'src/server/api/grpc/pipeline-session.js',
         find: 'requireCapacityFor(bytes, execution)',
         replace: 'requireCapacityFor(bytes)',
+      },
+      {
+        file: 'src/server/api/request/call-context.js',
+        find: 'execution?.errorFor(thrown) ?? ',
+        replace: '',
       },
     ],
     profile: typed,
@@ -152,8 +157,8 @@ export const clientMutants: readonly Mutant[] = [
     'has a claim that denies its work when the result cannot be stored',
     {
       file: 'src/client/recipes/lease.js',
-      find: 'withOutcome(QuorateError.from(thrown), true)',
-      replace: 'thrown',
+      find: 'await afterEffect(',
+      replace: 'await (',
     },
     outage,
   ),
