@@ -32,7 +32,10 @@ const lastingKinds: readonly BusyFaultKind[] = ['full response quota', 'busy iso
 /** How long the burst runs before the fault strikes. */
 const leadMs = 700;
 /** Nodes drain a connection 3 s before the expiry; the rest is for connecting. */
-const certificateLifeMsMin = 4_500;
+const certificateLifeMsMin = 5_000;
+/** Covers the half second in which a node notices that the drain is due. */
+const saturationLeadMs = 3_100;
+const saturationMs = 800;
 /** How long before the expiry the file is replaced: before or after the first drain. */
 const renewalLeadMsMin = 500;
 const renewalLeadMsMax = 3_500;
@@ -46,6 +49,7 @@ interface Strike {
   readonly victim: string;
   readonly signal: AbortSignal;
   readonly renewalLeadMs: number;
+  readonly saturate: (durationMs: number) => void;
   /** Starts the burst and lets it run for a moment. */
   readonly burst: (credentials?: Credentials) => Promise<void>;
 }
@@ -97,8 +101,9 @@ export function drawBusyFault(
     victim,
     words: victim,
     begin: async () => {
-      await keepBusy(cluster, victim, signal);
-      fault.hasMissed = !(await strikes[kind]({ cluster, victim, signal, renewalLeadMs, burst }));
+      const saturate = await keepBusy(cluster, victim, signal);
+      const strike = { cluster, victim, signal, renewalLeadMs, saturate, burst };
+      fault.hasMissed = !(await strikes[kind](strike));
       if (!lastingKinds.includes(kind)) ending.abort();
     },
     end: async () => {
@@ -113,12 +118,16 @@ function candidatesFor(kind: BusyFaultKind, cluster: NemesisCluster): readonly s
   // Only the founders are reached through proxies.
   if (kind === 'busy isolation') return cluster.founders;
   const { names, withWorkers } = cluster;
+  // The extra work keeps only the main process busy, so drains favor the nodes without a worker.
+  if (kind === 'certificate drain') {
+    return [...names, ...names.filter((name) => !withWorkers.includes(name))];
+  }
   return kind === 'worker death' && withWorkers.length > 0 ? withWorkers : names;
 }
 
 /** Runs the burst with a certificate that is about to expire. Only typed clients reread its file. */
 async function drainCertificate(strike: Strike): Promise<boolean> {
-  const { cluster, victim, signal, renewalLeadMs, burst } = strike;
+  const { cluster, victim, signal, renewalLeadMs, saturate, burst } = strike;
   const folder = cluster.nodes.folder.path;
   const untilMs = Math.ceil((Date.now() + certificateLifeMsMin) / 1_000) * 1_000;
   const certificate = join(folder, `client-${untilMs}.pem`);
@@ -134,7 +143,10 @@ async function drainCertificate(strike: Strike): Promise<boolean> {
   const renewal = sleepUntil(untilMs - renewalLeadMs).then(() =>
     writeClientCertificate(folder, certificate, untilMs + hourMs),
   );
-  await Promise.all([burst({ certificate }), renewal, sleepUntil(untilMs + afterExpiryMs)]);
+  // Calls cross the GOAWAY only if they are waiting in the socket when the node decides to drain.
+  const saturation = sleepUntil(untilMs - saturationLeadMs).then(() => saturate(saturationMs));
+  const end = sleepUntil(untilMs + afterExpiryMs);
+  await Promise.all([burst({ certificate }), renewal, saturation, end]);
   return isDrained;
 }
 

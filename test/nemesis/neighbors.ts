@@ -7,6 +7,7 @@ import {
   type Settings,
 } from 'node:http2';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { valueBytesMax } from '../../src/base/limits.ts';
 import type { Credentials } from '../../src/client/transport/credentials.ts';
 import type { PlainValue } from '../../src/client/transport/responses.ts';
 import { clientTlsOf } from './client-certificates.ts';
@@ -18,15 +19,12 @@ const document = {
   json: Array.from({ length: 2_000 }, (_, id) => ({ id })),
 } as const;
 const readers = 2;
-/** A node admits a response while eight times its size is free. */
-const largeBytes = 1024 * 1024;
-const smallBytes = 128 * 1024;
 /** Below a node's stream limit, and above the large responses that the largest quota admits. */
-const unreadMax = 250;
+const unreadMax = 255;
 /** Frees enough quota for any document of the outcome workload. */
-const releasedCount = 12;
-const freeMs = 60;
-const fullMs = 140;
+const releasedCount = 6;
+const freeMs = 200;
+const fullMs = 500;
 const storeMsMax = 10_000;
 const candidateKeysMax = 8;
 const tooManyRequests = 429;
@@ -43,12 +41,17 @@ export function connectTo(
   return connect(origin, { ...tls, settings }).on('error', ignore);
 }
 
-/** Keeps a node busy until `signal` is aborted or the connection ends. */
+/**
+ * Keeps a node busy until `signal` is aborted or the connection ends.
+ *
+ * @returns a function that leaves the node no idle time for a while.
+ */
 export async function keepBusy(
   cluster: NemesisCluster,
   node: string,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<(durationMs: number) => void> {
+  let saturatedUntilMs = 0;
   const textKey = await storeOn(cluster, node, 'document', document);
   const session = connectTo(cluster, node);
   signal.addEventListener('abort', () => session.destroy());
@@ -63,15 +66,18 @@ export async function keepBusy(
       const stream = session.request(headers).on('error', ignore).resume();
       await new Promise((resolve) => stream.on('close', resolve).end(JSON.stringify({ textKey })));
       // Leaves half of the node's time to its other clients, on a machine of any speed.
-      await sleep(performance.now() - startMs);
+      if (startMs > saturatedUntilMs) await sleep(performance.now() - startMs);
     }
   };
   for (let reader = 0; reader < readers; reader++) void read();
+  return (durationMs) => {
+    saturatedUntilMs = performance.now() + durationMs;
+  };
 }
 
 /**
- * Requests large values without reading them, until the node's response quota is full. It then keeps
- * freeing a little and taking it back, so that the quota also fills between a write and its response.
+ * Requests large values without reading them, until the node refuses responses of that size. It then
+ * keeps freeing a little and taking it back, so that a client's retry can complete before its deadline.
  *
  * @returns whether the node refused a response. The quota stays in use until `signal` is aborted.
  */
@@ -80,20 +86,17 @@ export async function fillResponseQuota(
   node: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const consumerOf = async (bytes: number) => {
-    const value = { kind: 'bytes', bytes: new Uint8Array(bytes) } as const;
-    const key = await storeOn(cluster, node, `unread:${bytes}`, value);
-    const session = connectTo(cluster, node, undefined, { initialWindowSize: 0 });
-    signal.addEventListener('abort', () => session.destroy());
-    return new SlowConsumer(session, key);
-  };
-  const [large, small] = [await consumerOf(largeBytes), await consumerOf(smallBytes)];
-  const isFull = (await large.fill()) && (await small.fill());
+  const value = { kind: 'bytes', bytes: new Uint8Array(valueBytesMax) } as const;
+  const key = await storeOn(cluster, node, 'unread', value);
+  const session = connectTo(cluster, node, undefined, { initialWindowSize: 0 });
+  signal.addEventListener('abort', () => session.destroy());
+  const consumer = new SlowConsumer(session, key);
+  const isFull = await consumer.fill();
   const cycle = async (): Promise<void> => {
     for (await sleep(fullMs); !signal.aborted; await sleep(fullMs)) {
-      small.release(releasedCount);
+      consumer.release(releasedCount);
       await sleep(freeMs);
-      await small.fill();
+      await consumer.fill();
     }
   };
   void cycle();

@@ -18,7 +18,7 @@ export interface OutcomeLoadOptions extends LoadOptions {
  * An event that lasts milliseconds must find calls in flight. Their limit keeps a burst from
  * overloading a slow machine.
  */
-const burstOptions = { rate: 200, warmUpMs: 0, inFlightMax: 4 };
+const burstOptions = { rate: 200, warmUpMs: 0, inFlightMax: 10 };
 
 /**
  * Writes through every kind of client, to check that each reports true outcomes.

@@ -5,9 +5,11 @@ import type { Workload } from './load.ts';
 
 /** Few keys, so that the kinds of client contend and read each other's writes. */
 const keysPerKind = 8;
-/** The response quota treats JSON as large from about 9 KB. */
-const paddingBytesMin = 10_000;
-const paddingBytesMax = 40_000;
+/**
+ * The sizes of large documents. A full response quota refuses only the last. That size is rare, so
+ * that a write of it usually follows a successful read.
+ */
+const paddingSizes = [10_000, 10_000, 20_000, 170_000];
 /** Cumulative percentages. The remaining requests are unconditional. */
 const incrementPercent = 45;
 const smallDocumentPercent = 60;
@@ -48,7 +50,7 @@ export class OutcomeWorkload implements Workload {
     const condition = random.pick(['compare-and-set', 'update'] as const);
     const put = { ...common, kind: 'put', condition } as const;
     if (kindAt < smallDocumentPercent) return { ...put, key: random.pick(this.#small) };
-    const paddingBytes = paddingBytesMin + random.below(paddingBytesMax - paddingBytesMin);
+    const paddingBytes = random.pick(paddingSizes);
     return { ...put, key: random.pick(this.#large), paddingBytes };
   }
 }
