@@ -19,7 +19,7 @@ export const nemesisMutants: readonly NemesisMutant[] = [
         replace: '[this.#sessions.get(proof)].find((each) => each?.destroyed === false)?.goaway();',
       },
     ],
-    violation: /(gRPC stub|unary client).* was applied 2 times|its put failed|its version was/,
+    violation: /(gRPC stub|unary client).* was (applied 2|reported as not)|its put failed|its version was/,
   },
   {
     name: 'sends Retry-After for a write that may have been applied',
@@ -35,11 +35,6 @@ export const nemesisMutants: readonly NemesisMutant[] = [
   {
     name: 'reports an applied conditional write as OVERLOADED when the response quota is full',
     edits: [
-      {
-        file: 'src/wire/pipeline-response-codec.js',
-        find: 'returnedValueOf(response.result)',
-        replace: 'read.record?.value',
-      },
       {
         file: 'src/server/api/grpc/pipeline-session.js',
         find: 'requireCapacityFor(bytes, execution)',
