@@ -20,7 +20,8 @@ const document = {
 } as const;
 const readers = 2;
 /** Below a node's stream limit, and above the large responses that the largest quota admits. */
-const unreadMax = 255;
+const unreadMax = 250;
+const concurrentRequests = 6;
 /** Frees enough quota for any document of the outcome workload. */
 const releasedCount = 6;
 const freeMs = 200;
@@ -116,16 +117,22 @@ class SlowConsumer {
 
   /** Requests the value until a request fails. @returns whether the node refused it as overloaded. */
   async fill(): Promise<boolean> {
+    const lanes = Array.from({ length: concurrentRequests }, () => this.#requestUntilFailure());
+    return (await Promise.all(lanes)).includes(true);
+  }
+
+  async #requestUntilFailure(): Promise<boolean> {
     const session = this.#session;
     while (this.#unread.length < unreadMax && !session.closed && !session.destroyed) {
       const stream = session.request({ ':path': this.#path }).on('error', ignore);
       const status = await new Promise((resolve) => {
         stream.on('response', (headers) => resolve(headers[':status'])).on('close', resolve);
       });
+      if (status !== 200) {
+        stream.close(constants.NGHTTP2_CANCEL);
+        return status === tooManyRequests;
+      }
       this.#unread.push(stream);
-      if (status === 200) continue;
-      this.release(1);
-      return status === tooManyRequests;
     }
     return false;
   }
