@@ -22,6 +22,8 @@ const busyPollMs = 3;
 const watchDelayMs = 20;
 /** How long the ticket of a cancelled waiter with an ID is kept for its retry. */
 const retryMsMax = 1_000;
+/** How soon after a grant its first renewal usually arrives. */
+const renewalMs = 20;
 /**
  * The length of a batch bounds the delay of new tickets, and of clients that ignore the queue. It
  * grows with the number of waiters, as do their waits and the cost of a write to the queue.
@@ -146,7 +148,7 @@ export class LockContender {
     }
     if (mayBeFree || this.#startsTakeover(first)) await this.#tryLock(first);
     this.#waiters.rejectWith((waiter) => waiter.onHeld?.());
-    if (this.#waiters.size === 0) return;
+    if (this.#waiters.size === 0) return this.#yieldToRenewal(first);
     await this.#release.wait(Math.min(await this.#publish(), this.#busyPollMs()));
   }
 
@@ -159,6 +161,11 @@ export class LockContender {
     if (this.#unchangedMs < ttlMs || nowMs - this.#takeoverAtMs < takeoverEveryMs) return false;
     this.#takeoverAtMs = nowMs;
     return true;
+  }
+
+  /** A renewal that follows its grant at once must not wait for the queue's fsync. */
+  async #yieldToRenewal({ renewsAtOnce }: LockWaiter): Promise<void> {
+    if (renewsAtOnce?.()) await pause(this.#context, renewalMs);
   }
 
   /**

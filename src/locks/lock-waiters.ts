@@ -10,6 +10,8 @@ export interface WaitOptions
   extends Pick<TicketOwner, 'waiterId'>,
     Pick<CreateOptions, 'onAttempt'> {
   readonly ttlMs: number;
+  /** Whether the caller would renew a lease that is granted now before it starts to work. */
+  readonly renewsAtOnce?: () => boolean;
   /** Records the writes of a lease for this waiter. */
   readonly execution: Execution;
   /** How long to keep trying while the cluster does not respond. */

@@ -73,6 +73,7 @@ export class LocalLocks {
   ): Promise<Acquired> {
     const { clock, openWork, process: node } = this.#context;
     const key = textOf(keyBytes);
+    const isPrompt = () => clock.monotonicMs() - startMs <= promptMsMax;
     const slot = this.quota.admit(key);
     const wait = () => {
       onHeld?.();
@@ -87,14 +88,14 @@ export class LocalLocks {
         onHeld: mayWait ? wait : () => busy,
         ...options,
         ttlMs: firstTtlMs ?? options.ttlMs,
+        renewsAtOnce: () => firstTtlMs === undefined && !isPrompt(),
       });
       if (firstTtlMs !== undefined) {
         reached('lock: grant counts its wait');
         // The caller sent its request before `startMs`, so its count ends even earlier.
         return { grant, validForMs: validityMsOf(firstTtlMs, grant.since.monotonicMs - startMs) };
       }
-      const isPrompt = clock.monotonicMs() - startMs <= promptMsMax;
-      return { grant, validForMs: isPrompt ? validityMsOf(options.ttlMs) : undefined };
+      return { grant, validForMs: isPrompt() ? validityMsOf(options.ttlMs) : undefined };
     } catch (error: unknown) {
       if (error === busy) return { grant: undefined, validForMs: undefined };
       if (!openWork.signal.aborted) throw error;
