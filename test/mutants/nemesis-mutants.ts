@@ -19,7 +19,8 @@ export const nemesisMutants: readonly NemesisMutant[] = [
         replace: '[this.#sessions.get(proof)].find((each) => each?.destroyed === false)?.goaway();',
       },
     ],
-    violation: /(gRPC stub|unary client).* was (applied 2|reported as not)|its put failed|its version was/,
+    violation:
+      /(gRPC stub|unary client).* was (applied 2|reported as not)|its put failed|its version was/,
   },
   {
     name: 'sends Retry-After for a write that may have been applied',
