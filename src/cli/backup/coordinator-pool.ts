@@ -80,7 +80,8 @@ export class CoordinatorPool {
     } catch (error: unknown) {
       this.#members.delete(member);
       if (this.#isClosed) throw error;
-      return isRefusal(error) ? send(this.#first) : afterEffect(send(this.#first));
+      const retry = send(this.#first);
+      return mode.dryRun || isRefusal(error) ? retry : afterEffect(retry);
     }
   }
 
