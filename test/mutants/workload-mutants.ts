@@ -200,8 +200,8 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/locks/lock-forwarder.js',
-        find: '!ending.signal.aborted)\n                    return resolve(reply);',
-        replace: '!ending.signal.aborted) return resolve(reply), revokeGrant(reply);',
+        find: "if (reply.outcome === 'lock')\n                    return resolve(reply);",
+        replace: "if (reply.outcome === 'lock') return resolve(reply), revokeGrant(reply);",
       },
     ],
     test: [sharedLocks, 'stays with the caller'],

@@ -54,33 +54,28 @@ describe('a cancelled wait for a lock', () => {
     waiterId: undefined,
   };
 
-  it('that was forwarded is not applied unless the peer has begun to write its lease', async () => {
-    const outcomes = new Set<boolean>();
-    for (let delayMs = -1; delayMs < 12; delayMs++) {
-      const { cluster, time, first, second, at, holdWhile } = await startSharedLock();
+  it('is unknown if it was forwarded, and leaves no lease behind if the peer then dies', async () => {
+    for (let delayMs = 0; delayMs < 8; delayMs++) {
+      const { cluster, time, first, second, third, at, acquire, holdWhile } =
+        await startSharedLock();
       const cancellation = new AbortController();
-      const label = 'cancelled';
       const { locks } = cluster.engine(second).parts;
       const { lease, waiting } = await holdWhile(() =>
-        locks.acquire({ ...query, label }, cancellation.signal).then(
-          () => undefined,
-          ({ mayHaveApplied }) => mayHaveApplied,
-        ),
+        locks.acquire({ ...query, ttlMs: 600_000 }, cancellation.signal).catch((error) => error),
       );
-      const writes = mock.method(cluster.engine(first).parts.coordinator, 'writeIf');
-      if (delayMs >= 0) void at(first).release(lease);
-      await time.advance(Math.max(0, delayMs));
+      at(first)
+        .release(lease)
+        .catch(() => undefined);
+      await time.advance(delayMs);
       cancellation.abort();
-      const mayHaveApplied = await time.settle(waiting, 100);
-      await time.advance(1_000);
-      const isWritten = writes.mock.calls.some(
-        ({ arguments: [{ change }] }) =>
-          change.kind === 'write' && Buffer.from(change.value?.bytes ?? []).includes(label),
-      );
-      assert.equal(mayHaveApplied !== false, isWritten, `after ${delayMs} ms`);
-      outcomes.add(mayHaveApplied);
+      const { grant, mayHaveApplied } = await time.settle(waiting, 1);
+      if (grant !== undefined) continue;
+      assert.equal(mayHaveApplied, true);
+      await time.advance(2);
+      cluster.kill(first);
+      // The first holder's lease of 30 s may have survived its release.
+      await time.settle(acquire(third), 35_000);
     }
-    assert.ok(outcomes.has(true) && outcomes.has(false));
   });
 
   it('frees a lease that it was granted too late, although the first release fails', async () => {

@@ -19,7 +19,6 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { failedReply, type ReplicaReply, refused } from '../protocol/replica-messages.ts';
 import { textOf } from './coordinator-keys.ts';
-import type { WaitingCall } from './local-locks.ts';
 import type { LockRouter } from './lock-router.ts';
 import type { WaiterQuota } from './waiter-quota.ts';
 
@@ -50,8 +49,11 @@ export class LockForwarder {
   readonly #context: RecipeContext;
   readonly #quota: WaiterQuota;
   readonly #router: LockRouter;
-  /** For each call that awaits its reply, a function that decides whether to accept an offer. */
-  readonly #onOffer = new Map<bigint, (holder: string) => boolean>();
+  /** For each call that awaits its reply: the holder IDs offered to it, and its cancellation. */
+  readonly #offers = new Map<
+    bigint,
+    { readonly offered: string[]; readonly signal: AbortSignal }
+  >();
 
   constructor(
     components: ForwarderComponents,
@@ -65,16 +67,8 @@ export class LockForwarder {
     this.#router = router;
   }
 
-  /**
-   * A cancelled call still waits for the peer's reply, because an offer may be on its way.
-   *
-   * @returns `undefined` if the call was cancelled, or must continue on this node.
-   */
-  acquire(
-    node: string,
-    query: AcquireQuery,
-    { signal, execution }: WaitingCall,
-  ): Promise<LockReply | undefined> {
+  /** @returns `undefined` if the call was cancelled, or must continue on this node. */
+  acquire(node: string, query: AcquireQuery, signal: AbortSignal): Promise<LockReply | undefined> {
     reached('lock: waiter is forwarded');
     const { clock, openWork, process: sender, random } = this.#context;
     const { key, ttlMs, firstTtlMs, label, waiterId } = query;
@@ -84,14 +78,11 @@ export class LockForwarder {
     const slot = this.#quota.admit(textOf(key));
     const stopListening = abortWith(ending, [signal, openWork.signal]);
     const offered: string[] = [];
-    this.#onOffer.set(round, (holder) => {
-      execution.noteEffect();
-      if (!ending.signal.aborted) offered.push(holder);
-      return !ending.signal.aborted;
-    });
+    this.#offers.set(round, { offered, signal: ending.signal });
     return new Promise<LockReply | undefined>((resolve) => {
       onAbort(ending.signal, () => {
         void askReplica(this.#components, node, { operation: 'cancel-acquire', round }, 'urgent');
+        resolve(undefined);
       });
       const call = { sender, round, key, ttlMs, firstTtlMs, label, waiterId };
       const timeoutMs = forwardedWaitMsMax + replyMsMax;
@@ -105,16 +96,15 @@ export class LockForwarder {
       const settle = async (reply: ReplicaReply): Promise<void> => {
         stopListening();
         slot.release();
-        this.#onOffer.delete(round);
-        if (reply.outcome === 'lock' && !ending.signal.aborted) return resolve(reply);
-        resolve(undefined);
+        this.#offers.delete(round);
         if (reply.outcome === 'unknown') {
-          execution.noteEffect();
           ending.abort();
           return this.#revoke(key, offered);
         }
         if (ending.signal.aborted) return revokeCancelled(reply);
+        if (reply.outcome === 'lock') return resolve(reply);
         if (clock.monotonicMs() - sentMs < forwardedWaitMsMax) this.#router.avoid(node);
+        resolve(undefined);
         // A peer with a stalled disk cannot release a lease that the other replicas have accepted.
         return this.#revoke(key, offered);
       };
@@ -133,8 +123,11 @@ export class LockForwarder {
   }
 
   acceptOffer(round: bigint, holder: string): ReplicaReply {
-    const isAccepted = this.#onOffer.get(round)?.(holder);
-    return isAccepted ? { outcome: 'lock', isHeld: false } : refused('not-now');
+    const call = this.#offers.get(round);
+    // The peer is already writing this lease, so even a refused one may have to be revoked.
+    call?.offered.push(holder);
+    if (call === undefined || call.signal.aborted) return refused('not-now');
+    return { outcome: 'lock', isHeld: false };
   }
 
   /** @param onLate receives the reply if it arrives after the peer was given up. */

@@ -75,7 +75,9 @@ export class Locks {
     onWait?.();
     // The ID lets the waiter keep its place if it returns to this node.
     const named = { ...query, waiterId: query.waiterId ?? random.uint64().toString(36) };
-    const { grant } = (await this.#forwarder.acquire(node, named, call)) ?? {};
+    // Nothing but a grant tells whether the peer has written a lease: its offer may still be on its way.
+    const forward = () => this.#forwarder.acquire(node, named, call.signal);
+    const { grant } = (await call.execution.run(forward)) ?? {};
     if (grant === undefined) return this.#local.acquire(named, { startMs, onHeld, ...call });
     const { validForMs, ...holding } = grant;
     const isStated = query.firstTtlMs !== undefined || clock.monotonicMs() - startMs <= promptMsMax;
