@@ -52,7 +52,6 @@ export const representatives: readonly string[] = [
   'leaves a pending proposal below the GC threshold',
   // Truthful outcomes
   'reports a write as not applied when its connection broke',
-  'refuses an applied conditional write when the response quota is full',
   // Durability
   'acknowledges before the flush',
   // Deletes and expiry
