@@ -5,7 +5,7 @@ import { outcomeOf, type Step, type Told, type Wish, wordsOf } from './caller.ts
 
 export type Entry = Pick<Call, 'text' | 'version' | 'isVersionTold'>;
 
-export type PutResult =
+type PutResult =
   | { readonly applied: true; readonly version: string }
   /** `current` is missing if the protocol does not return the value. */
   | { readonly applied: false; readonly current?: Entry };
