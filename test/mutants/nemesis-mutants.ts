@@ -37,9 +37,14 @@ export const nemesisMutants: readonly NemesisMutant[] = [
     name: 'reports an applied conditional write as OVERLOADED when the response quota is full',
     edits: [
       {
+        file: 'src/wire/pipeline-response-codec.js',
+        find: '{ ...record.value, bytes: noBytes }',
+        replace: 'record.value',
+      },
+      {
         file: 'src/server/api/grpc/pipeline-session.js',
-        find: 'requireCapacityFor(bytes, execution)',
-        replace: 'requireCapacityFor(bytes)',
+        find: 'const bytes = estimateResponseBytes(response);',
+        replace: 'const bytes = estimateResponseBytes(response); execution = undefined;',
       },
     ],
     violation: /its put failed/,
