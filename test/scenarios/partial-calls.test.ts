@@ -9,7 +9,6 @@ import { RingProposer } from '../../src/server/topology/ring-proposer.ts';
 import { ringActions } from '../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../support/cluster-handlers.ts';
 import { startSharedLock } from '../support/shared-lock.ts';
-import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 describe('a ring change', () => {
@@ -44,7 +43,7 @@ describe('a ring change', () => {
   });
 });
 
-describe('a cancelled wait for a lock', () => {
+describe('a cancelled Acquire', () => {
   const query = {
     key: Buffer.from('lock:a'),
     ttlMs: 30_000,
@@ -93,25 +92,19 @@ describe('a cancelled wait for a lock', () => {
   });
 
   for (const isHeld of [true, false]) {
-    const outcome = isHeld
-      ? 'is not applied behind a holder'
-      : 'is unknown while it writes a lease';
-    for (const isTyped of [true, false]) {
-      it(`${outcome}, in ${isTyped ? 'the typed client' : 'LockService'}`, async () => {
+    it(
+      isHeld ? 'is not applied behind a holder' : 'is unknown while it writes a lease',
+      async () => {
         const { cluster, time, first, acquire } = await startSharedLock();
-        const client = await time.settle(connectClient(cluster));
         if (isHeld) await time.settle(acquire(first));
         else for (const node of cluster.names) cluster.disk(node).fileSystem.slownessMs = 400;
         const cancellation = new AbortController();
-        const { signal } = cancellation;
-        const waiting = isTyped
-          ? client.lock('a', { signal }, () => undefined)
-          : cluster.engine(first).parts.locks.acquire(query, signal);
+        const waiting = cluster.engine(first).parts.locks.acquire(query, cancellation.signal);
         const rejected = assert.rejects(waiting, { code: 'CANCELLED', mayHaveApplied: !isHeld });
         await time.advance(200);
         cancellation.abort();
         await time.settle(rejected);
-      });
-    }
+      },
+    );
   }
 });

@@ -80,7 +80,8 @@ export class Lease implements HeldLock {
       const grant = await context.limiter.admit(wait, options.signal);
       return new Lease(context, key, options.ttlMs, grant);
     } catch (thrown: unknown) {
-      throw execution.errorFor(thrown);
+      // A cancelled caller never gets the lock: this client releases a lease that arrives later.
+      throw QuorateError.from(thrown).code === 'CANCELLED' ? thrown : execution.errorFor(thrown);
     }
   }
 
