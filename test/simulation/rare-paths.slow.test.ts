@@ -5,7 +5,7 @@ import { checkSeeds } from './check-seeds.ts';
 
 const seedGroups = [
   ['safety', [1, 17, 21, 23, 38, 48, 60, 98, 111, 685, 1_969, 2_965, 2_970, 3_061, 3_634, 10_001]],
-  ['safety', [8, 377, 615, 698, 21_979, 3_487_315]],
+  ['safety', [8, 377, 615, 698, 8_658, 21_979, 3_487_315]],
   ['liveness', [0, 8]],
   ['procedures', [13, 20, 30, 41, 49, 119]],
   // These groups run only while a path is missing, since a change to the server can alter any run.
