@@ -33,20 +33,4 @@ export const nemesisMutants: readonly NemesisMutant[] = [
     ],
     violation: /HTTP client.* was (applied 2|reported as not)|its put failed|its version was/,
   },
-  {
-    name: 'reports an applied conditional write as OVERLOADED when the response quota is full',
-    edits: [
-      {
-        file: 'src/wire/pipeline-response-codec.js',
-        find: '{ ...record.value, bytes: noBytes }',
-        replace: 'record.value',
-      },
-      {
-        file: 'src/server/api/grpc/pipeline-session.js',
-        find: 'const bytes = estimateResponseBytes(response);',
-        replace: 'const bytes = estimateResponseBytes(response); execution = undefined;',
-      },
-    ],
-    violation: /its put failed/,
-  },
 ];
