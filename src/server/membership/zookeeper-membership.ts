@@ -1,5 +1,3 @@
-import { decodeText, encodeText } from '../../base/bytes.ts';
-import { clockAtMs } from '../../model/version.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { shortId } from '../../runtime/random.ts';
 import { memberPath, membersPath } from '../../zookeeper/paths.ts';
@@ -7,14 +5,13 @@ import type { SessionState } from '../../zookeeper/session-keeper.ts';
 import { decodeMember, type MemberRecord, ringPath } from '../../zookeeper/znode-data.ts';
 import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
-import { lineageOf, withLineage } from '../protocol/cluster-lineage.ts';
-import { isTooFarAhead } from '../protocol/hybrid-clock.ts';
+import { lineageOf } from '../protocol/cluster-lineage.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { ClusterIdentity, ClusterRegister, RestoredCluster } from '../protocol/ports.ts';
 import { LeaderElection } from './leader-election.ts';
 import { MemberList, type Registration } from './member-list.ts';
 import { Incarnations, type Membership, type MembershipView } from './membership.ts';
 import { RegistrationKeeper } from './registration-keeper.ts';
+import { readOrPut, ZookeeperRegister } from './zookeeper-register.ts';
 
 /** Dependencies of {@link ZookeeperMembership}. */
 export interface ZookeeperMembershipContext extends NodeContext {
@@ -28,9 +25,6 @@ export interface ZookeeperMembershipContext extends NodeContext {
 
 const rereadMs = 10_000;
 const retryMs = 500;
-const clusterPath = '/cluster';
-/** The version baseline of the initial ring, in decimal. Missing below the root of an older release. */
-const baselinePath = '/baseline';
 
 /**
  * Registers this node in ZooKeeper and tracks the registrations of its peers.
@@ -39,7 +33,8 @@ const baselinePath = '/baseline';
  * on every connection and every 10 s. During a ZooKeeper outage the last member list stays in
  * effect, links still report incarnations, and the node keeps serving.
  */
-export class ZookeeperMembership implements Membership, ClusterRegister {
+export class ZookeeperMembership implements Membership {
+  readonly register: ZookeeperRegister;
   readonly #context: ZookeeperMembershipContext;
   readonly #incarnations: Incarnations;
   readonly #list: MemberList;
@@ -67,6 +62,8 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
     this.#list = new MemberList(context.ring);
     this.#registration = new RegistrationKeeper(context, context.session, context.own);
     this.#election = new LeaderElection(context, context.session);
+    const isStartupWindowOver = () => context.clock.monotonicMs() >= this.#windowEndsMs;
+    this.register = new ZookeeperRegister({ ...context, isStartupWindowOver });
   }
 
   /**
@@ -128,25 +125,6 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
       return `${node} cannot reach ZooKeeper: start ZooKeeper, or fix the network; a running cluster serves requests without it`;
     if (!this.#registration.isTaken) return undefined;
     return `another process is registered in ZooKeeper as ${node}: stop that process; the log of ${node} has its address`;
-  }
-
-  /** See {@link ClusterRegister.agree}. */
-  async agree(
-    proposed: ClusterIdentity,
-    restore?: RestoredCluster,
-  ): Promise<ClusterIdentity | undefined> {
-    const { session } = this.#context;
-    try {
-      await session.ensure(membersPath);
-      const clusterId = await this.#registerCluster(proposed);
-      if (restore?.lineage !== undefined && restore.lineage !== lineageOf(clusterId))
-        return undefined;
-      if (restore !== undefined) return await this.#replaceCluster(clusterId, proposed);
-      return { clusterId, versionBaseline: baselineIn(await session.get(baselinePath)) };
-    } catch (error: unknown) {
-      if (error instanceof ZookeeperError) return undefined;
-      throw error;
-    }
   }
 
   view(): MembershipView {
@@ -232,9 +210,8 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
     this.#applyRegistrations(await this.#readMembers());
     // Entering the election would delete the candidate znode of the process that holds this name.
     if (!isRegistered) return;
-    const isWindowOver = this.#context.clock.monotonicMs() >= this.#windowEndsMs;
     const isComplete = this.#list.members.size === this.#context.ring.current.nodes.length;
-    await this.#election.refresh(isComplete || isWindowOver, this.#refresh);
+    await this.#election.refresh(isComplete || this.register.isStartupWindowOver, this.#refresh);
   }
 
   async #readMembers(): Promise<readonly Registration[]> {
@@ -274,7 +251,7 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
   async #compareRing(): Promise<string | undefined> {
     // ZooKeeper holds only the initial ring, to identify the cluster. The nodes store later rings.
     const own = this.#context.ring.current.origin;
-    const { text, czxid, isNew } = await this.#readOrPut(ringPath, own);
+    const { text, czxid, isNew } = await readOrPut(this.#context.session, ringPath, own);
     // After data loss, one node recreates the znode and the others see a new czxid.
     if (this.#ringCzxid !== undefined && (isNew || this.#ringCzxid !== czxid)) {
       this.#context.logger.error(
@@ -289,16 +266,15 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
   async #compareCluster(): Promise<string | undefined> {
     const own = this.#context.clusterId();
     if (own === '') return undefined;
-    const { ring, session } = this.#context;
-    const identity = { clusterId: own, versionBaseline: ring.current.versionBaseline };
-    const text = await this.#registerCluster(identity);
+    const { versionBaseline } = this.#context.ring.current;
+    const identity = { clusterId: own, versionBaseline };
+    const text = await this.register.ensure(identity);
     if (text === own) return undefined;
     // The cluster was restored while ZooKeeper was unreachable, unless the original still runs.
     const isRestored =
-      lineageOf(text) === lineageOf(own) &&
-      identity.versionBaseline > baselineIn(await session.get(baselinePath));
+      lineageOf(text) === lineageOf(own) && versionBaseline > (await this.register.baseline());
     if (isRestored && !(await this.#hasForeignMember())) {
-      await this.#replaceCluster(text, identity);
+      await this.register.overwrite(identity);
       return undefined;
     }
     return `ZooKeeper has cluster ${shortId(text)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
@@ -310,51 +286,4 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
     const known = this.#incarnations.snapshot();
     return members.some(({ node, incarnation }) => known.get(node) !== incarnation);
   }
-
-  /** Stores an identity unless the root has one, and returns the stored ID. */
-  async #registerCluster({ clusterId, versionBaseline }: ClusterIdentity): Promise<string> {
-    const stored = await this.#context.session.get(clusterPath);
-    if (stored !== undefined) return decodeText(stored.data) ?? '';
-    // The baseline comes first, so that every node that finds the ID finds the baseline too.
-    await this.#readOrPut(baselinePath, String(versionBaseline));
-    return (await this.#readOrPut(clusterPath, clusterId)).text;
-  }
-
-  /** A restored cluster needs a new ID, or it would admit nodes that were not restored. */
-  async #replaceCluster(storedId: string, proposed: ClusterIdentity): Promise<ClusterIdentity> {
-    const { session } = this.#context;
-    const clusterId = withLineage(proposed.clusterId, lineageOf(storedId));
-    // The znode's creation time limits the baseline, so the znode is created again.
-    await session.delete(baselinePath);
-    await this.#readOrPut(baselinePath, String(proposed.versionBaseline));
-    await session.set(clusterPath, encodeText(clusterId));
-    return { ...proposed, clusterId };
-  }
-
-  /** The text of a znode, which is created with the proposed text if it does not exist. */
-  async #readOrPut(path: string, proposed: string) {
-    const { session } = this.#context;
-    for (let isNew = false; ; isNew = true) {
-      const znode = await session.get(path);
-      if (znode !== undefined) {
-        return { text: decodeText(znode.data) ?? '', czxid: znode.stat.czxid, isNew };
-      }
-      try {
-        await session.createPersistent(path, encodeText(proposed));
-      } catch (error: unknown) {
-        if (!(error instanceof ZookeeperError) || error.code !== 'NODE_EXISTS') throw error;
-      }
-    }
-  }
-}
-
-/**
- * The baseline that a znode holds; 0 if it is missing. The first node to start proposes it from its
- * own clock alone, so the server's clock limits it. Every reader derives the same value.
- */
-function baselineIn(znode: Awaited<ReturnType<ZookeeperSession['get']>>): bigint {
-  const [digits] = /^\d+$/.exec((znode && decodeText(znode.data)) ?? '') ?? [];
-  if (znode === undefined || digits === undefined) return 0n;
-  const { createdMs } = znode.stat;
-  return isTooFarAhead(BigInt(digits), createdMs) ? clockAtMs(createdMs) : BigInt(digits);
 }

@@ -66,7 +66,7 @@ export function createNodeParts(
     {
       ...context,
       membership: zookeeper ?? new StaticMembership(ring),
-      register: zookeeper,
+      register: zookeeper?.register,
       disk,
       dialerOf: (peer) =>
         new SocketDialer({ ...context, identity }, peer, () => peerAddress(addresses.of(peer))),

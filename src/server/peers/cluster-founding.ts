@@ -11,18 +11,25 @@
  * 4. The replicas file lists only the founding nodes, so the cluster may live on in others. No ID is
  *    generated if every known node is rebuilding, or while such a later member is calling. Only a node
  *    whose previous files show that it is alone may start over.
- * 5. With ZooKeeper, new nodes agree on the ID there without waiting for missing nodes. Rebuilding
- *    and restored nodes still wait. If ZooKeeper is unreachable, rule 3 applies after a delay that
- *    lets peers fetch an ID from it.
+ * 5. With ZooKeeper, the first new node to store an ID there joins without waiting for the others.
+ *    If rule 3 applies although an ID is stored, the cluster was wiped, and the first node replaces
+ *    the ID. If ZooKeeper is unreachable, rule 3 applies after a delay that lets peers fetch an ID.
  * 6. The version baseline is chosen and adopted together with the ID, and is durable first. Every
  *    node that serves requests therefore has the same one.
  * 7. A rebuilding node keeps the ring of its previous files, and would spread it. While it has that
  *    ring, it adopts only the ID of the cluster that the files belonged to.
+ * 8. An empty directory may stand in for a lost one, and a peer that has never met the node cannot
+ *    tell. So a new directory joins an existing cluster only with proof that it is the node's first.
+ *    With ZooKeeper, the proof is a claim there. Without ZooKeeper, it is a welcome from the first
+ *    node, which met every node under rule 3. A welcome from every other node serves in both cases.
+ * 9. After the startup window, a node that is still missing peers may adopt the ID in ZooKeeper, if
+ *    its claim is granted. An in-memory node may do so unless its claim is denied.
  *
  * A crash before a new ID is durable is harmless, because the ID has not been announced. This
  * module makes the decisions; `cluster-joining.ts` collects the inputs and acts on them.
  */
 import { clockAtMs, laterClock } from '../../model/version.ts';
+import type { DirectoryClaim } from '../protocol/ports.ts';
 import type { Hello } from './codecs/frames.ts';
 
 /** The part of a reachable peer's handshake that these rules use. */
@@ -43,12 +50,26 @@ export interface FoundingView {
   readonly peers: ReadonlyMap<string, FoundingPeer>;
   /** Whether a node that is not in `nodes` has recently called as a member of this cluster. */
   readonly hasLaterMember: boolean;
+  /** Set for a new directory, as opposed to an in-memory, rebuilding or restored node. */
+  readonly evidence?: FirstDirectoryEvidence | undefined;
+}
+
+/** The inputs of rule 8. */
+export interface FirstDirectoryEvidence {
+  /** The peers that have welcomed this run of the node, including those that are gone again. */
+  readonly welcomedBy: ReadonlySet<string>;
+  /** Absent without ZooKeeper. */
+  readonly claimIn?: ((clusterId: string) => DirectoryClaim | 'pending') | undefined;
 }
 
 /** The next step of a node without a cluster ID. */
 export type FoundingStep =
   /** Adopt the ID of a peer. */
   | { readonly kind: 'take'; readonly from: FoundingPeer }
+  /** A peer has an ID, but the nodes in `for` may know another directory of this node. */
+  | { readonly kind: 'unproven'; readonly from: FoundingPeer; readonly for: readonly string[] }
+  /** This node has had another directory in the cluster. */
+  | { readonly kind: 'lost-directory' }
   /** Generate an ID. */
   | { readonly kind: 'draw' }
   | { readonly kind: 'wait'; readonly for: readonly string[] }
@@ -63,7 +84,9 @@ export function nextFoundingStep(view: FoundingView): FoundingStep {
   const { own, nodes, peers, ringOwner } = view;
   const from = [...peers.values()].find(({ clusterId }) => clusterId !== '');
   if (from !== undefined)
-    return isForeign(ringOwner, from.clusterId) ? { kind: 'foreign-ring' } : { kind: 'take', from };
+    return isForeign(ringOwner, from.clusterId)
+      ? { kind: 'foreign-ring' }
+      : admissionStep(view, from);
   if (view.hasLaterMember) return { kind: 'needs-seed' };
   const missing = nodes.filter((node) => node !== own && !peers.has(node));
   if (missing.length > 0) return { kind: 'wait', for: missing };
@@ -74,6 +97,20 @@ export function nextFoundingStep(view: FoundingView): FoundingStep {
   if (new Set(withData.map(({ epoch }) => epoch)).size > 1) return { kind: 'snapshots-differ' };
   const [first = own] = nodes;
   return first === own ? { kind: 'draw' } : { kind: 'wait', for: [first] };
+}
+
+function admissionStep(view: FoundingView, from: FoundingPeer): FoundingStep {
+  const { own, nodes, peers, evidence } = view;
+  if (evidence === undefined) return { kind: 'take', from };
+  const claim = evidence.claimIn?.(from.clusterId);
+  if (claim === 'denied') return { kind: 'lost-directory' };
+  const missing = nodes.filter((node) => node !== own && !evidence.welcomedBy.has(node));
+  const founder = peers.get(nodes[0] ?? own);
+  const isKnownToFounder =
+    claim === undefined && founder?.clusterId === from.clusterId && !founder.data.isRebuilding;
+  const isProven =
+    claim === 'granted' || isKnownToFounder || (claim !== 'pending' && missing.length === 0);
+  return isProven ? { kind: 'take', from } : { kind: 'unproven', from, for: missing };
 }
 
 /** Whether an inherited ring is known to come from a cluster other than the one being joined. */

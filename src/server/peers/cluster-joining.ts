@@ -1,12 +1,14 @@
 import { reached } from '../../base/rare-paths.ts';
 import { firstEpoch, type RingKeeper } from '../../model/ring.ts';
+import { laterClock } from '../../model/version.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { drawId, shortId } from '../../runtime/random.ts';
-import { withLineage } from '../protocol/cluster-lineage.ts';
+import { lineageOf, withLineage } from '../protocol/cluster-lineage.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { ClusterIdentity, ClusterRegister } from '../protocol/ports.ts';
+import type { ClusterIdentity, ClusterRegister, DirectoryClaim } from '../protocol/ports.ts';
 import {
+  type FirstDirectoryEvidence,
   type FoundingStep,
   type FoundingView,
   foundingBaseline,
@@ -33,6 +35,8 @@ export interface ClusterJoiningContext extends NodeContext {
 const pollEveryMs = 500;
 /** Time for connected peers to fetch an ID from a register that this node cannot reach. */
 const registerMsMax = 5_000;
+/** Time for a peer that has just stored a new ID in the register to announce it. */
+const announceMsMax = 1_000;
 /** Delays the "waiting" warning, so that nodes that start together do not log it. */
 const warnAfterMs = 2_000;
 /** A running member dials an unreachable peer at least once in this time. */
@@ -45,8 +49,14 @@ export class ClusterJoining {
   readonly #context: ClusterJoiningContext;
   #timer: Timer | undefined;
   #startedAtMs: number | undefined;
-  /** The earliest time at which this node may generate an ID; unset while a peer is missing. */
-  #generateAtMs: number | undefined;
+  /** Since when this node has been the one to generate an ID; unset while a peer is missing. */
+  #founderSinceMs: number | undefined;
+  readonly #welcomedBy = new Set<string>();
+  /** The register's last answer to a claim. */
+  #lastClaim: { readonly clusterId: string; readonly claim: DirectoryClaim } | undefined;
+  #hasStoredCluster = false;
+  /** Set if the register has refused to replace its cluster. */
+  #isStoredClusterRunning = false;
   #laterMember = { node: '', atMs: Number.NEGATIVE_INFINITY };
   #isBusy = false;
   #isStopped = false;
@@ -91,9 +101,13 @@ export class ClusterJoining {
     if (ownData.clusterId !== '') return undefined;
     const step = this.#nextStep();
     if (this.#awaitsClocks(step)) return clockAdvice;
-    if (step.kind === 'take' || step.kind === 'draw') return undefined;
-    const { isRebuilding } = ownData.origin;
-    return waitAdvice(step, { isRebuilding, isRestoring: this.#isRestoring });
+    if (step.kind === 'take' || (step.kind === 'draw' && !this.#isStoredClusterRunning))
+      return undefined;
+    return waitAdvice(step.kind === 'draw' ? { kind: 'needs-seed' } : step, {
+      isRebuilding: ownData.origin.isRebuilding,
+      isRestoring: this.#isRestoring,
+      hasStoredCluster: this.#hasStoredCluster,
+    });
   }
 
   /** Re-evaluates the rules, for example after a handshake. */
@@ -116,6 +130,7 @@ export class ClusterJoining {
     if (isSoleFounder && this.#waitedMs < redialMsMax) return;
     const first = this.#nextStep();
     if (this.#awaitsClocks(first)) return this.#warn();
+    if (first.kind === 'unproven') await this.#claim(first.from.clusterId);
     const agreed = await this.#agree(first);
     // Decide again: a peer may have supplied an ID during the call to the register.
     const step = this.#nextStep();
@@ -131,6 +146,8 @@ export class ClusterJoining {
   #nextStep(): FoundingStep {
     const { heard, node, ownData, ring } = this.#context;
     const { isRebuilding } = ownData.origin;
+    const peers = heard();
+    for (const peer of peers.keys()) this.#welcomedBy.add(peer);
     const formerCluster = isRebuilding ? ring.formerCluster : undefined;
     const wasAlone = formerCluster !== undefined && ring.current.nodes.length === 1;
     return nextFoundingStep({
@@ -138,10 +155,28 @@ export class ClusterJoining {
       isRebuilding: isRebuilding && !wasAlone,
       ringOwner: ring.current.epoch === firstEpoch ? undefined : formerCluster,
       nodes: ring.current.nodes,
-      peers: heard(),
+      peers,
       // A restore replaces the cluster that a later member belongs to.
       hasLaterMember: this.#hasLaterMember && !this.#isRestoring,
+      evidence: this.#evidence(),
     });
+  }
+
+  #evidence(): FirstDirectoryEvidence | undefined {
+    const { register, restoreMarker } = this.#context;
+    if (this.#isKnownToBeEmpty || restoreMarker?.isSet) return undefined;
+    const claimIn = (clusterId: string) => {
+      if (this.#lastClaim?.clusterId === clusterId) return this.#lastClaim.claim;
+      return this.#waitedMs < registerMsMax ? 'pending' : 'unrecorded';
+    };
+    return { welcomedBy: this.#welcomedBy, claimIn: register && claimIn };
+  }
+
+  async #claim(clusterId: string): Promise<DirectoryClaim | undefined> {
+    const { ownData, register } = this.#context;
+    const claim = await register?.claim(clusterId, ownData.origin.id);
+    if (claim !== undefined) this.#lastClaim = { clusterId, claim };
+    return claim;
   }
 
   /** A baseline from a slow clock would lower the fencing tokens of a restored cluster. */
@@ -159,14 +194,53 @@ export class ClusterJoining {
     return kind === 'draw' || (kind === 'wait' && isNew);
   }
 
+  /** The identity that the register allows this node to join with, if any. */
   async #agree(step: FoundingStep): Promise<ClusterIdentity | undefined> {
-    const { ownData, register, ring } = this.#context;
+    const { heard, ownData, register } = this.#context;
     if (register === undefined || !this.#usesRegister(step)) return undefined;
-    const isRestore = this.#isRestoring;
-    const restore = isRestore ? { lineage: ownData.lineage } : undefined;
-    const agreed = await register.agree(this.#newIdentity(), restore);
-    if (agreed === undefined || isRestore || ring.current.epoch === firstEpoch) return agreed;
-    return { ...agreed, versionBaseline: ring.current.versionBaseline };
+    const proposed = this.#newIdentity();
+    if (this.#isRestoring) return register.agree(proposed, { lineage: ownData.lineage });
+    const stored = await register.agree(proposed);
+    this.#hasStoredCluster = stored !== undefined;
+    this.#isStoredClusterRunning &&= this.#hasStoredCluster;
+    if (stored === undefined) return undefined;
+    if (stored.clusterId === proposed.clusterId)
+      return (await this.#claim(stored.clusterId)) === 'granted' ? stored : undefined;
+    if (step.kind !== 'wait') return this.#replace(register, stored);
+    const isPeerMissing = step.for.some((node) => !heard().has(node));
+    return isPeerMissing && register.isStartupWindowOver ? this.#adopt(stored) : undefined;
+  }
+
+  /** Founds a wiped cluster again. A new baseline keeps its fencing tokens growing. */
+  async #replace(
+    register: ClusterRegister,
+    stored: ClusterIdentity,
+  ): Promise<ClusterIdentity | undefined> {
+    if (this.#nextStep().kind !== 'draw' || this.#founderForMs < announceMsMax) return undefined;
+    // Clients pin the lineage. They must notice an accidental loss, but not a declared one.
+    const lineage = this.#isKnownToBeEmpty ? lineageOf(stored.clusterId) : undefined;
+    const identity = await register.replace(this.#newIdentity(lineage, stored.versionBaseline));
+    this.#isStoredClusterRunning = identity === undefined;
+    if (identity === undefined) return undefined;
+    this.#context.logger.warn('no node has data: replacing the cluster that ZooKeeper records', {
+      former: shortId(stored.clusterId),
+    });
+    return identity;
+  }
+
+  /** Rule 9. */
+  async #adopt(stored: ClusterIdentity): Promise<ClusterIdentity | undefined> {
+    const { logger, ownData, ring } = this.#context;
+    const claim = await this.#claim(stored.clusterId);
+    const isInMemory = ownData.origin.id === '';
+    if (claim !== 'granted' && !(isInMemory && claim === 'unrecorded')) return undefined;
+    if (isInMemory) {
+      logger.warn(
+        'joining the cluster that ZooKeeper records: if all its nodes have restarted, fencing tokens can repeat; start all nodes within --startup-window to prevent that',
+      );
+    }
+    const { epoch, versionBaseline } = ring.current;
+    return epoch === firstEpoch ? stored : { ...stored, versionBaseline };
   }
 
   #taken({ from }: FoundingStep & { readonly kind: 'take' }): ClusterIdentity {
@@ -178,29 +252,31 @@ export class ClusterJoining {
   /** A new identity; `undefined` if the node must keep waiting. */
   #drawn(step: Exclude<FoundingStep, { readonly kind: 'take' }>): ClusterIdentity | undefined {
     const { clock, register } = this.#context;
-    const nowMs = clock.monotonicMs();
     if (step.kind === 'draw') {
       if (this.#awaitsClocks(step)) return undefined;
+      this.#founderSinceMs ??= clock.monotonicMs();
       // A peer that just connected may be able to reach the register, so give it time to do so.
-      this.#generateAtMs ??= nowMs + (register === undefined ? 0 : registerMsMax);
-      return nowMs >= this.#generateAtMs ? this.#newIdentity() : undefined;
+      const isWithoutRegister = !this.#hasStoredCluster && this.#founderForMs >= registerMsMax;
+      if (register === undefined || isWithoutRegister) return this.#newIdentity();
+    } else {
+      if (step.kind === 'needs-seed') reached('founding: node needs a seed');
+      this.#founderSinceMs = undefined;
     }
-    if (step.kind === 'needs-seed') reached('founding: node needs a seed');
-    this.#generateAtMs = undefined;
     this.#warn();
     return undefined;
   }
 
-  #newIdentity(): ClusterIdentity {
-    const { clock, heard, hybridClock, ownData, random } = this.#context;
+  #newIdentity(lineage = this.#context.ownData.lineage, formerBaseline = 0n): ClusterIdentity {
+    const { clock, heard, hybridClock, random } = this.#context;
     const peers = heard();
     // An older release would not adopt the baseline. In a restore it commits one of its own.
     const isMixed = [...peers.values()].some(
       ({ versionBaseline }) => versionBaseline === undefined,
     );
-    const baseline = foundingBaseline(clock.realtimeMs(), peers, hybridClock?.last ?? 0n);
+    const newestClock = laterClock(hybridClock?.last ?? 0n, formerBaseline);
+    const baseline = foundingBaseline(clock.realtimeMs(), peers, newestClock);
     return {
-      clusterId: withLineage(drawId(random), ownData.lineage),
+      clusterId: withLineage(drawId(random), lineage),
       versionBaseline: isMixed ? 0n : baseline,
     };
   }
@@ -221,10 +297,21 @@ export class ClusterJoining {
     return restoreMarker?.isSet === true || [...heard().values()].some((peer) => peer.isRestored);
   }
 
+  /** Whether the operator has declared, with `--in-memory` or `--rebuild`, that the node has no data. */
+  get #isKnownToBeEmpty(): boolean {
+    const { id, isRebuilding } = this.#context.ownData.origin;
+    return id === '' || isRebuilding;
+  }
+
   get #hasLaterMember(): boolean {
     const { clock, ring } = this.#context;
     const { node, atMs } = this.#laterMember;
     return !ring.current.nodes.includes(node) && clock.monotonicMs() < atMs + laterMemberMs;
+  }
+
+  get #founderForMs(): number {
+    const nowMs = this.#context.clock.monotonicMs();
+    return nowMs - (this.#founderSinceMs ?? nowMs);
   }
 
   get #waitedMs(): number {

@@ -13,6 +13,8 @@
  *    sequence number plus random bits. Peers remember the latest mark and refuse a directory
  *    without it as a stale copy. The random bits are needed because a stale copy in use reaches the
  *    same number. The number only shows whether a mark has aged out of the bounded list.
+ * 5. A directory with marks may replace one that the peer has never seen with a mark. An empty
+ *    directory that waited for admission therefore cannot lock out the node's real one.
  *
  * A refused start adds no mark. Otherwise restarting a stale copy repeatedly would age the missing
  * mark out of the list. A copy taken since the latest mark, at most an hour ago, is
@@ -73,6 +75,7 @@ export function validatePeerData(
   if (data.id === known.id) return isMissingMark(data.marks, known.mark) ? 'old-copy' : undefined;
   if (data.id === '') return 'in-memory';
   if (known.replaced.includes(data.id)) return 'replaced';
+  if (known.mark === 0n && data.marks.length > 0) return undefined;
   return data.isRebuilding || data.replaced.includes(known.id) ? undefined : 'other';
 }
 

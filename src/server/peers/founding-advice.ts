@@ -4,6 +4,8 @@ import type { FoundingStep } from './cluster-founding.ts';
 const seedAdvice =
   'restart it with --rebuild --join HOST:PORT, naming a running node of its cluster';
 
+const directoryAdvice = 'start it with its own directory, or with --rebuild if that is lost';
+
 export const clockAdvice = 'the clocks of the nodes disagree; correct them to restore';
 
 /** The warning in the log and the status of a node that has no cluster ID. */
@@ -16,10 +18,18 @@ export function splitAdvice(node: string): string {
   return `${node} serves as a cluster of its own, but other nodes call it as a member of theirs: if it has lost its data, ${seedAdvice}`;
 }
 
+/** The circumstances that change the advice. */
+export interface WaitCircumstances {
+  readonly isRebuilding: boolean;
+  readonly isRestoring: boolean;
+  /** Whether ZooKeeper has a cluster under the node's root. */
+  readonly hasStoredCluster: boolean;
+}
+
 /** For a node that can neither adopt nor generate a cluster ID. */
 export function waitAdvice(
   step: Exclude<FoundingStep, { readonly kind: 'take' | 'draw' }>,
-  { isRebuilding, isRestoring }: { readonly isRebuilding: boolean; readonly isRestoring: boolean },
+  { isRebuilding, isRestoring, hasStoredCluster }: WaitCircumstances,
 ): string {
   if (step.kind === 'snapshots-differ')
     return 'the snapshots differ; restore snapshots between which the ring did not change';
@@ -27,9 +37,14 @@ export function waitAdvice(
     return `its previous files belong to another cluster or predate a restore; ${seedAdvice}`;
   if (step.kind === 'needs-seed')
     return `no node that it knows has the cluster's data; ${seedAdvice}`;
-  const waiting = `waiting for ${step.for.join(', ')}`;
+  if (step.kind === 'lost-directory')
+    return `its data directory is empty, but ZooKeeper records that it has run with another one; ${directoryAdvice}`;
+  const waiting = `waiting for ${step.for.join(', ') || 'ZooKeeper'}`;
+  if (step.kind === 'unproven')
+    return `${waiting} to confirm that it has never run before, because its data directory is empty; if it has, ${directoryAdvice}`;
   if (isRebuilding) return `${waiting}; if they have left the cluster, ${seedAdvice}`;
-  return isRestoring
-    ? `${waiting}; a restored cluster starts when all its nodes are connected`
+  if (isRestoring) return `${waiting}; a restored cluster starts when all its nodes are connected`;
+  return hasStoredCluster
+    ? `${waiting}, because it has no data and ZooKeeper already has a cluster under this root; if this node has run before, ${directoryAdvice}; to start an empty cluster, start all its nodes, or use another root`
     : `${waiting}; a new cluster starts when all nodes in the replicas file are connected`;
 }

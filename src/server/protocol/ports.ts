@@ -70,6 +70,8 @@ export interface ClusterIdentity {
 
 /** A register in which a new cluster agrees on its identity without waiting for all nodes. */
 export interface ClusterRegister {
+  /** Whether this node has waited long enough for the other nodes of a new cluster. */
+  readonly isStartupWindowOver: boolean;
   /**
    * Stores `proposed` if the register is empty. A restore replaces the contents, except for the lineage.
    *
@@ -77,7 +79,28 @@ export interface ClusterRegister {
    * other than the restored one.
    */
   agree(proposed: ClusterIdentity, restore?: RestoredCluster): Promise<ClusterIdentity | undefined>;
+  /**
+   * Replaces the identity of a cluster whose nodes have all lost their data.
+   *
+   * @returns `identity`, or `undefined` if the register is unreachable or a node that is not in
+   * the local ring is running.
+   */
+  replace(identity: ClusterIdentity): Promise<ClusterIdentity | undefined>;
+  /**
+   * Records a data directory as this node's first one in a cluster. Idempotent.
+   *
+   * @param dataId empty for an in-memory node, which is checked but not recorded.
+   * @returns `undefined` if the register is unreachable.
+   */
+  claim(clusterId: string, dataId: string): Promise<DirectoryClaim | undefined>;
 }
+
+/**
+ * - `granted`: the node has had no other directory.
+ * - `denied`: the node has had another directory.
+ * - `unrecorded`: the register has no complete list of the cluster's directories.
+ */
+export type DirectoryClaim = 'granted' | 'denied' | 'unrecorded';
 
 export interface RestoredCluster {
   /** From the node's snapshot; `undefined` without one, or if it predates 0.2.0. */

@@ -216,14 +216,20 @@ describe('ZookeeperMembership', () => {
   it('stores the first cluster ID proposed', async () => {
     const { fixture, members } = await joinAll();
     const agreed = members.map(({ membership }, index) =>
-      membership.agree({ clusterId: `cluster ${index}`, versionBaseline: BigInt(index + 1) }),
+      membership.register.agree({
+        clusterId: `cluster ${index}`,
+        versionBaseline: BigInt(index + 1),
+      }),
     );
     const [first, ...others] = await fixture.time.settle(Promise.all(agreed));
     assert.match(`${first?.clusterId} ${first?.versionBaseline}`, /^cluster [012] [123]$/);
     assert.deepEqual(others, [first, first]);
     fixture.zookeeper.state = 'down';
     await fixture.time.advance(2 * sessionTimeoutMs);
-    const away = members[0]?.membership.agree({ clusterId: 'another', versionBaseline: 9n });
+    const away = members[0]?.membership.register.agree({
+      clusterId: 'another',
+      versionBaseline: 9n,
+    });
     assert.equal(await fixture.time.settle(away ?? assert.fail()), undefined);
   });
 
@@ -231,7 +237,7 @@ describe('ZookeeperMembership', () => {
     const { fixture, members } = await joinAll();
     const agree = (clusterId: string, restore?: { lineage: string | undefined }) =>
       fixture.time.settle(
-        members[0]?.membership.agree(
+        members[0]?.membership.register.agree(
           { clusterId, versionBaseline: BigInt(clusterId[0] ?? 0) },
           restore,
         ) ?? assert.fail(),
@@ -263,7 +269,7 @@ describe('ZookeeperMembership', () => {
   it("limits a proposed baseline to the server's time, which is 0 in this fake", async () => {
     const { fixture, members } = await joinAll();
     const proposed = { clusterId: 'ahead', versionBaseline: clockAtMs(60_000) };
-    const agreed = members.map(({ membership }) => membership.agree(proposed));
+    const agreed = members.map(({ membership }) => membership.register.agree(proposed));
     for (const identity of await fixture.time.settle(Promise.all(agreed))) {
       assert.deepEqual(identity, { clusterId: 'ahead', versionBaseline: 0n });
     }
@@ -280,7 +286,7 @@ describe('ZookeeperMembership', () => {
       other.membership.problem ?? '',
       /^ZooKeeper has cluster 11111111 under this root, this node belongs to cluster 22222222: /,
     );
-    const agreed = own.membership.agree({ clusterId: 'new', versionBaseline: 9n });
+    const agreed = own.membership.register.agree({ clusterId: 'new', versionBaseline: 9n });
     assert.deepEqual(await fixture.time.settle(agreed), {
       clusterId: '11111111aaaa',
       versionBaseline: 0n,

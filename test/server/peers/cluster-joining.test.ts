@@ -36,7 +36,12 @@ function join(
   const joining = new ClusterJoining({
     ...contextOf(new SimulatedHost(time)),
     ownData,
-    register: { agree },
+    register: {
+      agree,
+      replace: async (identity) => identity,
+      claim: async () => undefined,
+      isStartupWindowOver: false,
+    },
     heard: () =>
       new Map(
         [...heard].map(([node, clusterId]) => [
@@ -98,14 +103,14 @@ describe('a node that rebuilds its data', () => {
     assert.equal(ownData.clusterId, 'that of the others');
   });
 
-  it('adopts the ID in ZooKeeper when no peer has one', async () => {
+  it('replaces the ID in ZooKeeper but keeps its lineage when no peer has one', async () => {
     const heard = new Map([
       ['b', ''],
       ['c', ''],
     ]);
-    const { time, ownData } = join(heard, 1, 'in ZooKeeper', true);
+    const { time, ownData } = join(heard, 1, 'a'.repeat(32), true);
     await time.advance(60_000);
-    assert.equal(ownData.clusterId, 'in ZooKeeper');
+    assert.match(ownData.clusterId, /^(?!a{16})[0-9a-f]{16}a{16}$/);
   });
 });
 

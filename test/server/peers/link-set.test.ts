@@ -396,6 +396,9 @@ describe('LinkSet', () => {
     waiting.channel.take('welcome');
     welcome('b');
     await time.advance(1);
+    assert.equal(own.clusterId, '', 'c may know an earlier directory');
+    welcome('c');
+    await time.advance(1);
     assert.equal(own.clusterId, 'cluster');
     assert.equal(links.isLive('b'), true);
     assert.equal(waiting.channel.take('welcome')[0]?.hello.clusterId, 'cluster');
