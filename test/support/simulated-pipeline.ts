@@ -52,6 +52,11 @@ export class SimulatedPipeline {
   readonly #session: PipelineSession;
   /** When the latest message in each direction arrives. */
   readonly #arrivalsMs = { request: 0, response: 0 };
+  /** The undelivered messages. Timers alone could reorder them, because the host's clock drifts. */
+  readonly #inTransit: Record<'request' | 'response', (() => void)[]> = {
+    request: [],
+    response: [],
+  };
 
   constructor(init: SimulatedPipelineInit) {
     const { host, handlers, capacity, link, onMessage, onEnd, onCutOff } = init;
@@ -96,12 +101,13 @@ export class SimulatedPipeline {
     const { host } = this.#init;
     const nowMs = host.monotonicMs();
     this.#arrivalsMs[direction] = Math.max(this.#arrivalsMs[direction], nowMs + delayMs);
-    host.schedule(this.#arrivalsMs[direction] - nowMs, deliver);
+    const inTransit = this.#inTransit[direction];
+    inTransit.push(deliver);
+    host.schedule(this.#arrivalsMs[direction] - nowMs, () => inTransit.shift()?.());
   }
 
   #afterLast(direction: 'request' | 'response', deliver: () => void): void {
-    const { host } = this.#init;
-    if (this.#arrivalsMs[direction] > host.monotonicMs()) this.#send(direction, 0, deliver);
-    else host.run(deliver);
+    if (this.#inTransit[direction].length > 0) this.#send(direction, 0, deliver);
+    else this.#init.host.run(deliver);
   }
 }
