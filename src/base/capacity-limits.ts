@@ -29,6 +29,8 @@ export interface CapacityLimits {
   /** Pending proposals of a replica. They come from writes in progress and failed coordinators. */
   readonly proposalsMax: number;
   readonly readRepairsInFlightMax: number;
+  /** Keys that read repair has queued for, or is comparing with, one replica. */
+  readonly comparedKeysMax: number;
   /** Keys whose last ballot a coordinator caches. Each entry holds a value of at most 1 KiB. */
   readonly cachedBallotsMax: number;
   /** Keys that a coordinator remembers as contended. */
@@ -57,6 +59,7 @@ export const defaultCapacity: CapacityLimits = {
   latchWaitersMax: 1_024,
   proposalsMax: 10_000,
   readRepairsInFlightMax: 256,
+  comparedKeysMax: 4_096,
   cachedBallotsMax: 4_096,
   contendedKeysMax: 4_096,
   grantorBallotsMax: 1_024,

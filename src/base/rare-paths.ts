@@ -58,6 +58,8 @@ export const rarePaths = [
   'rebuild: skips a lost source',
   'rebuild: starts without waiting',
   'repair: key is corrupt',
+  'repair: node leaves without its backlog',
+  'repair: read repair is dropped',
   'restore: node has no snapshot',
   'restore: snapshot is converted',
   'ring: bootstrap clears stale data',

@@ -145,7 +145,7 @@ it('status shows the space that deletes have made reclaimable on every node', as
     return spaceLines((await status(cluster)).nodes).join();
   };
   await cluster.put('replica0', 7, 'x'.repeat(900_000), 'ALL');
-  assert.match(await line(), /replica2 0\.0 MB of/);
+  assert.equal(await line(), '');
   await cluster.delete('replica0', 7, 'ALL');
   assert.match(await line(), /replica0 0\.9 MB of .*replica2 0\.9 MB of/);
 });

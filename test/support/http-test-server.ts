@@ -90,7 +90,14 @@ export class SingleReplicaEngine implements EngineService {
   }
 
   async stats(): Promise<EngineStats> {
-    const counts = { requestsInFlight: 0, watches: 0, writeBacks: 0, readRepairs: 0 };
+    const counts = {
+      requestsInFlight: 0,
+      watches: 0,
+      writeBacks: 0,
+      readRepairs: 0,
+      droppedReadRepairs: { repair: 0, comparison: 0 },
+      lostBacklogs: 0,
+    };
     return { ...counts, takesWrites: true, disk: undefined };
   }
 

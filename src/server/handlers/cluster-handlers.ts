@@ -207,7 +207,7 @@ function describeNode(
   const link = links.linkTo(name);
   const entries = name === node ? storage.entryCount() : link?.heartbeatStats?.entries;
   const incarnation = view.incarnations.get(name);
-  const known = knownBacklog({ backlog, links, ring }, name, entries ?? storage.entryCount());
+  const known = knownBacklog({ backlog, links, ring }, name, entries || storage.entryCount());
   return {
     name,
     host,

@@ -3,7 +3,7 @@
  * streaming the token from all other replicas, starting after the mark, repairs that. Marks live in
  * the state file, which stays writable when the disk is full.
  */
-import { noTokens, type TokenSet } from '../../model/token-set.ts';
+import { allTokens, noTokens, type TokenSet } from '../../model/token-set.ts';
 import { clockToMs } from '../../model/version.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { DurableState } from '../storage/state/durable-state.ts';
@@ -22,6 +22,7 @@ export class DirtyTokens {
   readonly #context: DirtyTokensContext;
   readonly #listeners: MarkListener[] = [];
   readonly #dirtySince: StoredTimestamps;
+  #lostBacklogs = 0;
 
   constructor(context: DirtyTokensContext) {
     this.#context = context;
@@ -31,6 +32,11 @@ export class DirtyTokens {
   /** Since when the target has had dirty tokens, in Unix milliseconds. */
   sinceMs(target: string): number | undefined {
     return this.#dirtySince.of(target);
+  }
+
+  /** How often {@link markLostBacklog} was called. */
+  get lostBacklogs(): number {
+    return this.#lostBacklogs;
   }
 
   of(target: string): TokenSet {
@@ -43,6 +49,13 @@ export class DirtyTokens {
     const marked = this.#change(target, (dirty) => dirty.union(tokens));
     for (const listener of this.#listeners) listener(target, tokens);
     return marked;
+  }
+
+  /** Marks the targets dirty in each of `tokens` that they replicate, because their hints may be lost. */
+  async markLostBacklog(targets: readonly string[], tokens = allTokens): Promise<void> {
+    const ring = this.#context.ring.current;
+    this.#lostBacklogs++;
+    await Promise.all(targets.map((node) => this.mark(node, ring.tokensHeld(node).common(tokens))));
   }
 
   /** Clears marks after a repair, or when the target no longer replicates the tokens. */
@@ -65,16 +78,15 @@ export class DirtyTokens {
     const { state } = this.#context;
     const ring = this.#context.ring.current;
     const { ceiling, isClean, writing } = state.latest;
-    if (isClean) return;
+    if (isClean || writing.isEmpty) return;
     const nowMs = this.#context.clock.realtimeMs();
     // The snapshot of a node that never coordinated a write has no ceiling.
     const endedMs = ceiling === 0n ? nowMs : Math.min(clockToMs(ceiling), nowMs);
-    const marks = ring.nodes.map((node) => {
-      const tokens = ring.tokensHeld(node).common(writing);
-      if (!tokens.isEmpty) this.#dirtySince.set(node, this.#dirtySince.of(node) ?? endedMs);
-      return this.mark(node, tokens);
-    });
-    await Promise.all(marks);
+    for (const node of ring.nodes) {
+      if (ring.tokensHeld(node).common(writing).isEmpty) continue;
+      this.#dirtySince.set(node, this.#dirtySince.of(node) ?? endedMs);
+    }
+    await this.markLostBacklog(ring.nodes, writing);
     // Prevent the next run from marking the same tokens again.
     await state.update((found) => ({ ...found, writing: noTokens }));
   }

@@ -278,6 +278,7 @@ export class HintStore {
       // ring is owed to the token's current replicas.
       const tokens = row ? TokenSet.of([ring.partitioner.tokenOf(row.key)]) : allTokens;
       for (const target of isInRing ? [row.target] : ring.nodes) {
+        this.#indexOf(target).dropped++;
         missed.set(target, tokens.union(missed.get(target) ?? noTokens));
       }
       return true;

@@ -355,7 +355,8 @@ function createRequestParts(
 ): RequestParts {
   const { ring, storage, gcThresholds, backlog, writeGuard } = disk;
   const { capabilities } = links;
-  const readRepair = new ReadRepair(context.clock, replicas, context.capacity);
+  const { mode } = options;
+  const readRepair = new ReadRepair({ ...context, replicas, mode, dirty: backlog.dirty });
   const coordinator = new Coordinator({
     ...context,
     hybridClock,
@@ -364,7 +365,7 @@ function createRequestParts(
     failures,
     writeGuard,
     readRepair,
-    mode: options.mode,
+    mode,
     capabilities,
     hints: backlog.hints,
     dirty: backlog.dirty,

@@ -1,5 +1,6 @@
 import type { Timer } from '../../runtime/clock.ts';
 import type { EngineStats, PeerActivity } from '../api/request/engine.ts';
+import { watchLostBacklogs } from '../hinted-handoff/lost-backlogs.ts';
 import { RepairScheduler } from '../hinted-handoff/repair-scheduler.ts';
 import { FailingTasks } from '../process/failing-tasks.ts';
 import { type Activity, peakRequestRate } from '../protocol/activity.ts';
@@ -78,6 +79,8 @@ export class Engine {
       parts.changes.followRing(node, ring, before);
       this.#onRingMembers(ring.nodes);
     });
+    if (this.#options.mode !== 'NONE')
+      watchLostBacklogs({ ...parts, node, dirty: parts.backlog.dirty });
     parts.membership.onRecovered(() => this.#wakeRepairSchedulers());
     parts.links.onLive((node) => {
       parts.readRepair.forget(node);
@@ -122,6 +125,8 @@ export class Engine {
       watches: this.parts.watches.count,
       writeBacks,
       readRepairs: this.parts.readRepair.sent,
+      droppedReadRepairs: { ...this.parts.readRepair.dropped },
+      lostBacklogs: this.parts.backlog.dirty.lostBacklogs,
       takesWrites: this.#space === 'available',
       disk: this.parts.healthMonitor.diskStats,
     };

@@ -6,12 +6,12 @@ import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { noTokens, type TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
 import { readClock } from '../../runtime/clock.ts';
+import type { DirtyTokens } from '../hinted-handoff/dirty-tokens.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import { BackgroundTask } from '../process/background-task.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import { clockDriftMsMax, type HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { DirtyTokenSink } from '../protocol/ports.ts';
 import type { ReplicaStatus } from '../protocol/replica-messages.ts';
 import type { OutcomeCache } from '../storage/records/outcome-cache.ts';
 import type { PromisedBallots } from '../storage/records/promised-ballots.ts';
@@ -27,7 +27,7 @@ export interface RebuildContext extends NodeContext {
   readonly replica: { setStatus(change: Partial<ReplicaStatus>): void };
   readonly storage: Pick<Storage, 'markCorrupt'>;
   readonly progress: RebuildProgress;
-  readonly backlog: { readonly dirty: DirtyTokenSink };
+  readonly backlog: { readonly dirty: Pick<DirtyTokens, 'markLostBacklog'> };
   readonly ring: RingKeeper & { readonly isUncertain: boolean; confirm(): Promise<void> };
   readonly links: Pick<LinkSet, 'hasSyncedRing' | 'isFirstDirectory' | 'isJoined'>;
   /** A skewed clock would make the node promise ballots in the future. */
@@ -194,11 +194,8 @@ export class Rebuild {
   }
 
   async #markPeersDirty(): Promise<void> {
-    const { backlog, node } = this.#context;
-    const ring = this.#context.ring.current;
-    for (const target of ring.nodes) {
-      if (target !== node) await backlog.dirty.mark(target, ring.tokensHeld(target));
-    }
+    const { backlog, node, ring } = this.#context;
+    await backlog.dirty.markLostBacklog(ring.current.nodes.filter((target) => target !== node));
     // After a restart, the presence of saved progress shows that this step is complete.
     await this.#save();
     this.#arePeersMarkedDirty = true;

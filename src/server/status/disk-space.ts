@@ -5,6 +5,8 @@ import type { ObservedNode } from './observed-cluster.ts';
 const freeShareMin = 0.15;
 /** A large volume can be below the share and still be far from full. */
 const ampleBytes = 16 * 2 ** 30;
+/** Less reclaimable space would read as 0.0 MB. */
+const reportedBytesMin = 50_000;
 
 /** A warning that a node's disk will soon be full; `undefined` if it has enough space. */
 export function lowDiskWarning(node: string, disk: NodeHealth['disk']): string | undefined {
@@ -26,7 +28,7 @@ export function isFull({ liveness, takesWrites, health }: ObservedNode): boolean
 export function spaceLines(nodes: readonly ObservedNode[]): readonly string[] {
   const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`;
   const parts = nodes.flatMap(({ name, health: { disk } = {} }) =>
-    disk?.reclaimableBytes === undefined
+    disk?.reclaimableBytes === undefined || disk.reclaimableBytes < reportedBytesMin
       ? []
       : `${name} ${megabytes(disk.reclaimableBytes)} of ${megabytes(disk.dataBytes)}`,
   );

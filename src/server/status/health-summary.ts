@@ -254,13 +254,16 @@ function ownRebuild({ node, rebuild, nodes }: ObservedCluster): HealthSummary | 
 /** All nodes are up, but some are catching up or repairing corrupt keys. */
 function healing({ node, nodes, damagedKeys }: ObservedCluster): HealthSummary | undefined {
   const tone = 'healing';
-  const behind = nodes.filter((each) => each.missedWrites > 0 || each.dirtyTokens > 0);
+  const behind = nodes.filter(
+    (each) => each.missedWrites > 0 || each.dirtyTokens > 0 || each.mayLackSinceMs !== undefined,
+  );
   if (behind.length > 0) {
     const missed = sum(behind.map(({ missedWrites }) => missedWrites));
+    const dirty = sum(behind.map(({ dirtyTokens }) => dirtyTokens));
     const effect =
       missed > 0
         ? `${count(missed, 'missed write')} to replay`
-        : `${count(sum(behind.map(({ dirtyTokens }) => dirtyTokens)), 'token')} being compared with the other nodes`;
+        : `${dirty > 0 ? count(dirty, 'token') : 'dirty tokens are'} being compared with the other nodes`;
     return { tone, state: `${list(behind)} ${are(behind)} catching up`, effect };
   }
   if (damagedKeys === 0) return undefined;

@@ -53,8 +53,10 @@ export interface ObservedNode {
   readonly takesWrites: boolean;
   /** The number of hints stored for the node. */
   readonly missedWrites: number;
-  /** How many of its tokens have to be copied from other nodes. */
+  /** How many of its tokens the observer has marked dirty. */
   readonly dirtyTokens: number;
+  /** Set if any reachable node has hints or dirty tokens for it. */
+  readonly mayLackSinceMs?: number | undefined;
   /** How far its clock is ahead of the observer's; `undefined` if not known. */
   readonly clockAheadMs: number | undefined;
   /** The node's report on itself, if known. */

@@ -53,6 +53,7 @@ export class ScriptedReplicas {
     const hints: HintSink = {
       keep: (target, _key, record) => this.hints.push([target, record]),
     };
+    const dirty = { mark: async (target: string) => void this.marked.push(target) };
     this.coordinator = new Coordinator({
       failures: neverFailing,
       ...contextOf(this.host),
@@ -61,14 +62,14 @@ export class ScriptedReplicas {
       clockMonitor: this.clockMonitor,
       replicas,
       hints,
-      dirty: { mark: async (target) => void this.marked.push(target) },
+      dirty,
       writeGuard: {
         cover: (_token, _clock, onCovered) => {
           if (this.isCovering) onCovered(true);
           else this.uncovered.push(onCovered);
         },
       },
-      readRepair: new ReadRepair(this.host, replicas),
+      readRepair: new ReadRepair({ ...contextOf(this.host), replicas, dirty, mode }),
     });
     this.coordinator.accept(true);
     for (const node of ['b', 'c']) this.compareClocks(node, 0);

@@ -86,7 +86,10 @@ class Node {
       hybridClock: { timeAt: (realtimeMs) => realtimeMs },
       clockMonitor: { verdict: () => (this.isClockApart ? 'apart' : 'agrees') },
       backlog: {
-        dirty: { mark: async (target) => void this.events.push(`marks ${target}`) },
+        dirty: {
+          markLostBacklog: async (targets) =>
+            void this.events.push(...targets.map((target) => `marks ${target}`)),
+        },
       },
     });
   }

@@ -69,7 +69,7 @@ export async function writeEngine(text: PrometheusText, engine: EngineService): 
   );
   text.counter(
     'quorate_hints_dropped_total',
-    'Hints dropped at a limit; their tokens are streamed to the peer instead.',
+    'Hints that were dropped or unreadable; their tokens are streamed to the peer instead.',
     perTarget(({ dropped }) => Number(dropped)),
   );
   text.gauge(
@@ -154,6 +154,16 @@ function writeStats(text: PrometheusText, stats: EngineStats): void {
   text.counter('quorate_read_repairs_total', 'Records sent to stale replicas by read repair.', [
     [stats.readRepairs],
   ]);
+  text.counter(
+    'quorate_read_repairs_dropped_total',
+    'Keys that read repair could not send to a stale replica (`repair`) or compare with a replica (`comparison`).',
+    Object.entries(stats.droppedReadRepairs).map(([kind, count]): Sample => [count, { kind }]),
+  );
+  text.counter(
+    'quorate_lost_backlogs_total',
+    'Times that the node marked tokens dirty because a crash, a rebuild or a lost node may have lost hints.',
+    [[stats.lostBacklogs]],
+  );
   const { disk } = stats;
   text.gauge('quorate_disk_full', 'Whether the node rejects writes because its disk is full.', [
     [!stats.takesWrites],

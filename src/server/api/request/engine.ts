@@ -49,6 +49,10 @@ export interface EngineStats {
   readonly writeBacks: number;
   /** Records sent to stale replicas after a read. */
   readonly readRepairs: number;
+  /** Keys that read repair could not send to a stale replica, or compare with a replica. */
+  readonly droppedReadRepairs: Readonly<Record<'repair' | 'comparison', number>>;
+  /** How often this node found that its own or another node's hints may be lost. */
+  readonly lostBacklogs: number;
   /** False while the disk is full. */
   readonly takesWrites: boolean;
   /** `undefined` with in-memory storage. */

@@ -146,6 +146,11 @@ export class ReadCore {
     return this.#held.has(node);
   }
 
+  /** Whether a replica has reported `version` or a newer one. */
+  isKnownToHold(node: string, version: Version | undefined): boolean {
+    return this.#held.has(node) && compareVersions(this.#held.get(node), version) >= 0;
+  }
+
   hasFailed(node: string): boolean {
     return this.#failed.has(node);
   }

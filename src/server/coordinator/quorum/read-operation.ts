@@ -253,12 +253,14 @@ export class ReadOperation implements Operation {
 
   /** @returns how many replicas are being repaired. */
   #startRepair(repair: ReadRepair, newest: VersionedValue | undefined): number {
-    const { key, quorums, readable } = this.#plan;
-    // Bootstrap streams a joint token in full anyway.
-    if (quorums.length > 1) return 0;
-    const stale = this.#core.stale();
+    const { key, quorums } = this.#plan;
+    // Bootstrap streams a joint token in full to its new replicas.
+    const old = quorums.length > 1 ? quorums[0]?.nodes : undefined;
+    const readable =
+      old?.filter((node) => this.#plan.readable.includes(node)) ?? this.#plan.readable;
+    const stale = this.#core.stale().filter((node) => readable.includes(node));
     const unheard = readable.filter(
-      (node) => !this.#core.hasAnswered(node) && !this.#core.hasFailed(node),
+      (node) => !this.#core.isKnownToHold(node, newest?.version) && !stale.includes(node),
     );
     if (stale.length > 0 || unheard.length > 0) {
       const holder = this.#core.holderOfNewest();

@@ -1,10 +1,20 @@
-import { type CapacityLimits, defaultCapacity } from '../../../base/capacity-limits.ts';
+import { capacityOf } from '../../../base/capacity-limits.ts';
+import { reached } from '../../../base/rare-paths.ts';
+import { keepsHints, type RepairMode } from '../../../model/repair-mode.ts';
+import { TokenSet } from '../../../model/token-set.ts';
 import { compareVersions, type Version } from '../../../model/version.ts';
 import { thresholdTombstone, type VersionedValue } from '../../../model/versioned-value.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import type { ReplicaDirectory } from '../../protocol/ports.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
+import type { DirtyTokenSink, ReplicaDirectory } from '../../protocol/ports.ts';
 import type { ComparedVersion } from '../../protocol/repair-messages.ts';
 import { RecentComparisons } from './recent-comparisons.ts';
+
+/** Dependencies of {@link ReadRepair}. */
+export interface ReadRepairContext extends Pick<NodeContext, 'clock' | 'ring' | 'capacity'> {
+  readonly replicas: ReplicaDirectory;
+  readonly dirty: DirtyTokenSink;
+  readonly mode: RepairMode;
+}
 
 /** The state of a key's replicas as one read observed it. */
 export interface ReadFinding {
@@ -15,14 +25,12 @@ export interface ReadFinding {
   readonly holder: string | undefined;
   /** The nodes that answered with an older version and have not been sent the newest. */
   readonly stale: readonly string[];
-  /** The nodes that did not answer. */
+  /** The nodes that did not answer, or have not acknowledged a write-back. */
   readonly unheard: readonly string[];
   /** All replicas that answer reads. */
   readonly readable: readonly string[];
 }
 
-/** How many keys are queued for or in comparison with one replica. */
-const comparedMax = 4_096;
 /** Keys per `compare` request. */
 const batchMax = 256;
 /** How long a partial batch waits for more keys. */
@@ -53,21 +61,22 @@ interface Comparisons {
  * is behind gets the record. If one is ahead, the others are compared with its version, once.
  * Recent comparisons are not repeated.
  *
- * Repairs have a small budget and are shed first under load; the next read of the key tries again.
+ * Work is dropped when it exceeds its small budget, when a request fails, and when the node stops.
+ * A dropped repair marks the key's token dirty for the replica. So does a dropped comparison, unless
+ * the mode keeps hints: those already record every missed write, and marks would make each large
+ * burst of reads start a scan of a healthy cluster.
  */
 export class ReadRepair {
-  readonly #clock: Clock;
-  readonly #capacity: CapacityLimits;
-  readonly #replicas: ReplicaDirectory;
+  /** How many keys were dropped, by kind of work. */
+  readonly dropped = { repair: 0, comparison: 0 };
+  readonly #context: ReadRepairContext;
   readonly #comparisons = new Map<string, Comparisons>();
   #repairsInFlight = 0;
   #sent = 0;
   #isStopped = false;
 
-  constructor(clock: Clock, replicas: ReplicaDirectory, capacity = defaultCapacity) {
-    this.#capacity = capacity;
-    this.#clock = clock;
-    this.#replicas = replicas;
+  constructor(context: ReadRepairContext) {
+    this.#context = context;
   }
 
   /** How many records were sent to replicas that were behind. */
@@ -78,6 +87,8 @@ export class ReadRepair {
   /** Drops queued comparisons, because local storage is about to close. */
   stop(): void {
     this.#isStopped = true;
+    for (const [node, { waiting }] of this.#comparisons)
+      this.#drop('comparison', node, waiting.splice(0));
   }
 
   /** Discards a replica's cached comparisons, since it may have restarted and lost data. */
@@ -104,13 +115,15 @@ export class ReadRepair {
   #compare(node: string, comparison: Comparison): void {
     const comparisons = this.#comparisonsOf(node);
     const { waiting, inFlight, recent } = comparisons;
-    if (waiting.length + inFlight >= comparedMax) return;
+    if (this.#isStopped || waiting.length + inFlight >= capacityOf(this.#context).comparedKeysMax)
+      return this.#drop('comparison', node, [comparison]);
     const { key, version } = comparison;
-    if (version !== undefined && !recent.isNew(key, version, this.#clock.monotonicMs())) return;
+    if (version !== undefined && !recent.isNew(key, version, this.#context.clock.monotonicMs()))
+      return;
     waiting.push(comparison);
     if (waiting.length === batchMax) this.#sendWaiting(node, comparisons);
     else if (waiting.length === 1) {
-      this.#clock.schedule(lingerMs, () => {
+      this.#context.clock.schedule(lingerMs, () => {
         if (comparisons.waiting === waiting) this.#sendWaiting(node, comparisons);
       });
     }
@@ -122,9 +135,12 @@ export class ReadRepair {
     comparisons.waiting = [];
     comparisons.inFlight += compared.length;
     const request = { operation: 'compare', compared } as const;
-    this.#replicas.clientOf(node).send(request, this.#deadlineMs(), (reply) => {
+    this.#context.replicas.clientOf(node).send(request, this.#deadlineMs(), (reply) => {
       comparisons.inFlight -= compared.length;
-      if (reply.outcome !== 'compared') return this.forget(node);
+      if (reply.outcome !== 'compared') {
+        this.forget(node);
+        return this.#drop('comparison', node, compared);
+      }
       for (const { index, version } of reply.differences) {
         const comparison = compared[index];
         if (comparison === undefined) continue;
@@ -148,32 +164,50 @@ export class ReadRepair {
   #fetchAndRepair(node: string, { key, version, holder }: Comparison): void {
     const threshold = thresholdTombstone(version);
     if (threshold !== undefined) return this.#replicate(node, key, threshold);
-    if (holder === undefined || !this.#takeBudget()) return;
+    if (holder === undefined || !this.#takeBudget()) return this.#drop('repair', node, [{ key }]);
     const request = { operation: 'read-value', key } as const;
-    this.#replicas.clientOf(holder).send(request, this.#deadlineMs(), (reply) => {
+    this.#context.replicas.clientOf(holder).send(request, this.#deadlineMs(), (reply) => {
       this.#repairsInFlight--;
-      if (reply.outcome !== 'ok') return;
+      if (reply.outcome !== 'ok') return this.#drop('repair', node, [{ key }]);
       const record = reply.record ?? thresholdTombstone(reply.version);
       if (record !== undefined) this.#replicate(node, key, record);
     });
   }
 
   #replicate(node: string, key: Uint8Array, record: VersionedValue): void {
-    if (!this.#replicas.takesWrites(node) || !this.#takeBudget()) return;
+    if (!this.#context.replicas.takesWrites(node) || !this.#takeBudget())
+      return this.#drop('repair', node, [{ key }]);
     this.#sent++;
     const request = { operation: 'replicate', key, record } as const;
-    this.#replicas.clientOf(node).send(request, this.#deadlineMs(), () => {
+    this.#context.replicas.clientOf(node).send(request, this.#deadlineMs(), (reply) => {
       this.#repairsInFlight--;
+      const isObsolete = reply.outcome === 'refused' && reply.reason === 'below-gc-threshold';
+      if (reply.outcome !== 'ok' && !isObsolete) this.#drop('repair', node, [{ key }]);
     });
   }
 
+  #drop(
+    kind: keyof ReadRepair['dropped'],
+    node: string,
+    items: readonly { readonly key: Uint8Array }[],
+  ): void {
+    const { dirty, mode, ring } = this.#context;
+    this.dropped[kind] += items.length;
+    if (items.length === 0 || (kind === 'comparison' && keepsHints(mode))) return;
+    reached('repair: read repair is dropped');
+    const { partitioner } = ring.current;
+    const tokens = TokenSet.of(items.map(({ key }) => partitioner.tokenOf(key)));
+    // A failed write of the marks is reported as a fatal disk failure.
+    dirty.mark(node, tokens).catch(() => undefined);
+  }
+
   #takeBudget(): boolean {
-    if (this.#repairsInFlight >= this.#capacity.readRepairsInFlightMax) return false;
+    if (this.#repairsInFlight >= capacityOf(this.#context).readRepairsInFlightMax) return false;
     this.#repairsInFlight++;
     return true;
   }
 
   #deadlineMs(): number {
-    return this.#clock.monotonicMs() + repairTimeoutMs;
+    return this.#context.clock.monotonicMs() + repairTimeoutMs;
   }
 }

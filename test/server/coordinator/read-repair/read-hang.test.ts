@@ -44,6 +44,7 @@ describe('a QUORUM get at a replica', () => {
         },
       }),
     };
+    const dirty = { mark: async () => undefined };
     const coordinator = new Coordinator({
       failures: neverFailing,
       ...contextOf(host),
@@ -52,9 +53,9 @@ describe('a QUORUM get at a replica', () => {
       clockMonitor: new ClockMonitor(start, 2),
       replicas,
       hints: { keep: () => undefined },
-      dirty: { mark: async () => undefined },
+      dirty,
       writeGuard: { cover: (_token, _clock, onCovered) => onCovered(true) },
-      readRepair: new ReadRepair(host, replicas),
+      readRepair: new ReadRepair({ ...contextOf(host), replicas, dirty, mode: 'BOTH' }),
     });
     coordinator.accept(true);
     let text: string | undefined;

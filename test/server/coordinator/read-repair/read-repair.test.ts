@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
+import type { RepairMode } from '../../../../src/model/repair-mode.ts';
+import type { TokenSet } from '../../../../src/model/token-set.ts';
 import { thresholdVersion } from '../../../../src/model/version.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import {
@@ -10,6 +12,7 @@ import type { ReplicaDirectory } from '../../../../src/server/protocol/ports.ts'
 import type { VersionDifference } from '../../../../src/server/protocol/repair-messages.ts';
 import { type ReplicaReply, refused } from '../../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
+import { contextOf } from '../../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 import type { Asked } from '../scripted-replicas.ts';
 
@@ -22,8 +25,10 @@ describe('read repair', () => {
   let asked: Asked[];
   let isWritable: boolean;
   let repair: ReadRepair;
+  let marked: string[];
 
-  beforeEach(() => {
+  const create = (mode: RepairMode) => {
+    marked = [];
     time = new SimulatedTime();
     asked = [];
     isWritable = true;
@@ -36,8 +41,12 @@ describe('read repair', () => {
         send: (request, _deadlineMs, reply) => asked.push({ node, request, reply }),
       }),
     };
-    repair = new ReadRepair(new SimulatedHost(time), replicas);
-  });
+    const mark = async (node: string, tokens: TokenSet) =>
+      void marked.push(`${node} ${tokens.tokens()}`);
+    const context = contextOf(new SimulatedHost(time));
+    repair = new ReadRepair({ ...context, replicas, dirty: { mark }, mode });
+  };
+  beforeEach(() => create('READ-REPAIR'));
 
   /** Reports a read that found r2 at a and had no reply from c. */
   const found = (key = 7, change: Partial<ReadFinding> = {}) =>
@@ -183,6 +192,74 @@ describe('read repair', () => {
     found();
     await time.advance(100);
     takeOne('c', 'compare');
+  });
+
+  const lost = refused('not-sent');
+  const compareOne = async () => {
+    found();
+    await time.advance(100);
+    return takeOne('c', 'compare');
+  };
+  const repairOne = () => found(7, { stale: ['c'], unheard: [] });
+  const drops: readonly [keyof ReadRepair['dropped'], string, () => unknown][] = [
+    ['repair', 'exceeds the budget', () => Array.from({ length: 257 }, repairOne)],
+    [
+      'repair',
+      'is refused',
+      () => {
+        repairOne();
+        takeOne('c', 'replicate').reply(lost);
+      },
+    ],
+    [
+      'repair',
+      'is for a full replica',
+      () => {
+        isWritable = false;
+        repairOne();
+      },
+    ],
+    [
+      'repair',
+      'cannot fetch its record',
+      async () => {
+        (await compareOne()).reply(compared({ index: 0, version: v1 }));
+        takeOne('a', 'read-value').reply(lost);
+      },
+    ],
+    [
+      'comparison',
+      'exceeds the budget',
+      () =>
+        Array.from({ length: 4_097 }, (_, at) => found(7, { newest: textRecord(versionAt(at)) })),
+    ],
+    ['comparison', 'gets no reply', async () => (await compareOne()).reply(lost)],
+    [
+      'comparison',
+      'is queued when the node stops',
+      () => {
+        found();
+        repair.stop();
+      },
+    ],
+  ];
+  for (const [kind, cause, drop] of drops) {
+    it(`counts a ${kind} that ${cause}, and marks its token unless hints cover it`, async () => {
+      for (const mode of ['READ-REPAIR', 'BOTH'] as const) {
+        create(mode);
+        await drop();
+        assert.deepEqual(repair.dropped, { repair: 0, comparison: 0, [kind]: 1 });
+        assert.deepEqual(marked, kind === 'comparison' && mode === 'BOTH' ? [] : ['c 7']);
+      }
+    });
+  }
+
+  it('marks nothing for a repair that is stored, or is below the GC threshold', () => {
+    for (const reply of [ok(r2), refused('below-gc-threshold')]) {
+      repairOne();
+      takeOne('c', 'replicate').reply(reply);
+    }
+    assert.deepEqual(marked, []);
   });
 
   it('compares a key with the same version again only after a second', async () => {
