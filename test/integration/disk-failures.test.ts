@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -90,23 +91,29 @@ describe('LmdbTables when a system call fails', () => {
   const script = fileURLToPath(new URL('../support/failing-disk.js', import.meta.url));
   let runs = 0;
 
-  async function run(call: string, errno: number): Promise<Record<string, unknown>> {
+  async function run(
+    call: string,
+    errno: number,
+    largeValues = 0,
+  ): Promise<Record<string, unknown>> {
     const directory = join(folder.path, `failing${runs++}`);
     mkdirSync(directory);
     const flag = join(directory, 'flag');
-    const child = spawn(process.execPath, [script, directory, flag], {
+    const child = spawn(process.execPath, [script, directory, flag, String(largeValues)], {
       stdio: ['ignore', 'pipe', 'ignore'],
       env: {
         ...process.env,
         ...failingCall(shim, flag, call, errno),
       },
     });
+    const exited = once(child, 'exit');
     const lines: string[] = [];
     for await (const line of createInterface({ input: child.stdout })) lines.push(line);
+    assert.deepEqual(await exited, [0, null]);
     return JSON.parse(lines.findLast((line) => line.startsWith('{')) ?? '{}');
   }
 
-  const { EIO, ENOSPC } = errnos;
+  const { EIO, ENOSPC, EDQUOT } = errnos;
 
   for (const call of ['fdatasync', 'pwrite', 'meta']) {
     it(`stops acknowledging writes after EIO from ${call}`, { skip }, async () => {
@@ -135,6 +142,13 @@ describe('LmdbTables when a system call fails', () => {
       });
     });
   }
+
+  // lmdb 3.5.6 overran a heap buffer when the position and sizes of the write had many digits.
+  it('survives EDQUOT from a large write to a large file', { skip }, async () => {
+    const seen = await run('far', EDQUOT, 12);
+    assert.deepEqual([seen['during'], seen['after']], ['NO_SPACE', 'acknowledged']);
+    assert.deepEqual(seen['reopened'], ['after', 'before']);
+  });
 
   it('fails permanently after ENOSPC on the meta page', { skip }, async () => {
     const seen = await run('meta', ENOSPC);

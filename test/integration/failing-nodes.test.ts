@@ -73,9 +73,7 @@ describe('a node whose disk fails', () => {
       test.after(() => client.close());
       const { acknowledged, error } = await putUntilFailure(client, () => writeFileSync(flag, ''));
       assert.equal(error.mayHaveApplied, true);
-      const { code, signal } = await node.exited;
-      // A failed page write corrupts lmdb's heap, so libc may abort the process before it exits.
-      assert.ok(code === 6 || signal === 'SIGABRT', `${code} ${signal}: ${node.stderr}`);
+      assert.deepEqual(await node.exited, { code: 6, signal: null }, node.stderr);
       assert.match(node.stderr, /the disk has failed/);
       rmSync(flag);
       const again = await startNode(options);

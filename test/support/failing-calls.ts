@@ -28,11 +28,15 @@ export function unmount(path: string): void {
   spawnSync('umount', ['--lazy', path]);
 }
 
-/** Fails the calls named by BAD_CALL_NAME while the file BAD_CALL_FLAG exists. */
+/**
+ * Fails the calls named by BAD_CALL_NAME while the file BAD_CALL_FLAG exists. `meta` names writes of
+ * LMDB's meta page, and `far` names vectored writes beyond the first 10 MB.
+ */
 const shimSource = `
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
@@ -54,6 +58,23 @@ ssize_t pwrite(int fd, const void *from, size_t size, off_t at) {
 }
 ssize_t pwritev(int fd, const struct iovec *from, int count, off_t at) {
   return bad("pwrite") ? -1 : REAL(pwritev)(fd, from, count, at);
+}
+ssize_t writev(int fd, const struct iovec *from, int count) {
+  return lseek(fd, 0, SEEK_CUR) > 10000000 && bad("far") ? -1 : REAL(writev)(fd, from, count);
+}
+/* Aborts when an error text overruns its new buffer, which glibc detects only by chance. */
+void *__libc_malloc(size_t);
+int vsprintf(char *, const char *, va_list);
+static __thread struct { void *start; size_t size; } newest __attribute__((tls_model("initial-exec")));
+void *malloc(size_t size) { return newest.start = __libc_malloc(newest.size = size); }
+int sprintf(char *to, const char *format, ...) {
+  size_t size = to == newest.start ? newest.size : (size_t)-1;
+  va_list values;
+  va_start(values, format);
+  int length = vsprintf(to, format, values);
+  va_end(values);
+  if (length > 0 && (size_t)length >= size) abort();
+  return length;
 }
 `;
 
@@ -77,4 +98,4 @@ export function failingCall(shim: string, flag: string, call: string, errno: num
 }
 
 /** The errno values that tests inject. */
-export const errnos = { EIO: 5, ENOSPC: 28 } as const;
+export const errnos = { EIO: 5, ENOSPC: 28, EDQUOT: 122 } as const;

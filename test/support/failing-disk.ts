@@ -9,9 +9,9 @@ import { StorageError } from '../../src/server/storage/tables/storage-error.ts';
  * A child process that writes before, during and after system call failures and prints the
  * outcomes. With the shim from failing-calls.ts loaded, calls fail while the flag file exists.
  *
- *     node failing-disk.js <directory> <flag>
+ *     node failing-disk.js <directory> <flag> [<number of 1 MiB values in each write>]
  */
-const [directory = '', flag = ''] = process.argv.slice(2);
+const [directory = '', flag = '', largeValues = '0'] = process.argv.slice(2);
 const clock = new SystemClock();
 const path = join(directory, 'data.mdb');
 let unhandled = 0;
@@ -25,7 +25,12 @@ function outcomeOf(thrown: unknown): string {
 
 async function write(tables: LmdbTables, key: string): Promise<string> {
   const bytes = encodeText(key);
-  return tables.write([{ table: 'data', key: bytes, value: bytes }]).then(
+  const large = Array.from({ length: Number(largeValues) }, (_, index) => ({
+    table: 'meta' as const,
+    key: encodeText(`${key}${index}`),
+    value: new Uint8Array(1024 * 1024),
+  }));
+  return tables.write([{ table: 'data', key: bytes, value: bytes }, ...large]).then(
     () => 'acknowledged',
     (error: unknown) => outcomeOf(error),
   );
