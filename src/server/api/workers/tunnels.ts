@@ -1,7 +1,5 @@
 import {
-  type ClientHttp2Session,
   type ClientHttp2Stream,
-  connect as connectHttp2,
   constants,
   type Http2Session,
   type IncomingHttpHeaders,
@@ -11,21 +9,23 @@ import { connect, type Socket } from 'node:net';
 import { streamsPerConnectionMax } from '../../../base/limits.ts';
 import { peerOf } from '../request/peer-of.ts';
 import { Delivery, type ResponseQuota } from '../request/response-quota.ts';
+import { Http2Tunnel } from './http2-tunnel.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 
 /** What a paused relay buffers: the tunnel's flow control window and the client's write buffer. */
 const pausedBytesMax = (64 + 16) * 1024;
 
 /**
- * Proxies to the engine the traffic that a worker does not handle itself. Each client connection
- * gets its own tunnel, so the engine applies limits and certificates per client.
+ * Proxies to the engine the traffic that a worker does not handle itself. Client connections
+ * never share a tunnel, so the engine applies limits and certificates per client.
  */
 export class Tunnels {
   readonly #address: TunnelAddress;
   readonly #clientOf: ClientOf;
   readonly #responseQuota: ResponseQuota;
   readonly #disconnect: (peer: string) => void;
-  readonly #sessions = new WeakMap<Http2Session, Http2Tunnel>();
+  /** The open tunnels of each client, oldest first. */
+  readonly #sessions = new WeakMap<Http2Session, Set<Http2Tunnel>>();
 
   /** @param disconnect closes the socket of the client with the given `address:port`. */
   constructor(
@@ -58,17 +58,7 @@ export class Tunnels {
     const { session } = stream;
     if (session === undefined || stream.destroyed) return;
     try {
-      const cancellation = new AbortController();
-      const { tunnel, upstreams } = this.#tunnelFor(session);
-      const upstream = tunnel.request(headers, {
-        endStream: stream.endAfterHeaders,
-        signal: cancellation.signal,
-      });
-      upstreams.add(upstream);
-      upstream.once('close', () => upstreams.delete(upstream));
-      // `upstream.close()` would send END_STREAM before the reset and so complete a partial body.
-      stream.on('close', () => upstream.destroyed || cancellation.abort());
-      relay(stream, upstream);
+      const upstream = this.#tunnelFor(session).relay(stream, headers);
       this.#chargeUnread(peerOf(session.socket), stream, upstream);
     } catch {
       // The engine is stopping, or Node's HTTP/2 client rejects these headers.
@@ -87,27 +77,30 @@ export class Tunnels {
   }
 
   #tunnelFor(session: Http2Session): Http2Tunnel {
-    const known = this.#sessions.get(session);
-    if (known !== undefined && !known.tunnel.closed && !known.tunnel.destroyed) return known;
+    const tunnels = this.#tunnelsOf(session);
+    const newest = [...tunnels].at(-1);
+    if (newest?.acceptsStreams === true) return newest;
     const peer = peerOf(session.socket);
-    const socket = this.#open(peer, 'http2');
-    const upstreams = new Set<ClientHttp2Stream>();
-    // Node resets the streams of a lost connection with CANCEL, which clients do not retry. Close the
-    // client's connection first, as the engine would have without a worker.
-    const onLost = () => {
-      if ([...upstreams].some(({ closed }) => !closed)) this.#disconnect(peer);
-    };
-    socket.on('error', onLost).on('close', onLost);
-    const tunnel = connectHttp2('http://engine', { createConnection: () => socket });
-    tunnel.on('error', ignore);
-    // The engine raises the limit for lock waiters; see WaiterStreams.
-    tunnel.on('remoteSettings', ({ maxConcurrentStreams = 0 }) => {
-      if (maxConcurrentStreams > streamsPerConnectionMax && !session.destroyed)
-        session.settings({ maxConcurrentStreams });
+    const tunnel = new Http2Tunnel(this.#open(peer, 'http2'), {
+      // Node resets the streams of a lost connection with CANCEL, which clients do not retry. Close the
+      // client's connection first, as the engine would have without a worker.
+      onLost: () => this.#disconnect(peer),
+      onClose: () => tunnels.delete(tunnel),
+      onExtraStreams: () => raiseStreamLimit(session, tunnels),
     });
-    session.once('close', () => tunnel.destroy());
-    this.#sessions.set(session, { tunnel, upstreams });
-    return { tunnel, upstreams };
+    tunnels.add(tunnel);
+    return tunnel;
+  }
+
+  #tunnelsOf(session: Http2Session): Set<Http2Tunnel> {
+    const known = this.#sessions.get(session);
+    if (known !== undefined) return known;
+    const tunnels = new Set<Http2Tunnel>();
+    this.#sessions.set(session, tunnels);
+    session.once('close', () => {
+      for (const tunnel of tunnels) tunnel.destroy();
+    });
+    return tunnels;
   }
 
   #open(peer: string, protocol: TunnelHeader['protocol']): Socket {
@@ -124,37 +117,17 @@ export class Tunnels {
   }
 }
 
-interface Http2Tunnel {
-  readonly tunnel: ClientHttp2Session;
-  readonly upstreams: Set<ClientHttp2Stream>;
-}
-
 /** Identifies a client connection by `address:port`. */
 type ClientOf = (peer: string) => Pick<TunnelHeader, 'connection' | 'proof'>;
 
 function ignore(): void {}
 
-/** Relays a request's body to the engine, and the response or a reset to the client. */
-function relay(stream: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
-  let trailers = {};
-  upstream.on('error', ignore);
-  upstream.on('continue', () => {
-    if (!stream.closed && !stream.destroyed) stream.additionalHeaders({ ':status': 100 });
-  });
-  upstream.on('response', (headers, flags) => {
-    if (stream.closed || stream.destroyed) return;
-    const endStream = (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0;
-    stream.respond(headers, { endStream, waitForTrailers: !endStream });
-    if (!endStream) upstream.pipe(stream);
-  });
-  upstream.on('trailers', (headers) => {
-    trailers = headers;
-  });
-  stream.on('wantTrailers', () => stream.sendTrailers(trailers));
-  upstream.on('close', () => {
-    if (upstream.rstCode !== 0) stream.close(upstream.rstCode);
-  });
-  // Node also emits `end` after RST_STREAM(NO_ERROR).
-  stream.on('end', () => stream.aborted || upstream.end());
-  stream.pipe(upstream, { end: false });
+/** Gives a client the extra streams of all its tunnels; see WaiterStreams. */
+function raiseStreamLimit(session: Http2Session, tunnels: ReadonlySet<Http2Tunnel>): void {
+  if (session.destroyed) return;
+  let maxConcurrentStreams = streamsPerConnectionMax;
+  for (const { extraStreams } of tunnels) maxConcurrentStreams += extraStreams;
+  // Lowering the limit would refuse calls in transit.
+  if (maxConcurrentStreams > (session.localSettings.maxConcurrentStreams ?? 0))
+    session.settings({ maxConcurrentStreams });
 }

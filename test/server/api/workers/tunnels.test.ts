@@ -1,11 +1,19 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { connect, createServer, type ServerHttp2Stream } from 'node:http2';
+import {
+  type ClientHttp2Session,
+  connect,
+  constants,
+  createServer,
+  type Http2Session,
+  type ServerHttp2Stream,
+} from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
-import { buffer } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 import { it, type TestContext } from 'node:test';
 import { credentials, status } from '@grpc/grpc-js';
 import { AcquireRequest, LockServiceClient } from '../../../../generated/quorate/v1/lock.ts';
+import { streamsPerConnectionMax } from '../../../../src/base/limits.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../../src/runtime/system-random.ts';
 import { type Client, ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
@@ -116,4 +124,86 @@ it('a worker survives a client that disconnects before 100 Continue', async (con
   // Node cannot tear down a stream that only pretends to be closed.
   Reflect.deleteProperty(left, 'closed');
   client.destroy();
+});
+
+/** Connects a client to a worker whose engine holds every request until the test responds. */
+async function startHolding(context: TestContext) {
+  const { engine, worker, address } = await start(context);
+  const held: ServerHttp2Stream[] = [];
+  const tunnels = new Set<Http2Session>();
+  engine.on('stream', (stream) => held.push(stream.on('error', () => undefined)));
+  engine.on('session', (session) => {
+    tunnels.add(session.once('close', () => tunnels.delete(session)));
+  });
+  const client = connect(`http://${address}`);
+  context.after(() => settlePromises().then(() => client.destroy()));
+  const open = async (count: number) => {
+    const expected = held.length + count;
+    const streams = Array.from({ length: count }, () => client.request({ ':path': '/' }));
+    for (const stream of streams) stream.on('error', () => undefined);
+    await until('the engine has the requests', () => held.length === expected);
+    return streams;
+  };
+  return { engine, worker, client, held, tunnels, open };
+}
+
+function cancelAll(streams: readonly ReturnType<ClientHttp2Session['request']>[]): void {
+  for (const stream of streams) stream.close(constants.NGHTTP2_CANCEL);
+}
+
+it('a stream survives 1,500 cancellations on its connection, and is relayed whole', async (context) => {
+  const { client, held, tunnels, open } = await startHolding(context);
+  await new Promise((resolve) => client.settings({ initialWindowSize: 20_000 }, resolve));
+  const [bystander = assert.fail(), ...waiters] = await open(1_501);
+  // Exempts this client from the worker's own reset limit, which only Node's client treats as fatal.
+  client.close();
+  cancelAll(waiters);
+  await until('the engine sees the cancellations', () =>
+    held.slice(1).every(({ closed }) => closed),
+  );
+  const [survivor = assert.fail()] = held;
+  assert.equal(survivor.closed, false);
+
+  // The tunnel ends while the client's flow control holds most of the response in the worker.
+  survivor.respond();
+  for (let chunk = 0; chunk < 6; chunk++)
+    await new Promise((resolve) => survivor.write(Buffer.alloc(10_000), resolve));
+  survivor.end();
+  await until('the engine has ended the tunnel', () =>
+    [...tunnels].every(({ destroyed }) => destroyed),
+  );
+  // A round trip lets the worker notice. Node.js sends no ping on a closing session.
+  await new Promise((resolve) => client.settings({}, resolve));
+  assert.equal((await buffer(bystander)).length, 60_000);
+  await until('the tunnel has closed', () => tunnels.size === 0);
+});
+
+it('a worker replaces a tunnel after many cancellations and keeps its extra streams', async (context) => {
+  const { engine, worker, client, held, tunnels, open } = await startHolding(context);
+  const raiseLimit = (session: Http2Session, extra: number) =>
+    session.settings({ maxConcurrentStreams: streamsPerConnectionMax + extra });
+  const untilLimit = (extra: number) =>
+    until(
+      `the client has ${extra} extra streams`,
+      () => client.remoteSettings.maxConcurrentStreams === streamsPerConnectionMax + extra,
+    );
+  for (const server of [engine, worker])
+    server.updateSettings({ maxConcurrentStreams: streamsPerConnectionMax });
+  const [bystander = assert.fail()] = await open(1);
+  raiseLimit([...tunnels][0] ?? assert.fail(), 512);
+  await untilLimit(512);
+  cancelAll(await open(500));
+  await until('the engine sees the cancellations', () =>
+    held.slice(1).every(({ closed }) => closed),
+  );
+
+  await open(1);
+  raiseLimit([...tunnels][1] ?? assert.fail('no second tunnel'), 64);
+  await untilLimit(512 + 64);
+
+  held[0]?.respond();
+  held[0]?.end('granted');
+  assert.equal(await text(bystander), 'granted');
+  await until('the retired tunnel has closed', () => tunnels.size === 1);
+  assert.equal(held.at(-1)?.closed, false);
 });

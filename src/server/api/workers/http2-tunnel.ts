@@ -1,0 +1,114 @@
+/**
+ * One HTTP/2 connection from a worker to the engine, which relays the streams of one client.
+ *
+ * Each call that the client cancels resets a stream here. After a burst of 1,000 resets, nghttp2 in the
+ * engine sends GOAWAY with an error, and Node's client then destroys every other stream. Node.js 20
+ * cannot raise that limit, but nghttp2 does not apply it to a connection that is closing gracefully.
+ * A tunnel therefore retires and starts to close before the limit, while its open streams continue.
+ */
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect,
+  constants,
+  type IncomingHttpHeaders,
+  type ServerHttp2Stream,
+} from 'node:http2';
+import type { Socket } from 'node:net';
+import { streamsPerConnectionMax } from '../../../base/limits.ts';
+
+/** After this many resets, new streams use another tunnel. */
+const resetsBeforeRetiring = 400;
+/** Closing follows later, because the engine would refuse streams that are still in transit. */
+const resetsBeforeClosing = 800;
+
+export interface TunnelListeners {
+  /** The connection ended while streams were waiting for the engine. */
+  readonly onLost: () => void;
+  readonly onClose: () => void;
+  /** The engine has raised the stream limit. */
+  readonly onExtraStreams: () => void;
+}
+
+export class Http2Tunnel {
+  readonly #session: ClientHttp2Session;
+  readonly #upstreams = new Set<ClientHttp2Stream>();
+  #resets = 0;
+  #extraStreams = 0;
+
+  constructor(socket: Socket, { onLost, onClose, onExtraStreams }: TunnelListeners) {
+    // These listeners must precede Node's, which destroy the streams.
+    const onEnd = (): void => {
+      if ([...this.#upstreams].some(({ closed }) => !closed)) onLost();
+    };
+    socket.on('error', onEnd).on('close', onEnd);
+    this.#session = connect('http://engine', { createConnection: () => socket });
+    this.#session.on('error', ignore).on('close', onClose);
+    this.#session.on('remoteSettings', ({ maxConcurrentStreams = 0 }) => {
+      this.#extraStreams = Math.max(0, maxConcurrentStreams - streamsPerConnectionMax);
+      if (this.#extraStreams > 0) onExtraStreams();
+    });
+  }
+
+  get acceptsStreams(): boolean {
+    return this.#resets < resetsBeforeRetiring && !this.#session.closed && !this.#session.destroyed;
+  }
+
+  /** The streams that the engine has granted for lock waiters, beyond the usual limit. */
+  get extraStreams(): number {
+    return this.#extraStreams;
+  }
+
+  /** Relays a client's stream. @returns the stream to the engine. @throws Error for invalid headers. */
+  relay(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): ClientHttp2Stream {
+    const cancellation = new AbortController();
+    const upstream = this.#session.request(headers, {
+      endStream: stream.endAfterHeaders,
+      signal: cancellation.signal,
+    });
+    this.#upstreams.add(upstream);
+    upstream.once('close', () => {
+      this.#upstreams.delete(upstream);
+      if (this.#upstreams.size === 0 && !this.acceptsStreams) this.#session.close();
+    });
+    stream.on('close', () => {
+      if (upstream.destroyed) return;
+      if (!upstream.closed && ++this.#resets === resetsBeforeClosing) this.#session.close();
+      // `upstream.close()` would send END_STREAM before the reset and so complete a partial body.
+      cancellation.abort();
+    });
+    relayMessages(stream, upstream);
+    return upstream;
+  }
+
+  destroy(): void {
+    this.#session.destroy();
+  }
+}
+
+function ignore(): void {}
+
+/** Relays a request's body to the engine, and the response or a reset to the client. */
+function relayMessages(stream: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
+  let trailers = {};
+  upstream.on('error', ignore);
+  upstream.on('continue', () => {
+    if (!stream.closed && !stream.destroyed) stream.additionalHeaders({ ':status': 100 });
+  });
+  upstream.on('response', (headers, flags) => {
+    if (stream.closed || stream.destroyed) return;
+    const endStream = (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0;
+    stream.respond(headers, { endStream, waitForTrailers: !endStream });
+    if (!endStream) upstream.pipe(stream);
+  });
+  upstream.on('trailers', (headers) => {
+    trailers = headers;
+  });
+  stream.on('wantTrailers', () => stream.sendTrailers(trailers));
+  upstream.on('close', () => {
+    if (upstream.rstCode !== 0) stream.close(upstream.rstCode);
+  });
+  // Node also emits `end` after RST_STREAM(NO_ERROR).
+  stream.on('end', () => stream.aborted || upstream.end());
+  stream.pipe(upstream, { end: false });
+}
