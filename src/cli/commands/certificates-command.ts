@@ -1,5 +1,10 @@
+import { existsSync } from 'node:fs';
+import { QuorateError } from '../../base/quorate-error.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
+import { Revocations } from '../../server/config/revocations.ts';
+import type { Warn } from '../../server/config/source-line.ts';
 import { invalidUserName, isUserName } from '../../server/config/users-file.ts';
 import { CertificateFolder } from '../../tls/certificate-folder.ts';
 import { defineCommand } from '../framework/command.ts';
@@ -7,6 +12,8 @@ import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, outputFlag, preset } from '../framework/flags.ts';
 import { nodeFlags } from '../framework/node-flags.ts';
 import { readReplicas } from '../framework/readers.ts';
+import { revocablesIn } from '../framework/revocables.ts';
+import { warnTo } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
 import { replicasPath } from '../framework/target.ts';
 
@@ -15,31 +22,39 @@ export const certificatesCommand = defineCommand({
   names: ['certificates'],
   describe: 'Create or renew TLS certificates and show their expiry',
   positionals: {
-    users: optional('users to issue client certificates for, as name[,name]', readUsers),
+    names: optional('users to issue client certificates for, as name[,name]', readUsers),
   },
   flags: {
     replicas: preset('replicas.txt', 'file that lists the nodes', replicasPath),
     directory: preset('certificates', 'directory for the CA and certificates', String),
+    users: preset('users.txt', 'the users file, whose revocations are shown', String, 'Security'),
     clusterName: nodeFlags.clusterName,
     output: outputFlag,
   },
   examples: [['$0 certificates ada,ops', 'for the nodes of replicas.txt and two users']],
   notes:
     'Run this command monthly: it creates missing certificates and renews those that expire within 60 days. Distribute the files in nodes/ and users/; nodes reload a changed certificate automatically. Keep the CA key, authority.key, private: it can issue any certificate.',
-  run: ({ replicas, users = [], directory, clusterName, output }, session) => {
+  run: ({ replicas, names = [], users, directory, clusterName, output }, session) => {
     const components = { clock: new SystemClock(), random: new SystemRandom() };
     const folder = new CertificateFolder(components, directory, clusterName);
     folder.requireCluster();
     const nodes = readReplicas(replicas);
-    const certificates = folder.complete(nodes, users);
+    const warn = warnTo(session);
+    const revocations = readRevocations(users, warn);
+    const certificates = folder.complete(nodes, names).map((each) => ({
+      ...each,
+      isRevoked: revocablesIn(each.path).some((certificate) => revocations.includes(certificate)),
+    }));
     printRows(session, output, {
       json: certificates,
       head: ['for', 'name', 'days left', '', 'file'],
       rows: certificates.map((each) => {
-        const { kind, name, daysLeft, isNew, path } = each;
-        return [kind, name, daysLeft, isNew ? 'new' : '', path];
+        const { kind, name, daysLeft, isNew, isRevoked, path } = each;
+        return [kind, name, daysLeft, isRevoked ? 'revoked' : isNew ? 'new' : '', path];
       }),
     });
+    for (const { path } of certificates.filter(({ isRevoked }) => isRevoked))
+      warn(`${path} is revoked in ${users}: delete it, then issue a replacement if one is needed`);
     // Renewing these silently would keep the identity of a decommissioned node valid.
     for (const name of folder.namesOf('node')) {
       if (nodes.some((node) => node.name === name)) continue;
@@ -50,6 +65,16 @@ export const certificatesCommand = defineCommand({
     return exitCodes.ok;
   },
 });
+
+/** A missing or invalid users file must not prevent a renewal. */
+function readRevocations(path: string, warn: Warn): Revocations {
+  try {
+    if (existsSync(path)) return new Revocations(readTextFile(path), path);
+  } catch (error: unknown) {
+    warn(`revocations are not shown: ${QuorateError.from(error).message}`);
+  }
+  return new Revocations();
+}
 
 function readUsers(text: string): readonly string[] {
   return text.split(',').map((name) => {

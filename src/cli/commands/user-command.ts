@@ -1,8 +1,6 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { parseCertificateName } from '../../model/certificate-name.ts';
 import { parseChoice } from '../../model/choices.ts';
-import { parseCertificateTime } from '../../runtime/format-time.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
@@ -11,12 +9,13 @@ import { type Revocable, Revocations, withRevocation } from '../../server/config
 import { formatPrefix, type KeyVerb } from '../../server/config/role-line.ts';
 import type { Warn } from '../../server/config/source-line.ts';
 import { parseUsers, type User, withoutUser, withUser } from '../../server/config/users-file.ts';
-import { parsePem, unusableFile } from '../../tls/pem.ts';
+import { unusableFile } from '../../tls/pem.ts';
 import { hashOf, makeSecret } from '../../tls/secret.ts';
 import { securityPaths } from '../cluster/local-security.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, outputFlag, preset, required, toggle } from '../framework/flags.ts';
+import { revocablesIn } from '../framework/revocables.ts';
 import { warnTo } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
 
@@ -95,11 +94,7 @@ function readRevocable(path: string | undefined): Revocable {
       'name an existing certificate file, as in: quorate user revoke certificates/users/ada.pem',
     );
   }
-  const { certificates } = parsePem(readTextFile(path), path);
-  const [only, another] = certificates.flatMap(({ subjectAltName, validFrom }) => {
-    const name = parseCertificateName(subjectAltName);
-    return name === undefined ? [] : { name, validFromMs: parseCertificateTime(validFrom) };
-  });
+  const [only, another] = revocablesIn(path);
   if (only !== undefined && another === undefined) return only;
   throw unusableFile(path, 'expected exactly one certificate of a user or node');
 }

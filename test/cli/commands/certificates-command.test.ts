@@ -4,14 +4,18 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { certificatesCommand } from '../../../src/cli/commands/certificates-command.ts';
 import { runWords } from '../../../src/cli/framework/command-line.ts';
+import { revocablesIn } from '../../../src/cli/framework/revocables.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
+import { withRevocation } from '../../../src/server/config/revocations.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 
 describe('quorate certificates', () => {
   let folder: ReturnType<typeof temporaryFolder>;
   let said: string[];
+  let printed: string[];
   beforeEach(() => {
     said = [];
+    printed = [];
     folder = temporaryFolder();
     writeFileSync(join(folder.path, 'replicas.txt'), 'replica0 127.0.0.1 9090\n');
   });
@@ -26,7 +30,7 @@ describe('quorate certificates', () => {
         hints: [],
         session: {
           ...commandLineSession,
-          print: () => undefined,
+          print: (line) => void printed.push(line),
           say: (line) => void said.push(line),
         },
         settings: {},
@@ -41,6 +45,40 @@ describe('quorate certificates', () => {
     writeFileSync(join(folder.path, 'replicas.txt'), 'replica1 127.0.0.1 9091\n');
     await run();
     assert.match(said.join('\n'), /^warning: .*replica0\.pem is not renewed: .*$/);
+  });
+
+  it('shows the files that the users file revokes, but not a later certificate', async () => {
+    await run('ada,bob');
+    const [ada, bob, node] = ['users/ada', 'users/bob', 'nodes/replica0'].flatMap((file) =>
+      revocablesIn(join(folder.path, `${file}.pem`)),
+    );
+    assert.ok(ada && bob && node);
+    const earlierBob = { ...bob, validFromMs: bob.validFromMs - 1_000 };
+    const users = join(folder.path, 'users.txt');
+    writeFileSync(users, [ada, earlierBob, node].reduce(withRevocation, ''));
+
+    printed = [];
+    assert.equal(await run('--users', users), 0);
+    const revokedFiles = (lines: string[]) => lines.join('\n').match(/\w+\.pem(?= is revoked)/g);
+    assert.deepEqual(revokedFiles(said), ['replica0.pem', 'ada.pem']);
+    assert.match(printed.join('\n'), /ada +\d+ +revoked /);
+    assert.doesNotMatch(printed.join('\n'), /bob +\d+ +revoked /);
+
+    printed = [];
+    await run('--users', users, '--json');
+    const listed: { isRevoked: boolean }[] = JSON.parse(printed.join('\n'));
+    assert.deepEqual(
+      listed.map(({ isRevoked }) => isRevoked),
+      [false, true, true, false],
+    );
+  });
+
+  it('issues certificates although the users file is invalid', async () => {
+    const users = join(folder.path, 'users.txt');
+    writeFileSync(users, '#!revoke ada\n');
+    assert.equal(await run('ada', '--users', users), 0);
+    assert.match(said.join('\n'), /revocations are not shown: .*users\.txt/);
+    assert.match(printed.join('\n'), /ada +\d+ +new /);
   });
 
   it('issues no certificates for the wrong cluster when --cluster-name is omitted', async () => {
