@@ -203,6 +203,14 @@ groups:
           summary: "{{ $labels.instance }} keeps refusing clients at its limit for {{ $labels.cause }}."
           action: Run `quorate status` for the remedy. Usually, reduce client concurrency or add nodes.
 
+      - alert: QuorateLogLinesDropped
+        expr: increase(quorate_log_lines_dropped_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} dropped log lines, which may include audit events."
+          action: Check the log collector and the disk that holds the log, or audit fewer prefixes.
+
       - alert: QuorateQuorumUnavailable
         expr: |
           quorate_level_available{level="QUORUM"} == 0

@@ -2,6 +2,8 @@
 export type LogData = Readonly<Record<string, string | number | boolean | undefined>>;
 
 export interface Logger {
+  /** Lines dropped because the log's reader was too slow. Absent if the logger never drops any. */
+  readonly droppedLines?: number;
   debug(event: string, data?: LogData): void;
   info(event: string, data?: LogData): void;
   warn(event: string, data?: LogData): void;

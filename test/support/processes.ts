@@ -120,6 +120,15 @@ export class CliProcess {
     this.#child.stdout?.destroy();
   }
 
+  /** Stops reading its stderr, as a blocked log collector does. */
+  pauseLog(): void {
+    this.#child.stderr?.pause();
+  }
+
+  resumeLog(): void {
+    this.#child.stderr?.resume();
+  }
+
   signal(signal: NodeJS.Signals): void {
     this.#child.kill(signal);
   }

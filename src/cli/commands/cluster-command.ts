@@ -4,6 +4,7 @@ import { parseMode } from '../../model/choices.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
 import { formatLogLine, isRoutine } from '../../runtime/log-line.ts';
+import { openStderrQueue } from '../../runtime/stderr-queue.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { nodesOnDisk } from '../../server/node/nodes-on-disk.ts';
 import { banner } from '../cluster/banner.ts';
@@ -37,7 +38,7 @@ import {
 import { countOf } from '../framework/progress-line.ts';
 import { readReplicas } from '../framework/readers.ts';
 import { requireServerPlatform } from '../framework/server-platform.ts';
-import { type Colour, paintFor, print, say } from '../framework/terminal.ts';
+import { type Colour, paintFor, print } from '../framework/terminal.ts';
 
 const clusterFlags = {
   ...layoutFlags,
@@ -88,8 +89,8 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   const stopRequested = stopRequest();
   await checkPorts(replicas, layout);
   const width = Math.max(...replicas.map(({ name }) => name.length));
-  const announce = (message: string) =>
-    say(paintFor(process.stderr, `cluster: ${message}`, 'bold'));
+  const log = openStderrQueue((lines) => announcement(`dropped ${countOf(lines, 'log line')}`));
+  const announce = (message: string) => log.write(announcement(message));
   const clock = new SystemClock();
   const zookeeper = await chooseZookeeper(clock, args.zookeeper, announce);
   const security = args.secure
@@ -108,7 +109,8 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
         ...securityArgs(security, replica),
       ],
       onLine: (node, line) => {
-        if (showsAllLogs || !isRoutine(line)) printNodeLog(node.padEnd(width), line, replicas);
+        if (showsAllLogs || !isRoutine(line))
+          log.write(formatNodeLog(node.padEnd(width), line, replicas));
       },
       say: announce,
     },
@@ -182,18 +184,22 @@ function readZookeeper(address: RawArgument): RawArgument {
   return address;
 }
 
+function announcement(message: string): string {
+  return `${paintFor(process.stderr, `cluster: ${message}`, 'bold')}\n`;
+}
+
 const nodeColours: readonly Colour[] = ['green', 'yellow', 'grey', 'red'];
 
-function printNodeLog(
+function formatNodeLog(
   prefix: string,
   line: string,
   replicas: readonly { readonly name: string }[],
-): void {
+): string {
   const index = replicas.findIndex(({ name }) => name === prefix.trimEnd());
   const colour = nodeColours[index % nodeColours.length] ?? 'grey';
   const isColoured = process.stderr.isTTY === true && !process.env['NO_COLOR'];
   const readable = formatLogLine(line, isColoured)?.trimEnd() ?? line;
-  say(`${paintFor(process.stderr, prefix, colour)} | ${readable}`);
+  return `${paintFor(process.stderr, prefix, colour)} | ${readable}\n`;
 }
 
 /**

@@ -72,6 +72,7 @@ export class ApiServer {
       unreadBytes: responseQuota.bytes,
       refused: responseQuota.refused,
       overloads: this.#overloads,
+      droppedLogLines: logger.droppedLines,
       certificateRenewalMs: tls && renewalDueOf(tls.identity.current),
       certificateExpiryMs: tls && chainExpiryMs(tls.identity.current),
     }));

@@ -10,12 +10,13 @@ export interface ApiStats {
   readonly refused: number;
   /** Refusals at the limits of the API server, including those in worker processes. */
   readonly overloads?: ReadonlyMap<OverloadCause, number>;
+  readonly droppedLogLines?: number | undefined;
   /** Expiry of the node's certificate chain; `undefined` without TLS. */
   readonly certificateExpiryMs: number | undefined;
   readonly certificateRenewalMs: number | undefined;
 }
 
-/** Writes the connection, response quota and certificate metrics. */
+/** Writes the connection, response quota, log and certificate metrics. */
 export function writeApiStats(text: PrometheusText, stats: ApiStats): void {
   text.gauge('quorate_connections', 'Open client connections.', [[stats.connections]]);
   text.gauge(
@@ -32,6 +33,11 @@ export function writeApiStats(text: PrometheusText, stats: ApiStats): void {
     'quorate_overload_refusals_total',
     'Calls and connections refused at a limit of the API server, including in worker processes.',
     overloadCauses.map((cause) => [stats.overloads?.get(cause) ?? 0, { cause }]),
+  );
+  text.counter(
+    'quorate_log_lines_dropped_total',
+    'Log lines, including audit events, dropped because stderr did not accept them in time.',
+    [[stats.droppedLogLines ?? 0]],
   );
   const { certificateExpiryMs, certificateRenewalMs } = stats;
   text.gauge(

@@ -60,8 +60,12 @@ export class WorkerProcess {
     this.#proofs = proofs;
     this.#child = fork(mainPath, {
       execArgv: [],
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc', 'pipe'],
+      // Inheriting stderr would make it blocking, so that a stalled log reader freezes the engine.
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc', 'pipe'],
     });
+    this.#child.stderr
+      ?.setEncoding('utf8')
+      .on('data', (text: string) => logger.warn('worker process wrote to stderr', { text }));
     const socket = this.#child.stdio[frameDescriptor] as Socket;
     // The socket fails when the worker dies, which the exit handler covers.
     socket.on('error', () => undefined);

@@ -1,0 +1,33 @@
+/** Connects a {@link LogQueue} to the stderr of this process. */
+import { constants, openSync, writeSync } from 'node:fs';
+import { LogQueue, type LogQueueComponents } from './log-queue.ts';
+import { SystemClock } from './system-clock.ts';
+
+/**
+ * Creates the queue, and flushes it on every exit except by a fatal signal. Child processes must not
+ * inherit stderr, because spawning them makes the shared descriptor blocking.
+ */
+export function openStderrQueue(describeDrop: LogQueueComponents['describeDrop']): LogQueue {
+  const descriptor = nonBlockingStderr();
+  const neverNotified = new Int32Array(new SharedArrayBuffer(4));
+  const queue = new LogQueue({
+    clock: new SystemClock(),
+    write: (bytes) => writeSync(descriptor, bytes),
+    block: (durationMs) => Atomics.wait(neverNotified, 0, 0, durationMs),
+    describeDrop,
+  });
+  process.on('exit', () => queue.flushBeforeExit());
+  return queue;
+}
+
+/** Node.js makes a pipe or socket non-blocking when it creates `process.stderr`, but not a terminal. */
+function nonBlockingStderr(): number {
+  const { fd, isTTY } = process.stderr;
+  if (!isTTY) return fd;
+  try {
+    return openSync('/dev/stderr', constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
+  } catch {
+    // The terminal belongs to another user.
+    return fd;
+  }
+}
