@@ -5,7 +5,7 @@ import { SystemClock } from './system-clock.ts';
 
 /**
  * Creates the queue, and flushes it on every exit except by a fatal signal. Child processes must not
- * inherit stderr, because spawning them makes the shared descriptor blocking.
+ * inherit stderr, because their start and exit make the shared descriptor blocking.
  */
 export function openStderrQueue(describeDrop: LogQueueComponents['describeDrop']): LogQueue {
   const descriptor = nonBlockingStderr();

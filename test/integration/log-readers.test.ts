@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
 import {
   freePorts,
+  isRunning,
   startNode,
   temporaryFolder,
   until,
@@ -67,6 +68,16 @@ it('a node whose log reader pauses keeps serving, and logs or counts every event
   );
   assert.equal(lines.filter(({ event }) => event === 'audit').length + dropped, events);
   assert.equal(lines.at(-1)?.event, 'stopped');
+});
+
+it('a second signal ends a node whose log is never read, after its worker has exited', async (context) => {
+  const { node } = await startUnread(context, 300);
+  node.signal('SIGTERM');
+  // A worker that shared the node's stderr would make it blocking on exit.
+  await sleep(1_000);
+  node.signal('SIGTERM');
+  await until('the node has exited', () => !isRunning(node.pid), 5_000);
+  assert.deepEqual(await node.exited, { code: 143, signal: null });
 });
 
 it('the systemd unit turns off the rate limit of journald', () => {

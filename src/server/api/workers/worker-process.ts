@@ -60,7 +60,7 @@ export class WorkerProcess {
     this.#proofs = proofs;
     this.#child = fork(mainPath, {
       execArgv: [],
-      // Inheriting stderr would make it blocking, so that a stalled log reader freezes the engine.
+      // A worker's start and exit would make a shared stderr blocking, and a stalled reader freeze the engine.
       stdio: ['ignore', 'ignore', 'pipe', 'ipc', 'pipe'],
     });
     this.#child.stderr
