@@ -80,8 +80,7 @@ export class CoordinatorPool {
     } catch (error: unknown) {
       this.#members.delete(member);
       if (this.#isClosed) throw error;
-      const retry = send(this.#first);
-      return mode.dryRun || isRefusal(error) ? retry : afterEffect(retry);
+      return isRefusal(error) ? send(this.#first) : afterEffect(send(this.#first));
     }
   }
 

@@ -192,7 +192,11 @@ export class Importer {
     const entries = records.map(({ entry }) => entry);
     const mode = { asNew, overwrite, dryRun, ...(foreign && { foreign }) };
     const send = () => client.importEntries(entries, mode, (warning) => this.#warnOnce(warning));
-    return dryRun ? send() : execution.run(send, (outcomes) => outcomes.includes('stored'));
+    if (!dryRun) return execution.run(send, (outcomes) => outcomes.includes('stored'));
+    // A dry run applies nothing, whatever its errors say.
+    return send().catch((thrown: unknown) => {
+      throw withOutcome(QuorateError.from(thrown), false);
+    });
   }
 
   #warnOnce(warning: string): void {
@@ -222,8 +226,7 @@ export class Importer {
     if (remedy !== undefined) this.#components.say(`quorate: ${remedy}`);
     if (remedy === undefined || this.#resumeLine > 1)
       this.#components.say(`quorate: ${this.nextStep}`);
-    // A dry run applies nothing, whatever its errors say.
-    this.problem = exitCodeOf(withOutcome(error, this.#components.execution.mayHaveApplied));
+    this.problem = exitCodeOf(this.#components.execution.errorFor(error));
   }
 }
 

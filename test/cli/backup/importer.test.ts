@@ -285,6 +285,17 @@ describe('an import', () => {
     assert.match(said.join(), /lines up to 29 are done: .* --from-line 30/);
   });
 
+  it('retries a batch of a dry run whose connection fails', async () => {
+    await exported(3);
+    let failures = 1;
+    answer = async (entries) => {
+      if (failures-- > 0) throw new QuorateError('CONNECTION_FAILED', { mayHaveApplied: true });
+      return entries.map(() => 'stored');
+    };
+    const { counts, problem } = await run(1, { asNew: true, dryRun: true });
+    assert.deepEqual([counts.stored, problem], [3, undefined]);
+  });
+
   it('reports a line that the node rejects and stores the others', async () => {
     await exported(1_000);
     answer = async (entries) => {
