@@ -153,11 +153,11 @@ describe('lock', () => {
     keys.fates.push('unheard');
     const patience = new AbortController();
     const waiting = lock(keys.process('p'), 'a', { signal: patience.signal }, () => 1);
-    const failed = waiting.catch(codeOf);
+    const rejected = assert.rejects(waiting, { code: 'CANCELLED', mayHaveApplied: false });
     await keys.time.advance(500);
     patience.abort();
     const abortedAtMs = keys.time.nowMs;
-    assert.equal(await keys.time.settle(failed), 'CANCELLED');
+    await keys.time.settle(rejected);
     assert.ok(keys.time.nowMs - abortedAtMs < 10, 'it has waited for the answer');
     // A lock granted after the abort is released.
     await keys.time.advance(3_000);
