@@ -31,11 +31,14 @@ export function isBusyFault(kind: string): kind is BusyFaultKind {
 const lastingKinds: readonly BusyFaultKind[] = ['full response quota', 'busy isolation'];
 /** How long the burst runs before the fault strikes. */
 const leadMs = 700;
-/** Nodes drain a connection 3 s before the expiry; the rest is for connecting. */
-const certificateLifeMsMin = 5_000;
-/** Covers the half second in which a node notices that the drain is due. */
-const saturationLeadMs = 3_100;
-const saturationMs = 800;
+/** Nodes drain a connection 3 s before the expiry, and check for that every half second. */
+const pauseLeadMs = 3_200;
+const pauseMs = 600;
+/** Lets the signal stop the node before a volley arrives. */
+const stopMs = 100;
+/** Each way. Makes the rounds of a write long enough for the cut to interrupt them. */
+const linkDelayMs = 75;
+const volleyEveryMs = 100;
 /** How long before the expiry the file is replaced: before or after the first drain. */
 const renewalLeadMsMin = 500;
 const renewalLeadMsMax = 3_500;
@@ -49,9 +52,10 @@ interface Strike {
   readonly victim: string;
   readonly signal: AbortSignal;
   readonly renewalLeadMs: number;
-  readonly saturate: (durationMs: number) => void;
   /** Starts the burst and lets it run for a moment. */
   readonly burst: (credentials?: Credentials) => Promise<void>;
+  /** Connects idle clients. @returns a function that sends a volley of increments through them. */
+  readonly connectVolleys: (credentials?: Credentials) => Promise<() => void>;
 }
 
 /** Each returns whether the fault took effect. */
@@ -72,12 +76,7 @@ const strikes: Readonly<Record<BusyFaultKind, (strike: Strike) => Promise<boolea
     await burst();
     return isFull;
   },
-  'busy isolation': async ({ cluster, victim, signal, burst }) => {
-    await burst();
-    cluster.network.hold(victim, 'both');
-    signal.addEventListener('abort', () => cluster.network.heal(victim));
-    return true;
-  },
+  'busy isolation': isolate,
 };
 
 /** Chooses a random target and parameters for a fault. */
@@ -96,13 +95,18 @@ export function drawBusyFault(
     signal.addEventListener('abort', await outcomes.burst(victim, credentials));
     await sleep(leadMs);
   };
+  const connectVolleys = async (credentials = nodes.credentials): Promise<() => void> => {
+    const { send, end } = await outcomes.volleys(victim, credentials);
+    signal.addEventListener('abort', end);
+    return send;
+  };
   const fault: Fault = {
     kind,
     victim,
     words: victim,
     begin: async () => {
-      const saturate = await keepBusy(cluster, victim, signal);
-      const strike = { cluster, victim, signal, renewalLeadMs, saturate, burst };
+      await keepBusy(cluster, victim, signal);
+      const strike = { cluster, victim, signal, renewalLeadMs, burst, connectVolleys };
       fault.hasMissed = !(await strikes[kind](strike));
       if (!lastingKinds.includes(kind)) ending.abort();
     },
@@ -118,7 +122,7 @@ function candidatesFor(kind: BusyFaultKind, cluster: NemesisCluster): readonly s
   // Only the founders are reached through proxies.
   if (kind === 'busy isolation') return cluster.founders;
   const { names, withWorkers } = cluster;
-  // The extra work keeps only the main process busy, so drains favor the nodes without a worker.
+  // A pause stops only the main process, so drains favor the nodes without a worker.
   if (kind === 'certificate drain') {
     return [...names, ...names.filter((name) => !withWorkers.includes(name))];
   }
@@ -127,9 +131,10 @@ function candidatesFor(kind: BusyFaultKind, cluster: NemesisCluster): readonly s
 
 /** Runs the burst with a certificate that is about to expire. Only typed clients reread its file. */
 async function drainCertificate(strike: Strike): Promise<boolean> {
-  const { cluster, victim, signal, renewalLeadMs, saturate, burst } = strike;
+  const { cluster, victim, signal, renewalLeadMs, burst, connectVolleys } = strike;
   const folder = cluster.nodes.folder.path;
-  const untilMs = Math.ceil((Date.now() + certificateLifeMsMin) / 1_000) * 1_000;
+  const lifeMs = 2 * (await measureConnectMs(strike)) + leadMs + pauseLeadMs;
+  const untilMs = Math.ceil((Date.now() + lifeMs) / 1_000) * 1_000;
   const certificate = join(folder, `client-${untilMs}.pem`);
   writeClientCertificate(folder, certificate, untilMs);
   // The other clients do not reveal a GOAWAY.
@@ -143,11 +148,45 @@ async function drainCertificate(strike: Strike): Promise<boolean> {
   const renewal = sleepUntil(untilMs - renewalLeadMs).then(() =>
     writeClientCertificate(folder, certificate, untilMs + hourMs),
   );
-  // Calls cross the GOAWAY only if they are waiting in the socket when the node decides to drain.
-  const saturation = sleepUntil(untilMs - saturationLeadMs).then(() => saturate(saturationMs));
+  const sendVolley = await connectVolleys({ certificate });
+  // A node tracks a certificate from the first call of its connection.
+  sendVolley();
+  const crossing = sleepUntil(untilMs - pauseLeadMs).then(() => crossGoAway(strike, sendVolley));
   const end = sleepUntil(untilMs + afterExpiryMs);
-  await Promise.all([burst({ certificate }), renewal, saturation, end]);
+  await Promise.all([burst({ certificate }), renewal, crossing, end]);
   return isDrained;
+}
+
+/** Clients must connect before their drain is due, which takes seconds on a slow machine. */
+async function measureConnectMs({ connectVolleys }: Strike): Promise<number> {
+  const startMs = performance.now();
+  await connectVolleys();
+  return performance.now() - startMs;
+}
+
+/**
+ * Makes calls cross the GOAWAY of a drain. They must be the first unread data of their connection when
+ * the node decides to drain. A paused node runs its overdue timers before it reads its sockets.
+ */
+async function crossGoAway({ cluster, victim }: Strike, sendVolley: () => void): Promise<void> {
+  cluster.nodes.pause(victim);
+  await sleep(stopMs);
+  sendVolley();
+  await sleep(pauseMs - stopMs);
+  cluster.nodes.resume(victim);
+}
+
+/** Cuts the peer links while increments are in every round of their write. */
+async function isolate(strike: Strike): Promise<boolean> {
+  const { cluster, victim, signal, burst, connectVolleys } = strike;
+  const { network } = cluster;
+  const timer = setInterval(await connectVolleys(), volleyEveryMs);
+  signal.addEventListener('abort', () => network.heal(victim));
+  network.delay(victim, linkDelayMs);
+  await burst().finally(() => clearInterval(timer));
+  // On silent links the writes would only time out, and no client resends after a timeout.
+  network.refuse(victim);
+  return true;
 }
 
 /** Kills the worker among a node's child processes. @returns whether the node had one. */

@@ -66,6 +66,11 @@ export class Load {
     this.#timer = setInterval(() => this.#makeDue(), tickMs);
   }
 
+  /** Makes calls now, instead of at the rate. */
+  send(count: number): void {
+    for (let index = 0; index < count; index++) this.#takeTurn(performance.now());
+  }
+
   /** Calls in a closed loop instead of at the rate. @returns the successful calls per second. */
   async saturate(durationMs: number): Promise<number> {
     const startMs = performance.now();
@@ -87,8 +92,8 @@ export class Load {
   }
 
   /** Reads every key at QUORUM, as part of the history. @returns the unreadable keys. */
-  async readAll(): Promise<readonly string[]> {
-    const left = [...this.#workload.keys];
+  async readAll(keys = this.#workload.keys): Promise<readonly string[]> {
+    const left = [...keys];
     const unread: string[] = [];
     const read = async (): Promise<void> => {
       for (let key = left.pop(); key !== undefined; key = left.pop()) {
@@ -109,15 +114,19 @@ export class Load {
     for (;;) {
       const dueMs = this.#startMs + this.#dueMs(this.#made);
       if (dueMs > nowMs) return;
-      if (this.#nextCaller.inFlight === this.#options.inFlightMax) {
-        this.#made++;
-        continue;
-      }
-      const made: Promise<void> = this.#make(this.#workload.draw(), dueMs).then(() => {
-        this.#open.delete(made);
-      });
-      this.#open.add(made);
+      this.#takeTurn(dueMs);
     }
+  }
+
+  #takeTurn(dueMs: number): void {
+    if (this.#nextCaller.inFlight === this.#options.inFlightMax) {
+      this.#made++;
+      return;
+    }
+    const made: Promise<void> = this.#make(this.#workload.draw(), dueMs).then(() => {
+      this.#open.delete(made);
+    });
+    this.#open.add(made);
   }
 
   /** The scheduled time of call `index`, relative to the start. */

@@ -42,17 +42,12 @@ export function connectTo(
   return connect(origin, { ...tls, settings }).on('error', ignore);
 }
 
-/**
- * Keeps a node busy until `signal` is aborted or the connection ends.
- *
- * @returns a function that leaves the node no idle time for a while.
- */
+/** Keeps a node busy until `signal` is aborted or the connection ends. */
 export async function keepBusy(
   cluster: NemesisCluster,
   node: string,
   signal: AbortSignal,
-): Promise<(durationMs: number) => void> {
-  let saturatedUntilMs = 0;
+): Promise<void> {
   const textKey = await storeOn(cluster, node, 'document', document);
   const session = connectTo(cluster, node);
   signal.addEventListener('abort', () => session.destroy());
@@ -67,13 +62,10 @@ export async function keepBusy(
       const stream = session.request(headers).on('error', ignore).resume();
       await new Promise((resolve) => stream.on('close', resolve).end(JSON.stringify({ textKey })));
       // Leaves half of the node's time to its other clients, on a machine of any speed.
-      if (startMs > saturatedUntilMs) await sleep(performance.now() - startMs);
+      await sleep(performance.now() - startMs);
     }
   };
   for (let reader = 0; reader < readers; reader++) void read();
-  return (durationMs) => {
-    saturatedUntilMs = performance.now() + durationMs;
-  };
 }
 
 /**

@@ -4,9 +4,9 @@ import type { SeededRandom } from '../support/simulated-time.ts';
 import type { Caller } from './caller.ts';
 import { clientTlsOf } from './client-certificates.ts';
 import { HttpCaller } from './http-caller.ts';
-import { Load, type LoadOptions, type TimedCall } from './load.ts';
+import { Load, type LoadOptions, type TimedCall, type Workload } from './load.ts';
 import type { NemesisCluster } from './nemesis-cluster.ts';
-import { OutcomeWorkload } from './outcome-workload.ts';
+import { OutcomeWorkload, VolleyWorkload } from './outcome-workload.ts';
 import { StubCaller } from './stub-caller.ts';
 import { TypedCaller } from './typed-caller.ts';
 
@@ -14,11 +14,20 @@ export interface OutcomeLoadOptions extends LoadOptions {
   readonly timeoutMs: number;
 }
 
+export interface Volleys {
+  /** Sends a few increments through each client at once. */
+  readonly send: () => void;
+  /** Closes the clients once their calls have ended. */
+  readonly end: () => void;
+}
+
 /**
  * An event that lasts milliseconds must find calls in flight. Their limit keeps a burst from
  * overloading a slow machine.
  */
 const burstOptions = { rate: 200, warmUpMs: 0, inFlightMax: 10 };
+const volleyOptions = { rate: 0, warmUpMs: 0, inFlightMax: 12 };
+const volleyCallsPerCaller = 2;
 
 /**
  * Writes through every kind of client, to check that each reports true outcomes.
@@ -29,8 +38,9 @@ const burstOptions = { rate: 200, warmUpMs: 0, inFlightMax: 10 };
 export class OutcomeLoad {
   readonly #cluster: NemesisCluster;
   readonly #workload: OutcomeWorkload;
+  readonly #volleyWorkload = new VolleyWorkload();
   readonly #options: OutcomeLoadOptions;
-  /** The continuous load, followed by the bursts. */
+  /** The continuous load, followed by the bursts and volleys. */
   readonly #loads: Load[] = [];
   readonly #openCallers = new Set<Caller>();
 
@@ -50,7 +60,8 @@ export class OutcomeLoad {
 
   /** Starts the continuous load on all nodes. */
   async start(): Promise<void> {
-    this.#begin(await this.#connect(this.#cluster.nodes.credentials), this.#options);
+    const callers = await this.#connect(this.#cluster.nodes.credentials);
+    this.#add(this.#workload, callers, this.#options).start();
   }
 
   /**
@@ -60,8 +71,22 @@ export class OutcomeLoad {
    */
   async burst(node: string, credentials: Credentials): Promise<() => void> {
     const callers = await this.#connect(credentials, node);
-    const load = this.#begin(callers, burstOptions);
+    const load = this.#add(this.#workload, callers, burstOptions);
+    load.start();
     return () => void load.stop().then(() => this.#close(callers));
+  }
+
+  /**
+   * Connects new clients of every kind to one node, which are idle between volleys of increments. A
+   * burst cannot time its calls: on a slow machine, most of them wait in the queues of their keys.
+   */
+  async volleys(node: string, credentials: Credentials): Promise<Volleys> {
+    const callers = await this.#connect(credentials, node);
+    const load = this.#add(this.#volleyWorkload, callers, volleyOptions);
+    return {
+      send: () => load.send(callers.length * volleyCallsPerCaller),
+      end: () => void load.stop().then(() => this.#close(callers)),
+    };
   }
 
   /** Settles when the last call has ended. */
@@ -71,7 +96,8 @@ export class OutcomeLoad {
 
   /** Reads every key at QUORUM, as part of the history. @returns the unreadable keys. */
   async readAll(): Promise<readonly string[]> {
-    return (await this.#loads[0]?.readAll()) ?? [];
+    const keys = [...this.#workload.keys, ...this.#volleyWorkload.keys];
+    return (await this.#loads[0]?.readAll(keys)) ?? [];
   }
 
   /** Closes the clients. Must be called with no call in flight. */
@@ -79,10 +105,9 @@ export class OutcomeLoad {
     return this.#close([...this.#openCallers]);
   }
 
-  #begin(callers: readonly Caller[], options: LoadOptions): Load {
-    const load = new Load(this.#workload, callers, options);
+  #add(workload: Workload, callers: readonly Caller[], options: LoadOptions): Load {
+    const load = new Load(workload, callers, options);
     this.#loads.push(load);
-    load.start();
     return load;
   }
 

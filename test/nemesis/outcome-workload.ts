@@ -55,6 +55,17 @@ export class OutcomeWorkload implements Workload {
   }
 }
 
+/** Increments of a new counter each. No call waits for another, so all of them reach the replicas. */
+export class VolleyWorkload implements Workload {
+  readonly keys: Uint8Array[] = [];
+
+  draw(): Wish {
+    const key = Buffer.from(`volley:${this.keys.length}`);
+    this.keys.push(key);
+    return { kind: 'add', key, step: 1, level: 'QUORUM', text: '' };
+  }
+}
+
 function namesOf(kind: string): string[] {
   return Array.from({ length: keysPerKind }, (_, index) => `${kind}:${index}`);
 }
