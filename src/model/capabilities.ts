@@ -35,6 +35,8 @@ export const capabilities = [
   'ballot-handoff',
   // The node counts its client requests for a traffic sample that a peer gathers.
   'traffic-sampling',
+  // Heartbeats list the members that the node cannot reach.
+  'down-peers',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

@@ -67,3 +67,24 @@ export function parseHost(text: string): string | undefined {
   if (isIpv6) return host;
   return inside === undefined && /^[\w.-]+$/.test(host) ? host.toLowerCase() : undefined;
 }
+
+/** Whether two addresses have the same host and client port. */
+export function isSameAddress(left: NodeAddress | undefined, right: NodeAddress): boolean {
+  return left?.host === right.host && left.port === right.port;
+}
+
+/** A host and port, and the IP addresses that the host last resolved to. */
+export interface ResolvedEndpoint extends Pick<NodeAddress, 'host' | 'port'> {
+  readonly ips: readonly string[];
+}
+
+/** Formats an endpoint as `host:port`, followed by the IP addresses of a host name. */
+export function formatEndpoint(endpoint: ResolvedEndpoint): string {
+  const ips = endpoint.ips.filter((ip) => ip !== endpoint.host);
+  return `${formatHostPort(endpoint)}${ips.length > 0 ? ` (${ips.join(', ')})` : ''}`;
+}
+
+/** Whether only the local machine can reach an IP address. */
+export function isLoopback(ip: string): boolean {
+  return ip === '::1' || ip.startsWith('127.');
+}

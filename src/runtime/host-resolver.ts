@@ -1,6 +1,7 @@
 import type { LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import { isIP, type LookupFunction } from 'node:net';
+import type { ResolvedEndpoint } from '../model/node-address.ts';
 import type { Clock } from './clock.ts';
 import { SystemClock } from './system-clock.ts';
 
@@ -57,6 +58,14 @@ export class HostResolver {
       state.waiters.add(settle);
       if (!state.isResolving) void this.#refresh(host, state);
     });
+  }
+
+  /** Adds the result of the host's last lookup, without starting another. */
+  endpointOf({ host, port }: Omit<ResolvedEndpoint, 'ips'>): ResolvedEndpoint {
+    if (isIP(host) !== 0) return { host, port, ips: [host] };
+    const result = this.#hosts.get(host)?.result;
+    const found = result instanceof Error ? [] : (result ?? []);
+    return { host, port, ips: [...new Set(found.map(({ address }) => address))] };
   }
 
   /** Adapts {@link resolve} to the `lookup` option of `net.connect`. */

@@ -179,6 +179,8 @@ export class OperatedCluster extends SimulatedCluster {
         isRestoring: () => disk.restoreMarker.isSet,
         ownData: disk.ownData,
         probeNonce: async () => undefined,
+        // Simulated nodes keep their addresses.
+        publisher: { publish: () => undefined },
       });
       return admission.admit(joinRequestOf(params, addressOf(params.node), ''), undefined);
     });

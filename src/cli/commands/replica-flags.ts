@@ -20,7 +20,7 @@ export const replicaArguments = {
   port: optional('the port to listen on', readPort),
   replicasFile: optional(
     'file with all nodes, one "name host port" per line; the same for every node [default: replicas.txt]',
-    readReplicas,
+    (path) => ({ path, nodes: readReplicas(path) }),
   ),
   mode: optional(`${modeHelp} [default: BOTH]`, parseMode),
 };
@@ -29,7 +29,7 @@ export const replicaFlags = {
   ...nodeFlags,
   ...dataFlags('data directory [default: .quorate/<name>]'),
   join: optional(
-    'join a running cluster through this node, as host:port; needed only on the first start, and replaces the replicas file',
+    'join a running cluster through this node, as host:port; needed only on the first start, where it replaces the replicas file, and to announce a new address',
     parseHostPort,
     'Connection',
   ),

@@ -29,11 +29,13 @@ export interface ClusterLinksInit {
 
 const refreshMs = 15_000;
 const relistMs = 2_000;
+/** The first refresh after a node goes down. Nodes that move in turn must not all be lost. */
+const afterDownMs = 1_000;
 
 /**
  * Maintains a link to every node of a cluster and selects one for each call. The first seed that
- * responds supplies the topology, which is refreshed whenever a node comes up and every 15 s. While
- * no node is up, the seeds are resolved again in case the nodes have moved.
+ * responds supplies the topology, which is refreshed whenever a node comes up, every 15 s, and more
+ * often just after a node goes down, since it may return at another address. While no node is up, the seeds are resolved again in case the nodes have moved.
  */
 export class ClusterLinks {
   readonly stalled = new StalledNodes();
@@ -46,6 +48,7 @@ export class ClusterLinks {
   readonly #draining = new Set<NodeLink>();
   #routes = new Routes(undefined, []);
   #timer: Timer | undefined;
+  #refreshDelayMs = refreshMs;
   #isRefreshing = false;
   #isClosed = false;
 
@@ -214,7 +217,8 @@ export class ClusterLinks {
   #onDown(link: NodeLink): void {
     if (this.#draining.delete(link)) link.close();
     else if (this.#twinOf(link) !== undefined) this.#remove(link);
-    if (!this.isAnyUp) this.#scheduleRefresh();
+    this.#refreshDelayMs = afterDownMs;
+    this.#scheduleRefresh();
   }
 
   #remove(link: NodeLink): void {
@@ -251,7 +255,7 @@ export class ClusterLinks {
   /** Schedules the next topology refresh, sooner while no node is up. */
   #scheduleRefresh(): void {
     this.#timer?.cancel();
-    const delayMs = this.isAnyUp ? refreshMs : relistMs;
+    const delayMs = this.isAnyUp ? this.#refreshDelayMs : relistMs;
     this.#timer = this.#components.clock.schedule(delayMs, () => {
       // Each link records its own error and reconnects independently.
       this.#refresh().catch(() => undefined);
@@ -261,6 +265,7 @@ export class ClusterLinks {
   async #refresh(): Promise<void> {
     if (this.#isRefreshing) return;
     this.#isRefreshing = true;
+    this.#refreshDelayMs = Math.min(2 * this.#refreshDelayMs, refreshMs);
     this.#closeDrained();
     try {
       const link = this.#pick(this.#links.filter((each) => each.isUp));

@@ -45,3 +45,30 @@ export async function listenAddresses(
   }
   return [];
 }
+
+/** The remedy for an error for which {@link isAddressUnavailable} holds. */
+export const unavailableAdvice =
+  'this machine does not have that address. Check the host and what it resolves to. Behind NAT, pass --host 0.0.0.0. If the machine has a new address, read "Change the address of a node" in docs/networking.md';
+
+/** Binds each IP address that the machine has. @throws the error of `bind`, also if it has none. */
+export async function bindAll(
+  ips: readonly string[],
+  bind: (ip: string) => Promise<void>,
+): Promise<void> {
+  const unavailable: unknown[] = [];
+  for (const ip of ips) {
+    await bind(ip).catch((error: unknown) => {
+      // Many machines without IPv6 still resolve localhost to ::1.
+      if (!isAddressUnavailable(error)) throw error;
+      unavailable.push(error);
+    });
+  }
+  if (unavailable.length === ips.length) throw unavailable.at(-1);
+}
+
+/** Whether a bind failed because the machine does not have the address, or cannot use it. */
+export function isAddressUnavailable(error: unknown): boolean {
+  const { code = '' } = error as NodeJS.ErrnoException;
+  // A link-local address fails with EINVAL, because lookups omit its interface.
+  return ['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EINVAL'].includes(code);
+}

@@ -2,12 +2,17 @@ import { createServer, type RequestListener, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { headerBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { formatHostPort } from '../../model/node-address.ts';
+import { formatEndpoint, formatHostPort } from '../../model/node-address.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { systemResolver } from '../../runtime/host-resolver.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { httpIdleMsMax } from './http2-keepalive.ts';
-import { listenAddresses } from './listen-addresses.ts';
+import {
+  bindAll,
+  isAddressUnavailable,
+  listenAddresses,
+  unavailableAdvice,
+} from './listen-addresses.ts';
 
 interface ListeningComponents {
   readonly clock: Clock;
@@ -46,22 +51,16 @@ export class ListeningSockets {
     const ips = await listenAddresses(components, host, this.#closed.signal);
     if (ips.length === 0) return port;
     try {
-      let bound: number | undefined;
-      let missing: unknown;
-      for (const ip of ips) {
-        try {
-          bound = await this.#listenOn(ip, bound ?? port);
-        } catch (error: unknown) {
-          // Many machines without IPv6 still resolve localhost to ::1.
-          if (!isAddressUnavailable(error)) throw error;
-          missing = error;
-        }
-      }
-      if (bound === undefined) throw missing;
+      let bound = port;
+      await bindAll(ips, async (ip) => {
+        bound = await this.#listenOn(ip, bound);
+      });
       return bound;
     } catch (error: unknown) {
       for (const listener of this.#listeners) listener.close();
-      const message = `cannot listen on ${address}: it is in use or not an address of this machine. Stop the process that uses it, or ${advice}`;
+      const message = isAddressUnavailable(error)
+        ? `cannot listen on ${formatEndpoint({ host, port, ips })}: ${unavailableAdvice}`
+        : `cannot listen on ${address}: it is in use or reserved. Stop the process that uses it, or ${advice}`;
       throw new QuorateError('CONFIGURATION', { address }, message, { cause: error });
     }
   }
@@ -106,9 +105,4 @@ export class ListeningSockets {
       });
     });
   }
-}
-
-function isAddressUnavailable(error: unknown): boolean {
-  const { code = '' } = error as NodeJS.ErrnoException;
-  return ['EADDRNOTAVAIL', 'EAFNOSUPPORT'].includes(code);
 }

@@ -1,18 +1,19 @@
 import { assert } from '../../base/assert.ts';
 import { formatHostPort, type NodeAddress } from '../../model/node-address.ts';
 import type { RingView } from '../../model/ring.ts';
+import type { ReplicasView } from './follow-replicas.ts';
 
 /**
  * Resolves node names to addresses. The replicas file takes precedence, so that an operator can
- * correct an address. The ring supplies the addresses of nodes that joined later.
+ * change an address while the node runs. The ring supplies the addresses of nodes that joined later.
  */
 export class AddressBook {
-  readonly #file: readonly NodeAddress[];
+  readonly #file: ReplicasView;
   readonly #ring: RingView;
-  /** Addresses that changed in a restore, by node. Each applies until the ring replaces `from`. */
+  /** New addresses that are not in the ring yet, by node. Each applies until the ring replaces `from`. */
   readonly #relocations = new Map<string, { readonly from: string; readonly to: NodeAddress }>();
 
-  constructor(file: readonly NodeAddress[], ring: RingView) {
+  constructor(file: ReplicasView, ring: RingView) {
     this.#file = file;
     this.#ring = ring;
   }
@@ -35,15 +36,16 @@ export class AddressBook {
 
   /** The node's entry in the replicas file, even if it has left the ring. */
   inFile(node: string): NodeAddress | undefined {
-    return this.#file.find(({ name }) => name === node);
+    return this.#file.current.find(({ name }) => name === node);
   }
 
-  /** Overrides the ring's address of a restored node until the ring is updated. */
+  /** Overrides the ring's address of a node until the ring is updated. */
   relocate(to: NodeAddress): void {
     const old = this.#inRing(to.name);
     if (old === undefined || this.inFile(to.name) !== undefined) return;
     const from = formatHostPort(old);
-    if (from !== formatHostPort(to)) this.#relocations.set(to.name, { from, to });
+    if (from === formatHostPort(to)) this.#relocations.delete(to.name);
+    else this.#relocations.set(to.name, { from, to });
   }
 
   /** Whether the ring is still missing an address passed to {@link relocate}. */

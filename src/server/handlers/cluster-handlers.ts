@@ -74,6 +74,8 @@ export interface ClusterOptions {
   readonly snapshotClusterId?: string | undefined;
   readonly mode: RepairMode;
   readonly addresses: Pick<AddressBook, 'all'>;
+  /** Advice for a peer that runs, but cannot be connected because of an address. */
+  readonly addressRemedy?: (peer: string) => string | undefined;
   readonly storageKind: string;
   readonly status: () => NodeStatus;
   /** The warnings that this node and its peers report about themselves. */
@@ -169,6 +171,7 @@ function remedyFor(links: LinkSet, peer: string, options: ClusterOptions): strin
   const isUnjoined = welcome !== undefined && welcome.clusterId === '' && links.isJoined;
   const remedy =
     options.certificateRemedy?.(peer) ||
+    options.addressRemedy?.(peer) ||
     (isRefused && `The handshake with ${peer} fails: ${problem}.`) ||
     (isUnjoined && `${peer} is running but has not joined: run quorate status against it.`);
   return remedy ? printable(remedy) : undefined;

@@ -14,7 +14,8 @@ import type { NodeContext } from '../protocol/node-context.ts';
  * previous registration with this node's address is therefore replaced in one transaction. A
  * registration with another address is logged and left in place.
  *
- * Two processes with the same name also register the same address, from the replicas file. If the
+ * Two processes with the same name also register the same address, from the replicas file, so a
+ * process replaces another's registration only once a peer has reached it at that address. If the
  * registration is replaced during this node's session, another live process has the name. This node
  * then waits for it to stop, because the two would otherwise replace each other forever.
  */
@@ -26,6 +27,7 @@ export class RegistrationKeeper {
   /** The session in which this process was last registered. */
   #registeredIn: bigint | undefined;
   #isTaken = false;
+  #awaitsConfirmation = false;
 
   constructor(
     { node, logger }: Pick<NodeContext, 'node' | 'logger'>,
@@ -43,14 +45,20 @@ export class RegistrationKeeper {
     return this.#isTaken;
   }
 
+  /** Whether this process would replace the registration if a peer confirmed it. */
+  get awaitsConfirmation(): boolean {
+    return this.#awaitsConfirmation;
+  }
+
   /**
    * Ensures that the node is registered in the current session.
    *
    * @param onChange called when the existing registration changes.
+   * @param isConfirmed whether a peer has reached this process at its address.
    * @returns false while another process holds the name.
    * @throws ZookeeperError if ZooKeeper is unavailable.
    */
-  async ensure(onChange: () => void): Promise<boolean> {
+  async ensure(onChange: () => void, isConfirmed: boolean): Promise<boolean> {
     const current = await this.#session.get(this.#path, onChange);
     if (current === undefined) {
       await this.#create();
@@ -61,12 +69,19 @@ export class RegistrationKeeper {
       return true;
     }
     if (this.#isReplaceable(current)) {
+      this.#awaitsConfirmation = !isConfirmed && !this.#isOwn(current);
+      if (this.#awaitsConfirmation) return false;
       await this.#replace(current);
       return true;
     }
     if (!this.#isTaken) this.#logConflict(decodeMember(current.data));
     this.#isTaken = true;
     return false;
+  }
+
+  #isOwn({ data, stat }: ZnodeValue): boolean {
+    const isOwnSession = stat.ephemeralOwner === this.#session.sessionId;
+    return isOwnSession || decodeMember(data)?.incarnation === this.#own.incarnation;
   }
 
   #isCurrent({ data, stat }: ZnodeValue): boolean {
@@ -114,6 +129,7 @@ export class RegistrationKeeper {
 
   #onRegistered(czxid: bigint | undefined): void {
     this.#isTaken = false;
+    this.#awaitsConfirmation = false;
     this.#registeredIn = this.#session.sessionId;
     this.#logger.info('registered in ZooKeeper', { czxid: czxid?.toString(16) });
   }

@@ -19,6 +19,8 @@ export interface ZookeeperMembershipContext extends NodeContext {
   readonly own: MemberRecord;
   /** This node's cluster ID; empty until it has joined. */
   readonly clusterId: () => string;
+  /** Whether a peer has reached this process at its address; assumed if omitted. */
+  readonly isConfirmed?: () => boolean;
   /** How long a new cluster waits for all its nodes before it starts without some, in ms. */
   readonly startupWindowMs: number;
 }
@@ -124,7 +126,7 @@ export class ZookeeperMembership implements Membership {
     if (session.state !== 'connected')
       return `${node} cannot reach ZooKeeper: start ZooKeeper, or fix the network; a running cluster serves requests without it`;
     if (!this.#registration.isTaken) return undefined;
-    return `another process is registered in ZooKeeper as ${node}: stop that process; the log of ${node} has its address`;
+    return `another process is registered in ZooKeeper as ${node}: stop that process, or wait for its session to expire if it has ended; the log of ${node} has its address`;
   }
 
   view(): MembershipView {
@@ -149,6 +151,8 @@ export class ZookeeperMembership implements Membership {
 
   reportIncarnation(node: string, incarnation: bigint): void {
     this.#incarnations.report(node, incarnation);
+    // A handshake may have confirmed this process.
+    if (this.#registration.awaitsConfirmation) this.#refresh();
   }
 
   /** Starts a full read, or queues one behind the read in progress. */
@@ -206,10 +210,12 @@ export class ZookeeperMembership implements Membership {
     if (problem !== undefined && problem !== this.#problem) this.#context.logger.error(problem);
     this.#problem = problem;
     if (problem !== undefined) return;
-    const isRegistered = await this.#registration.ensure(this.#refresh);
+    const isConfirmed = this.#context.isConfirmed?.() ?? true;
+    const isRegistered = await this.#registration.ensure(this.#refresh, isConfirmed);
     this.#applyRegistrations(await this.#readMembers());
     // Entering the election would delete the candidate znode of the process that holds this name.
-    if (!isRegistered) return;
+    // The peers decide which process is the node, so startup does not wait for the name.
+    if (!isRegistered) return this.#onReady?.();
     const isComplete = this.#list.members.size === this.#context.ring.current.nodes.length;
     await this.#election.refresh(isComplete || this.register.isStartupWindowOver, this.#refresh);
   }

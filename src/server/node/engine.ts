@@ -199,6 +199,7 @@ export class Engine {
       loads: this.parts.loadMeter.packed,
       versionTimeMsMin: this.parts.clocks.versionTimeMsMin,
       health: this.parts.healthMonitor.report(),
+      downPeers: this.context.ring.current.nodes.filter((node) => !this.parts.links.isLive(node)),
       ...(this.#options.operatorReport && { operatorReport: this.#options.operatorReport() }),
     };
   }

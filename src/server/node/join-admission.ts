@@ -1,21 +1,29 @@
 import type { JoinRequest, JoinResponse } from '../../../generated/quorate/internal/v1/peer.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { formatHostPort, type NodeAddress, peerPortOf } from '../../model/node-address.ts';
+import {
+  formatHostPort,
+  isSameAddress,
+  type NodeAddress,
+  peerPortOf,
+} from '../../model/node-address.ts';
 import { tokenCount } from '../../model/partitioner.ts';
 import { Ring } from '../../model/ring.ts';
 import { parseZoneName } from '../../model/zones.ts';
+import { sleep } from '../../runtime/clock.ts';
 import { shortId } from '../../runtime/random.ts';
 import { isNodeName } from '../config/replicas-file.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
 import type { OwnData } from '../peers/data-history.ts';
 import { missingUsersMessage, protocolVersion } from '../peers/handshake.ts';
 import type { LinkSet } from '../peers/link-set.ts';
+import { liveSilenceMsMax } from '../peers/peer-link.ts';
 import type { JoinCertificate } from '../peers/transport/peer-server.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { missingRingSupport, requireRingSupport } from '../ring/ring-capabilities.ts';
 import { withNode } from '../ring/ring-nodes.ts';
 import { formatRing } from '../ring/ring-text.ts';
 import type { RingChanges } from '../topology/ring-changes.ts';
+import type { AddressPublisher } from './address-publisher.ts';
 
 /** Dependencies of {@link JoinAdmission}. */
 export interface AdmissionComponents extends NodeContext {
@@ -27,15 +35,21 @@ export interface AdmissionComponents extends NodeContext {
   /** Whether this node is completing a snapshot restore; see ClusterRestore. */
   readonly isRestoring: () => boolean;
   readonly links: LinkSet;
-  readonly ownData: OwnData;
+  readonly ownData: Pick<OwnData, 'clusterId'>;
   readonly probeNonce: (address: NodeAddress, sign: string) => Promise<string | undefined>;
+  readonly publisher: Pick<AddressPublisher, 'publish'>;
   readonly ringChanges: RingChanges;
 }
+
+/** Time for peers to notice and report that a process has ended, and for a file to be reloaded. */
+const moveMsMax = liveSilenceMsMax + 1_500;
+const moveCheckMs = 100;
 
 /**
  * Admits nodes that are not in the replicas file to the ring. A joining node needs a unique name
  * and a reachable address. It proves the address by serving a nonce (`sign` on the wire) on its
- * peer port, which is checked before the ring changes. The `#check` methods return a refusal
+ * peer port, which is checked before the ring changes. A member announces a new address in the same
+ * way, and is refused while a node is in contact with a process of that name. The `#check` methods return a refusal
  * message, or `undefined` on success.
  */
 export class JoinAdmission {
@@ -104,11 +118,13 @@ export class JoinAdmission {
     request: JoinRequest,
     certificate: JoinCertificate | undefined,
   ): Promise<string | undefined> {
-    const { addresses, links, ringChanges } = this.#components;
+    const { addresses, links, publisher, ring, ringChanges } = this.#components;
     if (this.#isRestoredPeer(request)) {
       addresses.relocate(address);
       return undefined;
     }
+    const hasData = request.clusterId !== '' && ring.current.nodes.includes(address.name);
+    if (hasData) await this.#untilMovable(address, request);
     let refusal: string | undefined;
     await ringChanges.decide((now) => {
       const next = withNode(now, address, addresses.all);
@@ -117,10 +133,20 @@ export class JoinAdmission {
         this.#checkAccess(request, certificate, now.nodes.includes(address.name)) ??
         this.#checkNameAndAddress(address, request) ??
         missingRingSupport(now, address.name, request.capabilities);
-      const isMember = isSameAddress(addresses.find(address.name), address);
-      return refusal !== undefined || isMember ? undefined : next;
+      if (refusal !== undefined) return undefined;
+      if (hasData && isInEveryMajority(now, address.name)) addresses.relocate(address);
+      return isSameAddress(addresses.find(address.name), address) ? undefined : next;
     });
+    if (refusal === undefined) publisher.publish(address.name);
     return refusal;
+  }
+
+  /** Waits briefly, so that a member that restarts quickly is not mistaken for a clone. */
+  async #untilMovable(address: NodeAddress, request: JoinRequest): Promise<void> {
+    const { clock } = this.#components;
+    const untilMs = clock.monotonicMs() + moveMsMax;
+    while (this.#checkNameAndAddress(address, request) && clock.monotonicMs() < untilMs)
+      await sleep(clock, moveCheckMs);
   }
 
   /**
@@ -153,7 +179,7 @@ export class JoinAdmission {
 
   /** Checks that the name and the address are unused or already belong to the caller. */
   #checkNameAndAddress(address: NodeAddress, request: JoinRequest): string | undefined {
-    const { addresses, links } = this.#components;
+    const { addresses, node } = this.#components;
     const { name } = address;
     if (!isNodeName(name)) {
       return `"${name}" is not a valid node name; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`;
@@ -169,13 +195,24 @@ export class JoinAdmission {
     // The caller served the nonce at this node's known address, so no other process is there.
     if (occupant !== undefined) return undefined;
     const isRejoining = request.clusterId !== '' || request.isRebuilding;
-    if (known !== undefined && (!isRejoining || links.isLive(name))) {
+    if (known !== undefined && (!isRejoining || this.#mayBeRunning(name))) {
       return `a node named ${name} already exists at ${formatHostPort(known)}. Choose another name, or stop the existing node and start ${name} with its data directory (or with --rebuild if the directory is lost)`;
     }
     // The replicas file overrides the ring's address, even for a node that left and rejoins.
     const listed = addresses.inFile(name);
     if (listed === undefined || isSameAddress(listed, address)) return undefined;
-    return `the replicas file has ${name} at ${formatHostPort(listed)}: correct it there, on every node, or choose another name`;
+    return `the replicas file has ${name} at ${formatHostPort(listed)} on ${node}, but it announces ${formatHostPort(address)}: correct it there, on every node, if ${name} has moved; otherwise pass the listed host or 0.0.0.0 to --host, or choose another name`;
+  }
+
+  /** Whether this node or a live peer is in contact with a member, or has yet to try. */
+  #mayBeRunning(member: string): boolean {
+    const { links, ring } = this.#components;
+    if (links.isLive(member) || links.isUnknown(member)) return true;
+    return ring.current.nodes.some((peer) => {
+      if (!links.isLive(peer) || !links.capabilities.supports(peer, 'down-peers')) return false;
+      const stats = links.linkTo(peer)?.heartbeatStats;
+      return stats !== undefined && !stats.downPeers?.includes(member);
+    });
   }
 
   /** Checks that the caller serves the nonce at its advertised address. */
@@ -183,10 +220,18 @@ export class JoinAdmission {
     const problem = await this.#components.probeNonce(address, sign);
     if (problem === undefined) return undefined;
     const endpoint = formatHostPort({ host: address.host, port: peerPortOf(address) });
-    return `${this.#components.node} cannot reach ${address.name} at ${endpoint} (${problem}): open that port for the other nodes, or set --host to an address that they can reach`;
+    const { addresses, links, node } = this.#components;
+    const isClone =
+      links.isLive(address.name) && isSameAddress(addresses.find(address.name), address);
+    const advice = isClone
+      ? `another process runs as ${address.name} there; stop one of the two`
+      : 'open that port for the other nodes, or set --host to an address that they can reach';
+    return `${node} cannot reach ${address.name} at ${endpoint} (${problem}): ${advice}`;
   }
 }
 
-function isSameAddress(left: NodeAddress | undefined, right: NodeAddress): boolean {
-  return left?.host === right.host && left.port === right.port;
+/** Such a node must run at its new address before the ring can record that address. */
+function isInEveryMajority({ owners }: Ring, node: string): boolean {
+  const acceptors = new Set(owners);
+  return acceptors.has(node) && acceptors.size <= 2;
 }

@@ -1,9 +1,11 @@
+import { once } from 'node:events';
 import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
 import type { JoinRequest, JoinResponse } from '../../../generated/quorate/internal/v1/peer.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { capabilities } from '../../model/capabilities.ts';
 import {
   everyHost,
+  formatEndpoint,
   formatHostPort,
   type NodeAddress,
   parseHost,
@@ -12,12 +14,15 @@ import {
 } from '../../model/node-address.ts';
 import type { Ring } from '../../model/ring.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { systemResolver } from '../../runtime/host-resolver.ts';
 import { drawId, type Random } from '../../runtime/random.ts';
 import type { SecureCredentials } from '../../tls/secure-credentials.ts';
 import { connectionProblem } from '../../wire/transport-failure.ts';
+import { bindAll, isAddressUnavailable, unavailableAdvice } from '../api/listen-addresses.ts';
 import { protocolVersion } from '../peers/handshake.ts';
 import { requestJoin } from '../peers/transport/peer-stream.ts';
 import { parseRing } from '../ring/ring-text.ts';
+import { loopbackRemedy } from './address-advice.ts';
 
 /** Parameters for joining a running cluster through a seed node. */
 export interface JoinParams
@@ -27,6 +32,8 @@ export interface JoinParams
   readonly through: string;
   /** The host to listen on. It is also advertised to peers, unless it is a wildcard. */
   readonly host: string | undefined;
+  /** The node's host in its replicas file, which is advertised instead of a wildcard. */
+  readonly listedHost?: string | undefined;
   /** The client port; defaults to the seed node's port. */
   readonly port: number | undefined;
 }
@@ -35,6 +42,8 @@ export interface JoinParams
 export interface JoinedCluster {
   readonly ring: Ring;
   readonly clusterId: string;
+  /** The address that the node announced. */
+  readonly address?: NodeAddress;
 }
 
 /** Sends a join request to a seed node; see {@link joinCluster}. */
@@ -60,10 +69,11 @@ export async function joinCluster(
   const target = splitAddress(params.through);
   const localHost = await localHostTowards(clock, target);
   const isNamed = params.host !== undefined && !everyHost.includes(params.host);
-  const host = isNamed ? (params.host ?? localHost) : localHost;
+  const host = isNamed ? (params.host ?? localHost) : (params.listedHost ?? localHost);
   const address = { name: params.node, host, port: params.port ?? target.port };
   const sign = drawId(random);
-  const nonceServer = await serveNonce(params.host ?? host, address, sign);
+  const listeningHost = params.host ?? host;
+  const servers = await serveNonce(listeningHost, address, sign);
   try {
     const request = joinRequestOf(params, address, sign);
     const peer = { host: target.host, port: peerPortOf(target) };
@@ -72,9 +82,10 @@ export async function joinCluster(
       responseMsMax +
       (isIP(target.host) === 0 || isIP(host) === 0 ? lookupMsMax : 0);
     const response = await requestJoin(formatHostPort(peer), { request, deadline }, credentials);
-    return joinedClusterOf(response);
+    const refusal = explainUnreachable(response.refusal, listeningHost, address);
+    return { ...joinedClusterOf({ ...response, refusal }), address };
   } finally {
-    await new Promise((resolve) => nonceServer.close(resolve));
+    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
   }
 }
 
@@ -139,26 +150,48 @@ function localHostTowards(
   });
 }
 
-/** Listens on the peer port and sends the nonce on every connection. */
-function serveNonce(host: string, address: NodeAddress, sign: string): Promise<Server> {
+/** Listens on the peer port of every address of `host`, and sends the nonce on every connection. */
+async function serveNonce(
+  host: string,
+  address: NodeAddress,
+  sign: string,
+): Promise<readonly Server[]> {
   const port = peerPortOf(address);
-  return new Promise((resolve, reject) => {
-    const server = createServer((socket) => {
-      socket.on('error', () => undefined);
-      // A client that keeps its connection open must not delay startup.
-      socket.resume().end(sign, () => socket.destroy());
+  const servers: Server[] = [];
+  try {
+    await systemResolver.resolve(host, lookupMsMax);
+    await bindAll(systemResolver.endpointOf({ host, port }).ips, async (ip) => {
+      const server = createServer((socket) => {
+        socket.on('error', () => undefined);
+        // A client that keeps its connection open must not delay startup.
+        socket.resume().end(sign, () => socket.destroy());
+      });
+      await once(server.listen({ host: ip, port }), 'listening');
+      servers.push(server);
     });
-    server.once('error', (error) => {
-      const endpoint = formatHostPort({ host, port });
-      const advice = `give the node another port, as in: quorate replica ${address.name} ${address.port + 1} --join …`;
-      reject(
-        refused(
-          `cannot listen on ${endpoint} (${'code' in error ? error.code : error.message}): ${advice}`,
-        ),
-      );
-    });
-    server.listen({ host, port }, () => resolve(server));
-  });
+    return servers;
+  } catch (error: unknown) {
+    for (const server of servers) server.close();
+    const { cause = error } = error as Error;
+    const { code = 'EAI_AGAIN' } = cause as NodeJS.ErrnoException;
+    const endpoint = systemResolver.endpointOf({ host, port });
+    const advice =
+      endpoint.ips.length === 0
+        ? `add ${host} to DNS or /etc/hosts, or pass an IP address with --host`
+        : isAddressUnavailable(error)
+          ? unavailableAdvice
+          : `give the node another port, as in: quorate replica ${address.name} ${address.port + 1} --join …`;
+    throw refused(`cannot listen on ${formatEndpoint(endpoint)} (${code}): ${advice}`);
+  }
+}
+
+/** Adds where the nonce was served to a seed's refusal to connect, since only this node knows. */
+function explainUnreachable(refusal: string, host: string, address: NodeAddress): string {
+  if (!/^\S+ cannot reach /.test(refusal)) return refusal;
+  const endpoint = systemResolver.endpointOf({ host, port: peerPortOf(address) });
+  const remedy = loopbackRemedy(endpoint);
+  const advice = remedy === undefined ? '' : `, which is loopback: ${remedy}`;
+  return `${refusal}. ${address.name} listens at ${formatEndpoint(endpoint)}${advice}`;
 }
 
 /** Opens a TCP connection that fails with an error unless it closes within `limitMs`. */

@@ -12,6 +12,8 @@ import type { NodeStorageOptions } from './open-node-storage.ts';
 export interface QuorateNodeOptions extends NodeStorageOptions {
   /** The peer port; defaults to the one in the replicas file. 0 picks a free port. */
   readonly peerPort?: number;
+  /** The file that `replicas` came from. The node follows changes of its addresses. */
+  readonly replicasPath?: string | undefined;
   readonly mode: RepairMode;
   /** Enables TLS on the client and peer ports. */
   readonly tls?: TlsOptions;

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type NodeAddress, peerPortOf } from '../../model/node-address.ts';
+import { systemResolver } from '../../runtime/host-resolver.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { clientConnections } from '../../zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
@@ -13,6 +14,8 @@ import { PeerServer, servePeersOnClientPort } from '../peers/transport/peer-serv
 import { SocketDialer } from '../peers/transport/socket-dialer.ts';
 import { lineageOf } from '../protocol/cluster-lineage.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { AddressPublisher } from './address-publisher.ts';
+import { AddressWarnings } from './address-warnings.ts';
 import type { Disk } from './disk.ts';
 import { Engine } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
@@ -32,12 +35,14 @@ interface NodeParts extends NodeServers {
   readonly service: NodeEngineService;
   readonly zookeeper: ZookeeperMembership | undefined;
   readonly warnings: Warnings;
+  readonly addressWarnings: AddressWarnings;
 }
 
 interface NodeServers {
   readonly apiServer: ApiServer;
   /** `undefined` if peers use the client port. */
   readonly peerServer: PeerServer | undefined;
+  readonly publisher: AddressPublisher;
 }
 
 interface NodeCallbacks
@@ -61,7 +66,13 @@ export function createNodeParts(
     identity: identity?.tls.identity,
     users,
   });
-  const zookeeper = createZookeeper(context, disk, options, { ...own, incarnation });
+  const zookeeper = createZookeeper(
+    context,
+    disk,
+    options,
+    { ...own, incarnation },
+    () => engine.parts.links.isConfirmed,
+  );
   const engine: Engine = new Engine(
     {
       ...context,
@@ -99,19 +110,32 @@ export function createNodeParts(
       storageKind: disk.kind,
       status,
       warnings: () => clusterWarnings.all(),
+      addressRemedy: (peer) => addressWarnings.remedyFor(peer),
       certificateRemedy: (peer) =>
         warnings.isRevoked ? revokedRemedy(node) : identity?.remedyFor(peer),
     },
   );
-  const { apiServer, peerServer } = createServers(resources, options, engine, service);
-  const clusterWarnings = collectWarnings(resources, { apiServer, engine, warnings, zookeeper });
-  return { engine, service, zookeeper, warnings, apiServer, peerServer };
+  const servers = createServers(resources, options, engine, service);
+  const addressWarnings = createAddressWarnings(resources, options, engine);
+  const parts = { ...servers, engine, service, zookeeper, warnings, addressWarnings };
+  const clusterWarnings = collectWarnings(resources, options, parts);
+  return parts;
+}
+
+function createAddressWarnings(
+  { context, addresses }: NodeResources,
+  options: QuorateNodeOptions,
+  { parts: { links } }: Engine,
+): AddressWarnings {
+  const own = addresses.of(context.node);
+  const listening = { host: options.host ?? own.host, port: options.peerPort ?? peerPortOf(own) };
+  return new AddressWarnings({ ...context, addresses, links, listening, resolver: systemResolver });
 }
 
 function createServers(
   { context, clusterName, addresses, disk, identity, users }: NodeResources,
   options: QuorateNodeOptions,
-  { parts: { healthMonitor, links, ringChanges, traffic } }: Engine,
+  { context: engineContext, parts: { healthMonitor, links, ringChanges, traffic } }: Engine,
   service: NodeEngineService,
 ): NodeServers {
   const own = addresses.of(context.node);
@@ -131,6 +155,7 @@ function createServers(
       processes: sharesPort ? 0 : options.workers,
     },
   );
+  const publisher = new AddressPublisher({ ...engineContext, addresses, ringChanges });
   const admission = new JoinAdmission({
     ...context,
     addresses,
@@ -141,11 +166,12 @@ function createServers(
     links,
     ownData: disk.ownData,
     probeNonce: (address, sign) => probeNonce(context.clock, address, sign),
+    publisher,
     ringChanges,
   });
   const peers = { ...transport, links, identity, admission };
   if (sharesPort) servePeersOnClientPort(peers, apiServer);
-  return { apiServer, peerServer: sharesPort ? undefined : new PeerServer(peers) };
+  return { apiServer, publisher, peerServer: sharesPort ? undefined : new PeerServer(peers) };
 }
 
 function createZookeeper(
@@ -153,6 +179,7 @@ function createZookeeper(
   { ownData }: Disk,
   { zookeeper, startupWindowMs = startupWindowMsDefault }: QuorateNodeOptions,
   { host, port, incarnation }: NodeAddress & { readonly incarnation: bigint },
+  isConfirmed: () => boolean,
 ): ZookeeperMembership | undefined {
   if (zookeeper === undefined) return undefined;
   const { servers, root, auth, sessionTimeoutMs = zookeeperSessionMsDefault } = zookeeper;
@@ -165,6 +192,7 @@ function createZookeeper(
     session,
     own: { host, port, incarnation },
     clusterId: () => ownData.clusterId,
+    isConfirmed,
     startupWindowMs,
   });
 }

@@ -6,6 +6,7 @@ import { chainExpiryMs } from '../../tls/tls-identity.ts';
 import { followUsers } from '../api/auth/follow-users.ts';
 import type { UsersView } from '../api/auth/users.ts';
 import { AddressBook } from '../handlers/address-book.ts';
+import { followReplicas } from '../handlers/follow-replicas.ts';
 import { PeerIdentity } from '../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { ClusterRestore } from './cluster-restore.ts';
@@ -49,13 +50,15 @@ export async function openNodeResources(
   const join: JoinCluster =
     components.joinCluster ??
     ((params) => joinCluster(runtime, { ...params, hasUsers }, identity?.credentialsFor()));
-  const disk = await openNodeStorage(
+  const replicas = followReplicas(runtime, options.replicasPath, options.replicas);
+  const { disk, announced } = await openNodeStorage(
     { ...runtime, directory, files, joinCluster: join, onFailure },
     { ...options, clusterName },
   );
   const context = { ...runtime, ring: disk.ring, memoryBytes: quotaMemoryBytes() };
   for (const warning of ignoredSettings(disk.ring.current, options)) logger.warn(warning);
-  const addresses = new AddressBook(options.replicas, disk.ring);
+  const addresses = new AddressBook(replicas, disk.ring);
+  if (announced !== undefined) addresses.relocate(announced);
   const marker = disk.restoreMarker;
   const restore = new ClusterRestore({ ...context, addresses, joinCluster: join, marker });
   await restore.announce(options, clusterName).catch(async (error: unknown) => {

@@ -4,14 +4,18 @@ import type { ApiServer } from '../api/api-server.ts';
 import { probeAuthentication } from '../api/probe-authentication.ts';
 import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import { warningsOf } from '../status/warning.ts';
+import type { AddressWarnings } from './address-warnings.ts';
 import { ClusterWarnings } from './cluster-warnings.ts';
 import type { Engine } from './engine.ts';
 import { engineWarnings } from './engine-warnings.ts';
+import type { QuorateNodeOptions } from './node-options.ts';
 import type { NodeResources } from './node-resources.ts';
 import { OlderPeerAccess } from './older-peer-access.ts';
+import { UnregisteredPeers } from './unregistered-peers.ts';
 import type { Warnings } from './warnings.ts';
 
 interface WarningSources {
+  readonly addressWarnings: AddressWarnings;
   readonly apiServer: ApiServer;
   readonly engine: Engine;
   readonly warnings: Warnings;
@@ -23,9 +27,13 @@ const probeMsMax = 5_000;
 /** Connects the warnings of a node's components to its heartbeats and its status. */
 export function collectWarnings(
   { addresses, context, identity, users }: NodeResources,
-  { apiServer, engine, warnings, zookeeper }: WarningSources,
+  options: Pick<QuorateNodeOptions, 'zookeeper'>,
+  { addressWarnings, apiServer, engine, warnings, zookeeper }: WarningSources,
 ): ClusterWarnings {
-  const { links } = engine.parts;
+  const { links, membership } = engine.parts;
+  const { servers = [], root = '' } = options.zookeeper ?? {};
+  const address = `${servers.map(formatHostPort).join(',')}${root}`;
+  const unregistered = new UnregisteredPeers({ ...context, links, membership, zookeeper: address });
   const olderPeers = new OlderPeerAccess({
     clock: context.clock,
     incarnationOf: (peer) => links.linkTo(peer)?.welcome?.incarnation,
@@ -46,8 +54,9 @@ export function collectWarnings(
     ownWarnings: () => [
       ...warnings.current,
       ...engineWarnings(engine),
-      ...warningsOf('zookeeper', [zookeeper?.warning]),
+      ...warningsOf('zookeeper', [zookeeper?.warning ?? unregistered.warning()]),
       ...warningsOf('client-certificate', apiServer.certificateWarnings()),
+      ...warningsOf('address', addressWarnings.current),
     ],
   });
 }

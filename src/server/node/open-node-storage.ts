@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
-import type { NodeAddress } from '../../model/node-address.ts';
+import { everyHost, type NodeAddress } from '../../model/node-address.ts';
 import type { Ring } from '../../model/ring.ts';
 import { ringOfOrigin } from '../../model/ring-origin.ts';
 import { defaultHintLimits } from '../hinted-handoff/hint-store.ts';
@@ -12,7 +12,7 @@ import { RestoreMarker } from '../storage/state/restore-marker.ts';
 import { changedRing, lostRing } from '../storage/state/stored-ring.ts';
 import { type Disk, type OpenDirectory, openDisk } from './disk.ts';
 import { retryJoin } from './join-retry.ts';
-import type { JoinCluster, JoinedCluster } from './joining.ts';
+import type { JoinCluster, JoinedCluster, JoinParams } from './joining.ts';
 import { MemoryDirectory } from './memory-directory.ts';
 import { nodeRing } from './node-ring.ts';
 import type { NodeSettings } from './node-settings.ts';
@@ -40,6 +40,12 @@ interface StorageComponents extends Omit<NodeContext, 'ring'> {
   readonly onFailure: (reason: unknown) => void;
 }
 
+interface NodeStorage {
+  readonly disk: Disk;
+  /** The address at which a seed node admitted this node. The ring may not have it yet. */
+  readonly announced?: NodeAddress | undefined;
+}
+
 type NamedOptions = NodeStorageOptions & { readonly clusterName: string };
 
 /**
@@ -51,7 +57,7 @@ type NamedOptions = NodeStorageOptions & { readonly clusterName: string };
 export async function openNodeStorage(
   components: StorageComponents,
   options: NamedOptions,
-): Promise<Disk> {
+): Promise<NodeStorage> {
   const { clock, directory, files = systemFileSystem, node, onFailure } = components;
   const { dataDirectory } = options;
   requireCluster(files, options);
@@ -61,7 +67,7 @@ export async function openNodeStorage(
       options.partitioner ?? (await zookeeperPartitioner(components, options.zookeeper));
     const firstRing = nodeRing({ ...options, partitioner });
     const found = directory ?? new MemoryDirectory().open(clock);
-    return openDisk(components, found, { limits, firstRing, onFailure });
+    return { disk: await openDisk(components, found, { limits, firstRing, onFailure }) };
   }
   const { clusterName, restore = false } = options;
   const rebuild = mustRebuild(files, dataDirectory, options);
@@ -90,7 +96,7 @@ export async function openNodeStorage(
   if (joined !== undefined) await adoptCluster(disk, joined);
   if (opened.isRebuilding) await markRestore(disk, options);
   const known = [...options.replicas, ...disk.ring.current.addresses];
-  if (known.some(({ name }) => name === node)) return disk;
+  if (known.some(({ name }) => name === node)) return { disk, announced: joined?.address };
   const isFounder = options.replicas.length === 0 && disk.ring.current.nodes.includes(node);
   await disk.close(false);
   throw isFounder ? missingReplicasFileError(node) : notListedError(options);
@@ -164,9 +170,10 @@ async function join(
   const clusterId = opened?.stateFile.read().provenance.clusterId ?? '';
   const stored = opened?.ringFile.read();
   const known = changedRing(stored)?.addresses.find(({ name }) => name === node);
-  const place = { host: host ?? known?.host, port: port ?? known?.port };
+  const listed = replicas.find(({ name }) => name === node);
+  const place = placeOf({ host, port }, listed, known);
   const params = { node, through, clusterName, clusterId, isRebuilding, zone, ...place };
-  const isFounder = replicas.some(({ name }) => name === node);
+  const isFounder = listed !== undefined;
   // A sole founder that rebuilt without its seed would found a new cluster.
   const canRejoin = stored?.formerCluster !== undefined && replicas.length > 1;
   const isMember = known !== undefined || (isFounder && (clusterId !== '' || canRejoin));
@@ -178,6 +185,20 @@ async function join(
     logger.warn('seed node is unreachable; starting with the stored ring', { reason: message });
     return undefined;
   }
+}
+
+/** The address to announce: from the flags, or else the replicas file, or else the stored ring. */
+function placeOf(
+  { host, port }: Pick<JoinParams, 'host' | 'port'>,
+  listed: NodeAddress | undefined,
+  stored: NodeAddress | undefined,
+): Pick<JoinParams, 'host' | 'port' | 'listedHost'> {
+  const listedHost = listed && !everyHost.includes(listed.host) ? listed.host : undefined;
+  return {
+    host: host ?? listedHost ?? stored?.host,
+    port: port ?? listed?.port ?? stored?.port,
+    listedHost,
+  };
 }
 
 async function firstRingOf(

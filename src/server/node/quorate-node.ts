@@ -6,6 +6,8 @@ import type { NodeEngineService } from '../handlers/engine-service.ts';
 import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import type { PeerServer } from '../peers/transport/peer-server.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import type { AddressPublisher } from './address-publisher.ts';
+import type { AddressWarnings } from './address-warnings.ts';
 import { ClusterEntry } from './cluster-entry.ts';
 import type { Engine } from './engine.ts';
 import type { QuorateNodeComponents, QuorateNodeOptions } from './node-options.ts';
@@ -38,6 +40,8 @@ export class QuorateNode {
   readonly #peerServer: PeerServer | undefined;
   readonly #zookeeper: ZookeeperMembership | undefined;
   readonly #warnings: Warnings;
+  readonly #addressWarnings: AddressWarnings;
+  readonly #publisher: AddressPublisher;
   #status: NodeStatus = 'initializing';
   #isClockSkewed = false;
   #listening: Promise<NodePorts> | undefined;
@@ -82,6 +86,8 @@ export class QuorateNode {
     this.#service = parts.service;
     this.#zookeeper = parts.zookeeper;
     this.#warnings = parts.warnings;
+    this.#addressWarnings = parts.addressWarnings;
+    this.#publisher = parts.publisher;
     this.#apiServer = parts.apiServer;
     this.#peerServer = parts.peerServer;
     this.#entry = new ClusterEntry(parts.engine, restore, (message) =>
@@ -131,13 +137,15 @@ export class QuorateNode {
     }
     // The node may have been stopped while its worker processes were starting.
     if (this.#stopping !== undefined) return;
+    this.#addressWarnings.start();
     await Promise.all([this.#engine.start(), this.#zookeeper?.start(zookeeperWaitMsMax)]);
     const isAborted = () => this.#status === 'draining' || this.#zookeeper?.problem !== undefined;
     const rejection = await this.#entry.complete(isAborted);
     const refusal = this.#zookeeper?.problem ?? rejection;
     if (refusal !== undefined) {
+      const message = [refusal, ...this.#addressWarnings.explainRefusal()].join('. ');
       await this.stop();
-      throw new QuorateError('CONFIGURATION', {}, refusal);
+      throw new QuorateError('CONFIGURATION', {}, message);
     }
     if (this.#status === 'draining') return;
     this.#engine.open();
@@ -187,18 +195,20 @@ export class QuorateNode {
 
   async #kill(): Promise<void> {
     this.#warnings.stop();
-    await Promise.all([this.#engine.stop(true), this.#zookeeper?.stop()]);
+    this.#addressWarnings.stop();
+    await Promise.all([this.#publisher.stop(), this.#engine.stop(true), this.#zookeeper?.stop()]);
   }
 
   async #stop(): Promise<void> {
     this.#status = 'draining';
     this.#reportHealth();
     this.#warnings.stop();
+    this.#addressWarnings.stop();
     await this.#drain();
     await this.#zookeeper?.stop();
     // Stop the API server before the engine, because its remaining requests need the disk.
     await this.#apiServer.stop();
-    await this.#engine.stop();
+    await Promise.all([this.#publisher.stop(), this.#engine.stop()]);
     await this.#peerServer?.stop();
   }
 

@@ -73,7 +73,7 @@ export function validateHello(
   if (other.node === own.node) {
     const message =
       other.incarnation === own.incarnation
-        ? `${own.node} connected to itself: its replicas file lists its own address for another node`
+        ? `${own.node} connected to itself: the address of another node is its own, or resolves to its own`
         : `another process also runs as ${own.node}: stop one of the two, or use another name`;
     return { reason: 'duplicate-node', message };
   }
@@ -141,20 +141,36 @@ function refuseNonMember(other: Hello, { clusterId, epoch, node }: Hello): Refus
   };
 }
 
+/** The link on which a node calls its caller back. */
+interface Callback {
+  readonly address: string | undefined;
+  readonly problem: string;
+}
+
 /** The refusal when the node at the caller's address denies having opened the stream. */
-export function refuseImpostor(caller: string, by: string): Refusal {
+export function refuseImpostor(caller: string, by: string, { address }: Callback): Refusal {
   return {
     reason: 'duplicate-node',
-    message: `${by} was contacted by a process that claims to be ${caller}, but a different process is listening at the address of ${caller} in the replicas file of ${by}: stop one of the two, or correct the replicas file`,
+    message: `${by} was contacted by a process that claims to be ${caller}, but a different process is listening at ${addressIn(by, caller, address)}: stop one of the two, or correct that address if it leads to the wrong machine`,
   };
 }
 
 /** The refusal when the caller's address does not respond. */
-export function refuseUnconfirmed(caller: string, by: string, problem: string): Refusal {
+export function refuseUnconfirmed(
+  caller: string,
+  by: string,
+  { address, problem }: Callback,
+): Refusal {
   return {
     reason: 'unconfirmed',
-    message: `${by} cannot reach ${caller} at the address in its replicas file (${problem}): nodes must be able to connect to each other`,
+    message: `${by} cannot reach ${caller} at ${addressIn(by, caller, address)} (${problem}). Make ${caller} listen there (--host :: covers IPv4 and IPv6), and open the port. If ${caller} has moved, read "Change the address of a node" in docs/networking.md`,
   };
+}
+
+function addressIn(by: string, caller: string, address: string | undefined): string {
+  return address === undefined
+    ? `the address that ${by} has for ${caller}`
+    : `the address ${address}`;
 }
 
 /** @param by the refusing node, which knows a different data directory for `node`. */

@@ -8,6 +8,7 @@ import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { ReplicaStatus } from '../protocol/replica-messages.ts';
 import { missingRingSupport } from '../ring/ring-capabilities.ts';
 import type { SnapshotTime } from '../storage/state/snapshot-time.ts';
+import { CloneFence } from './clone-fence.ts';
 import { ClusterJoining, type ClusterJoiningContext } from './cluster-joining.ts';
 import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
 import {
@@ -77,6 +78,7 @@ export class LinkSet {
   readonly #liveListeners: ((node: string) => void)[] = [];
   readonly #dataRefusedListeners: ((refusal: Refusal) => void)[] = [];
   readonly #joining: ClusterJoining;
+  readonly #cloneFence: CloneFence;
   /** Per peer, the incarnation whose data was accepted on the outbound link. */
   readonly #accepted = new Map<string, bigint>();
   /** How far each peer's clock was ahead at its welcome. Used until a ping has measured it. */
@@ -89,6 +91,7 @@ export class LinkSet {
 
   constructor(context: LinkSetContext) {
     this.#context = context;
+    this.#cloneFence = new CloneFence(context.clock, context.ownData);
     this.#release = context.release ?? ownRelease;
     this.capabilities = new CapabilityGate(context.ring, context.peerData);
     this.capabilities.record(context.node, this.#release);
@@ -162,6 +165,7 @@ export class LinkSet {
         ring: this.#context.ring,
         onHello: (hello, stream, greeted) => this.#onHello(hello, stream, greeted),
         isOwnStream: (node, stream) => this.#links.get(node)?.isStream(stream) === true,
+        onClone: (stream) => this.#cloneFence.onClone(stream),
         mark: () => this.#context.ownData.origin.marks.at(-1) ?? 0n,
         heartbeatStats: () => this.#context.heartbeatStats(),
         maySendRing: () => this.#maySendRing,
@@ -182,6 +186,11 @@ export class LinkSet {
   /** Whether a node is currently reachable; always true for this node. */
   isLive(node: string): boolean {
     return node === this.#context.node || this.#links.get(node)?.isLive() === true;
+  }
+
+  /** Whether a peer has confirmed that this process is the one at this node's address. */
+  get isConfirmed(): boolean {
+    return [...this.#links.values()].some((link) => link.welcome !== undefined);
   }
 
   /** See `PeerLink.probe`; always true for this node. */
@@ -229,10 +238,9 @@ export class LinkSet {
 
   /** The refusals received from peers; empty if any peer accepts this node. */
   peerRefusals(): readonly Refusal[] {
-    const links = [...this.#links.values()];
-    if (links.some((link) => link.welcome !== undefined)) return [];
+    if (this.isConfirmed) return [];
     // A peer that cannot call this node back yet may still accept it.
-    return links
+    return [...this.#links.values()]
       .flatMap(({ refusal }) => refusal ?? [])
       .filter(({ reason }) => reason !== 'unconfirmed');
   }
@@ -362,12 +370,12 @@ export class LinkSet {
     assert(link !== undefined, 'each other node of the ring has a link');
     const limit = this.#context.clock.schedule(confirmMsMax, () => {
       link.forget(stream);
-      this.#refuse(session, hello.node, refuseUnconfirmed(hello.node, node, link.problem));
+      this.#refuse(session, hello.node, refuseUnconfirmed(hello.node, node, link));
     });
     link.confirm(stream, (isOwn) => {
       limit.cancel();
       if (isOwn) this.#admit(hello, session);
-      else this.#refuse(session, hello.node, refuseImpostor(hello.node, node));
+      else this.#refuse(session, hello.node, refuseImpostor(hello.node, node, link));
     });
   }
 

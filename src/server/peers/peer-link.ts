@@ -1,5 +1,4 @@
 import { capacityOf } from '../../base/capacity-limits.ts';
-import type { ClockReading } from '../../model/clock-reading.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
 import { ConnectFailureLog } from '../../runtime/connect-failure-log.ts';
@@ -14,7 +13,6 @@ import {
 } from '../protocol/replica-messages.ts';
 import type {
   FrameChannel,
-  FrameDialer,
   Hello,
   LinkReply,
   Refusal,
@@ -24,6 +22,7 @@ import type {
 } from './codecs/frames.ts';
 import { cancelTimers, hasStream, isWelcomed, type LinkState, type Up } from './link-state.ts';
 import { OpenRequests } from './open-requests.ts';
+import type { PeerLinkOptions } from './peer-link-options.ts';
 import { RingGate } from './ring-gate.ts';
 
 const pingEveryMs = 500;
@@ -48,37 +47,6 @@ const requestIdMax = 0xffff_ffff;
 /** The dependencies that all links share. */
 export interface PeerLinkContext extends NodeContext {
   readonly ring: RingKeeper;
-}
-
-export interface PeerLinkOptions {
-  readonly peer: string;
-  readonly dialer: FrameDialer;
-  /** When this node pings its peers, as a fraction of the ping interval. */
-  readonly pingPhase: number;
-  /** This node's current hello. */
-  readonly hello: () => Hello;
-  readonly maySendRing: () => boolean;
-  /** Validates the peer's welcome; `undefined` if it is acceptable. */
-  readonly judge: (welcome: Hello, replaced?: readonly string[]) => Refusal | undefined;
-  /** Whether both nodes have the same, non-empty cluster ID. */
-  readonly isSameCluster: (welcome: Hello) => boolean;
-  readonly listener: PeerLinkListener;
-}
-
-interface PeerLinkListener {
-  /** The peer has welcomed this node; `replaced` are the ids of this node's former data. */
-  onWelcome(welcome: Hello, replaced: readonly string[]): void;
-  /** The peer's data has a new mark. */
-  onMark(peer: string, mark: bigint): void;
-  /** The peer is reachable: the link is up, or the peer is back after a silence. */
-  onLive(peer: string): void;
-  /** The peer is no longer reachable. */
-  onNotLive(peer: string): void;
-  /** The peer refused this node. */
-  onRefused(refusal: Refusal): void;
-  /** An attempt to connect has succeeded or failed. */
-  onAttempted(peer: string): void;
-  onClock(peer: string, clockMs: number, sent: ClockReading, received: ClockReading): void;
 }
 
 /**
@@ -210,6 +178,20 @@ export class PeerLink {
   /** Why the handshake was refused; `undefined` if this node rejected the peer's data. */
   get refusal(): Refusal | undefined {
     return this.#isPeerAtFault ? undefined : this.#refusal;
+  }
+
+  /** Whether the peer has called, and waits for this link to reach it. */
+  get isCalled(): boolean {
+    return this.#toConfirm.size > 0;
+  }
+
+  get address(): string | undefined {
+    return this.#options.dialer.address;
+  }
+
+  /** The last refusal by either side, until a handshake succeeds. */
+  get lastRefusal(): Refusal | undefined {
+    return this.#refusal;
   }
 
   /** The number of queued and in-flight requests. */
@@ -370,7 +352,7 @@ export class PeerLink {
         ? this.#options.judge(welcome, replaced)
         : ({
             reason: 'unknown-node',
-            message: `the node at the address of ${this.#options.peer} identifies itself as ${welcome.node}: check the replicas file`,
+            message: `the node at the address of ${this.#options.peer} identifies itself as ${welcome.node}: check that address`,
           } as const);
     this.#isPeerAtFault = refusal?.reason === 'data';
     if (refusal !== undefined) return this.#refuse(refusal);

@@ -41,6 +41,8 @@ export interface PeerSessionOptions {
   readonly onHello: (hello: Hello, stream: bigint, session: PeerSession) => void;
   /** Whether this node has opened this stream to that node. */
   readonly isOwnStream: (node: string, stream: bigint) => boolean;
+  /** Called when a peer has been contacted by another process under this node's name. */
+  readonly onClone?: (stream: bigint) => void;
   /** The latest mark of this node's data. */
   readonly mark: () => bigint;
   readonly heartbeatStats: () => HeartbeatStats;
@@ -117,6 +119,7 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
     else if (hello === undefined) this.#protocolError('the first frame must be a hello');
     else if (frame.kind === 'confirm') {
       const isOwn = this.#options.isOwnStream(hello.node, frame.stream);
+      if (!isOwn && this.#state === 'serving') this.#options.onClone?.(frame.stream);
       this.#channel.send({ kind: 'confirmed', stream: frame.stream, isOwn });
     } else if (frame.kind === 'ping' && this.#state !== 'handshaking') {
       this.#channel.send({

@@ -17,6 +17,8 @@ export interface HeartbeatStats {
   readonly health?: NodeHealth;
   /** Releases up to 0.3.0 omit it. */
   readonly operatorReport?: OperatorReport;
+  /** The members that the node cannot reach, if it has the capability `down-peers`. */
+  readonly downPeers?: readonly string[];
 }
 
 /** A node's warnings, and the settings that its peers compare with their own. */

@@ -1,6 +1,7 @@
 /** The kinds of warnings, which label the metric `quorate_warning`. */
 export const warningKinds = [
   'access',
+  'address',
   'blocked',
   'certificate',
   'client-certificate',

@@ -123,6 +123,28 @@ describe('ZookeeperMembership', () => {
     assert.equal(observer.membership.view().registered?.has('replica1'), true);
   });
 
+  it('leaves a registration with its address alone until a peer confirms it', async () => {
+    const { fixture, members } = await joinAll();
+    let isConfirmed = false;
+    const second = new ZookeeperMembership({
+      ...contextOf(fixture.clock, ring),
+      node: 'replica1',
+      session: fixture.create().session,
+      own: { host: '127.0.0.1', port: 9_091, incarnation: 99n },
+      clusterId: () => '',
+      isConfirmed: () => isConfirmed,
+      startupWindowMs: 3_000,
+    });
+    const registered = () => members[0]?.membership.view().incarnations.get('replica1');
+    void second.start(2_000);
+    await fixture.time.advance(12_000);
+    assert.equal(registered(), 11n);
+    isConfirmed = true;
+    second.reportIncarnation('replica0', 10n);
+    await fixture.time.advance(100);
+    assert.equal(registered(), 99n);
+  });
+
   it('recreates its registration after it is overwritten', async () => {
     const { fixture, members } = await joinAll();
     const { session } = await fixture.open();

@@ -8,7 +8,7 @@ import type {
   ResponseFrame,
 } from '../../../src/server/peers/codecs/frames.ts';
 import { protocolVersion } from '../../../src/server/peers/handshake.ts';
-import type { PeerLinkOptions } from '../../../src/server/peers/peer-link.ts';
+import type { PeerLinkOptions } from '../../../src/server/peers/peer-link-options.ts';
 
 /** Fake peer streams, whose remote end the test controls. */
 

@@ -323,7 +323,11 @@ export interface NodeNews {
     | NodeHealth
     | undefined;
   /** Version 0.3.0 and earlier omit it. */
-  operatorReport: OperatorReport | undefined;
+  operatorReport:
+    | OperatorReport
+    | undefined;
+  /** The members that the node cannot reach. Needs the capability down-peers. */
+  downPeers: string[];
 }
 
 /** A node's warnings, and the settings that its peers compare with their own. */
@@ -2638,6 +2642,7 @@ function createBaseNodeNews(): NodeNews {
     versionTimeMsMin: undefined,
     health: undefined,
     operatorReport: undefined,
+    downPeers: [],
   };
 }
 
@@ -2669,6 +2674,9 @@ export const NodeNews: MessageFns<NodeNews> = {
     }
     if (message.operatorReport !== undefined) {
       OperatorReport.encode(message.operatorReport, writer.uint32(98).fork()).join();
+    }
+    for (const v of message.downPeers) {
+      writer.uint32(162).string(v!);
     }
     return writer;
   },
@@ -2742,6 +2750,14 @@ export const NodeNews: MessageFns<NodeNews> = {
             message.operatorReport = OperatorReport.decode(reader, reader.uint32());
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.downPeers.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2772,6 +2788,7 @@ export const NodeNews: MessageFns<NodeNews> = {
     message.operatorReport = (object.operatorReport !== undefined && object.operatorReport !== null)
       ? OperatorReport.fromPartial(object.operatorReport)
       : undefined;
+    message.downPeers = object.downPeers?.map((e) => e) || [];
     return message;
   },
 };

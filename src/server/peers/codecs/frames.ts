@@ -150,6 +150,8 @@ export interface DialHandlers extends FrameHandlers<ResponseFrame> {
 
 /** Opens a channel to one peer, on its own connection. Calls `onClosed` later if that fails. */
 export interface FrameDialer {
+  /** The address that it dials, for messages. */
+  readonly address?: string;
   dial(handlers: DialHandlers): FrameChannel<RequestFrame>;
 }
 

@@ -1,0 +1,80 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { NodeAddress } from '../../../src/model/node-address.ts';
+import { AddressBook } from '../../../src/server/handlers/address-book.ts';
+import { AddressPublisher } from '../../../src/server/node/address-publisher.ts';
+import { JoinAdmission } from '../../../src/server/node/join-admission.ts';
+import { joinRequestOf } from '../../../src/server/node/joining.ts';
+import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
+import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+
+const moved: NodeAddress = { name: 'replica1', host: 'elsewhere', port: 1 };
+
+/** A cluster whose ring has changed, and replica0 as a seed with `file` as its replicas file. */
+async function seeded(nodes: number, file: readonly NodeAddress[] = []) {
+  const cluster = await SimulatedCluster.start({ nodes, isDurable: true });
+  const { context, parts } = cluster.engine('replica0');
+  await cluster.time.settle(parts.ringChanges.decide((ring) => nextEpoch(ring, {})));
+  const addresses = new AddressBook({ current: file }, context.ring);
+  const identity = { clusterName: 'quorate', clusterId: 'own' };
+  const admission = new JoinAdmission({
+    ...{ ...context, ...parts, ...identity, addresses },
+    publisher: new AddressPublisher({ ...context, ...parts, addresses }),
+    ownData: { clusterId: 'own' },
+    isDurable: true,
+    isRestoring: () => false,
+    probeNonce: async () => undefined,
+  });
+  const params = { ...identity, ...moved, node: moved.name, through: '', isRebuilding: false };
+  return {
+    cluster,
+    addresses,
+    announce: async () =>
+      (await cluster.time.settle(admission.admit(joinRequestOf(params, moved, ''), undefined)))
+        .refusal,
+    hostInRing: () => cluster.ring.addresses.find(({ name }) => name === moved.name)?.host,
+  };
+}
+
+describe('a member that announces a new address', () => {
+  it('is admitted just after its previous process has ended', async () => {
+    const { cluster, announce, hostInRing } = await seeded(3);
+    cluster.network.isolate('replica1');
+    assert.equal(await announce(), '');
+    assert.equal(hostInRing(), 'elsewhere');
+  });
+
+  it('is refused while any peer of the seed reaches the original', async () => {
+    const { cluster, announce, hostInRing } = await seeded(3);
+    cluster.network.cut('replica0', 'replica1');
+    await cluster.time.advance(10_000);
+    assert.match(await announce(), /a node named replica1 already exists/);
+    assert.equal(hostInRing(), 'replica1');
+  });
+
+  it('updates the ring although the replicas file of the seed has the address', async () => {
+    const { cluster, announce, hostInRing } = await seeded(3, [moved]);
+    cluster.kill('replica1');
+    assert.equal(await announce(), '');
+    await cluster.time.advance(1_000);
+    assert.equal(hostInRing(), 'elsewhere');
+  });
+
+  it('is admitted before the ring changes if the majority needs its vote', async () => {
+    const { cluster, addresses, announce, hostInRing } = await seeded(2);
+    cluster.kill('replica1');
+    assert.equal(await announce(), '');
+    assert.equal(addresses.of('replica1').host, 'elsewhere');
+    await cluster.time.advance(30_000);
+    await cluster.time.settle(cluster.boot('replica1'));
+    await cluster.time.advance(5_000);
+    assert.equal(hostInRing(), 'elsewhere');
+  });
+
+  it('is refused by a seed that is cut off from a majority without it', async () => {
+    const { cluster, addresses, announce } = await seeded(3);
+    cluster.network.isolate('replica0');
+    assert.match(await announce(), /no majority/);
+    assert.equal(addresses.of('replica1').host, 'replica1');
+  });
+});
