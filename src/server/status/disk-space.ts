@@ -5,8 +5,8 @@ import type { ObservedNode } from './observed-cluster.ts';
 const freeShareMin = 0.15;
 /** A large volume can be below the share and still be far from full. */
 const ampleBytes = 16 * 2 ** 30;
-/** Less reclaimable space would read as 0.0 MB. */
-const reportedBytesMin = 50_000;
+/** Every data file has a few free pages, which are not worth a compaction. */
+const reportedBytesMin = 500_000;
 
 /** A warning that a node's disk will soon be full; `undefined` if it has enough space. */
 export function lowDiskWarning(node: string, disk: NodeHealth['disk']): string | undefined {
