@@ -61,7 +61,8 @@ export class MemberList {
   }
 
   #checkPlausible(known: readonly Registration[]): MemberListChange['alarm'] {
-    const before = this.#members.size;
+    // Nodes that have left the ring never register again, so their absence is plausible.
+    const before = this.#ring.current.nodes.filter((node) => this.#members.has(node)).length;
     if (before === 0) return undefined;
     if (known.length === 0) return 'empty';
     const retained = known.filter(({ node }) => this.#members.has(node)).length;

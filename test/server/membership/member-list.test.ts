@@ -43,6 +43,14 @@ describe('a member list', () => {
     assert.equal(list.update(all.slice(0, 2)).alarm, undefined, 'half may be gone');
   });
 
+  it('accepts the absence of nodes that have left the ring', () => {
+    const ring = { current: ringOf(...names) };
+    const list = new MemberList(ring);
+    list.update(all);
+    ring.current = ringOf('a', 'e');
+    assert.deepEqual(list.update([member('a', 1n), member('e', 5n)]).recovered, [member('e', 5n)]);
+  });
+
   it('treats a list of only unknown names as empty', () => {
     const list = filled();
     assert.equal(list.update([member('x', 1n), member('y', 2n)]).alarm, 'empty');
