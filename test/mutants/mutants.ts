@@ -383,8 +383,8 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/hinted-handoff/dirty-tokens.js',
-        find: 'return this.mark(node, tokens);',
-        replace: 'return tokens;',
+        find: 'await this.markLostBacklog(ring.nodes, writing);',
+        replace: '',
       },
     ],
     profile: { ...withKills, mode: 'HINTED-HANDOFF', faultKinds: ['kill-all'] },
