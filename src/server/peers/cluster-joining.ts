@@ -310,13 +310,15 @@ export class ClusterJoining {
   }
 
   get #founderForMs(): number {
-    const nowMs = this.#context.clock.monotonicMs();
-    return nowMs - (this.#founderSinceMs ?? nowMs);
+    return this.#elapsedMs(this.#founderSinceMs);
   }
 
   get #waitedMs(): number {
-    const nowMs = this.#context.clock.monotonicMs();
-    return nowMs - (this.#startedAtMs ?? nowMs);
+    return this.#elapsedMs(this.#startedAtMs);
+  }
+
+  #elapsedMs(sinceMs: number | undefined): number {
+    return sinceMs === undefined ? 0 : this.#context.clock.monotonicMs() - sinceMs;
   }
 
   #poll(): void {

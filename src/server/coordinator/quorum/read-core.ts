@@ -148,7 +148,7 @@ export class ReadCore {
 
   /** Whether a replica has reported `version` or a newer one. */
   isKnownToHold(node: string, version: Version | undefined): boolean {
-    return this.#held.has(node) && compareVersions(this.#held.get(node), version) >= 0;
+    return this.hasAnswered(node) && !this.#isBehind(node, version);
   }
 
   hasFailed(node: string): boolean {
@@ -265,7 +265,7 @@ export class ReadCore {
     return isMet(quorums, this.#pinned === undefined ? holds : holdsAtLeast);
   }
 
-  #isBehind(node: string, version: Version): boolean {
+  #isBehind(node: string, version: Version | undefined): boolean {
     return compareVersions(this.#held.get(node), version) < 0;
   }
 
