@@ -9,6 +9,7 @@
  *              liveness: a healthy majority serves every operation while the other nodes stay broken
  *              aged: no call fails in 30 days with default settings
  *              procedures: imports, backups, restores, rebuilds and ring changes under load and faults
+ *              startup: late first starts, boots without the data volume, and wiped clusters
  *   --paths    lists how often the seeds took each rare path of the server
  *   --zones    with safety or liveness: the nodes run in three zones, and whole zones fail
  *   --jobs N   how many at a time; one a core by default
@@ -27,8 +28,8 @@ import { fail, root } from './process.js';
 
 const { values } = readArgs();
 const { mode } = values;
-if (!['safety', 'dense', 'liveness', 'aged', 'procedures'].includes(mode)) {
-  fail(`--mode is "${mode}": use safety, dense, liveness, aged or procedures.`, 2);
+if (!['safety', 'dense', 'liveness', 'aged', 'procedures', 'startup'].includes(mode)) {
+  fail(`--mode is "${mode}": use safety, dense, liveness, aged, procedures or startup.`, 2);
 }
 if (values.zones && !['safety', 'liveness'].includes(mode))
   fail('--zones needs --mode safety or liveness.', 2);
@@ -43,7 +44,7 @@ const keptFaults = values.faults
 if (!(await prepare())) process.exit(1);
 
 const startMs = performance.now();
-const totals = { seeds: 0, operations: 0, failed: 0, withGcRound: 0 };
+const totals = { seeds: 0, operations: 0, failed: 0, withGcRound: 0, withZookeeper: 0 };
 const busyMs = [];
 const { rarePaths } = await import(
   pathToFileURL(join(root, 'dist', 'src', 'base', 'rare-paths.js'))
@@ -111,6 +112,7 @@ function add({ seed, operations, problems, paths, faults, keptFaults: kept }) {
   for (const [path, count] of Object.entries(paths)) pathCounts[path] += count;
   totals.seeds++;
   if (paths['gc: round commits'] > 0) totals.withGcRound++;
+  if (paths['zookeeper: node registers'] > 0) totals.withZookeeper++;
   totals.operations += operations;
   showProgress();
   if (problems.length === 0) return;
@@ -153,7 +155,7 @@ function tell() {
   }
   const { operations, failed, seconds } = figures;
   process.stdout.write(
-    `${totals.seeds} seed${totals.seeds === 1 ? '' : 's'}, ${operations} operations, ${failed} failed, in ${seconds} s; ${totals.withGcRound} with a GC round; ` +
+    `${totals.seeds} seed${totals.seeds === 1 ? '' : 's'}, ${operations} operations, ${failed} failed, in ${seconds} s; ${totals.withGcRound} with a GC round, ${totals.withZookeeper} with ZooKeeper; ` +
       `${figures.seedsPerSecond} seeds and ${figures.operationsPerSecond} operations a second` +
       `${values.once ? '' : ' (second runs not counted)'}\n`,
   );

@@ -1,7 +1,8 @@
 /**
  * Names the paths of the server that only particular faults or timings reach. The simulator counts
  * them, and its test suite fails if one is never reached: random tests prove nothing about such a path.
- * FoundationDB calls these code probes.
+ * FoundationDB calls these code probes. The simulator itself reports the few situations that no
+ * single node can observe.
  */
 export const rarePaths = [
   'cas: increment joins a batch',
@@ -31,6 +32,7 @@ export const rarePaths = [
   'gc: round waits for a lease',
   'hints: burst is delayed',
   'hints: dropped by an operator',
+  'hints: only ZooKeeper announces the target',
   'hints: refused below the GC threshold',
   'import: batch is stored',
   'import: batch leaves a proposal unfinished',
@@ -68,6 +70,10 @@ export const rarePaths = [
   'ring: proposer inherits a ring',
   'ring: remaining replica streams',
   'ring: stale request is fenced off',
+  'startup: empty node meets a member',
+  'startup: empty nodes run without a member',
+  'startup: late node misses a peer',
+  'startup: wiped cluster keeps its root',
   'storage: commit bypasses the journal',
   'storage: journal is replayed',
   'storage: reserve alarm is raised',
@@ -75,6 +81,11 @@ export const rarePaths = [
   'stream: proposal is copied',
   'watch: change log is restored',
   'watch: resumes from a minority of the logs',
+  'zookeeper: data is lost',
+  'zookeeper: node registers',
+  'zookeeper: node starts without it',
+  'zookeeper: server ends a session',
+  'zookeeper: stale registration is replaced',
 ] as const;
 
 export type RarePath = (typeof rarePaths)[number];

@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts';
+import { reached } from '../base/rare-paths.ts';
 import type { Clock, Timer } from '../runtime/clock.ts';
 import { ConnectFailureLog } from '../runtime/connect-failure-log.ts';
 import type { LogData, Logger } from '../runtime/logger.ts';
@@ -196,8 +197,10 @@ export class SessionKeeper {
       return;
     }
     this.#retryLater();
-    if (reason === 'expired') this.#lose('the server ended the session', data);
-    else if (this.#state === 'connected') this.#suspend('the connection ended', data);
+    if (reason === 'expired') {
+      reached('zookeeper: server ends a session');
+      this.#lose('the server ended the session', data);
+    } else if (this.#state === 'connected') this.#suspend('the connection ended', data);
     else this.#connectFailures.failed(data);
   }
 

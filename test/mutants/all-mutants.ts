@@ -1,6 +1,7 @@
 import { clientMutants, clientScenarioMutants } from './client-mutants.ts';
 import { listMutants, listScenarioPlants } from './list-mutants.ts';
 import { livenessMutants, livenessScenarioMutants } from './liveness-mutants.ts';
+import { membershipMutants } from './membership-mutants.ts';
 import {
   type Mutant,
   mutants,
@@ -23,6 +24,7 @@ export const simulatorMutants: readonly Mutant[] = [
   ...listMutants,
   ...livenessMutants,
   ...procedureMutants,
+  ...membershipMutants,
   ...proofMutants,
   ...storageMutants,
   ...workloadMutants,

@@ -36,6 +36,10 @@ export class ColdKeys {
     );
   }
 
+  get keys(): readonly Uint8Array[] {
+    return this.#keys.map(encodeText);
+  }
+
   get acknowledged(): Acknowledged {
     return new Map(this.#acknowledged);
   }

@@ -83,6 +83,7 @@ function denseProfileOf(seed: number, random: SeededRandom): Profile {
     ] as const),
     faultMsMax: 2_000,
     lingerMs: 0,
+    hasZookeeper: false,
   };
 }
 

@@ -7,6 +7,11 @@ import type { SpaceLevel } from '../support/simulated-file-system.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { Profile } from './profile.ts';
 import { isLastInZone, isolateZone, planZoneFaults, relabel, zoneMembers } from './zone-faults.ts';
+import {
+  beginZookeeperFault,
+  planZookeeperFaults,
+  type ZookeeperFaultKind,
+} from './zookeeper-faults.ts';
 
 /** The kinds of fault. Faults are planned before a run, so the shrinker can omit any of them. */
 export type FaultKind =
@@ -29,7 +34,8 @@ export type FaultKind =
   | 'kill-zone'
   | 'isolate-zone'
   | 'relabel'
-  | 'ring';
+  | 'ring'
+  | ZookeeperFaultKind;
 
 /** Whether a fault can destroy data that its node has acknowledged. */
 export function isDiskFault(kind: FaultKind): boolean {
@@ -70,7 +76,7 @@ export function planFaults(seed: number, names: readonly string[], profile: Prof
     }
     return fault;
   })
-    .concat(planZoneFaults(seed, names, profile))
+    .concat(planZoneFaults(seed, names, profile), planZookeeperFaults(seed, names, profile))
     .sort((left, right) => left.atMs - right.atMs);
 }
 
@@ -115,7 +121,7 @@ export class Faults {
     }
   }
 
-  /** Like {@link end}, but `nodes` never recover. */
+  /** Like {@link end}, but `nodes` never recover, and neither does ZooKeeper. */
   endExcept(nodes: readonly string[]): void {
     this.#abandoned = nodes;
     this.end();
@@ -127,6 +133,7 @@ export class Faults {
     this.#slow.clear();
     this.#cuts.clear();
     this.#cluster.network.heal();
+    if (this.#abandoned === undefined) this.#cluster.zookeeper?.heal();
     for (const node of this.#cluster.names) {
       const { fileSystem } = this.#cluster.disk(node);
       // Stalls are bounded even on a node that is never repaired.
@@ -159,7 +166,8 @@ export class Faults {
   }
 
   /** @returns a function that ends the fault. */
-  #begin({ kind, node, other, durationMs, detail }: Fault): () => void {
+  #begin(fault: Fault): () => void {
+    const { kind, node, other, durationMs, detail } = fault;
     const { network } = this.#cluster;
     const host = this.#cluster.host(node);
     const boot = () => this.boot(node);
@@ -221,6 +229,8 @@ export class Faults {
         return () => {
           if (detail < 0.4) this.#turnRingBack(node);
         };
+      default:
+        return beginZookeeperFault(this.#cluster, fault);
     }
   }
 

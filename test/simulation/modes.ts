@@ -3,6 +3,7 @@ import { runDenseSeed } from './dense.ts';
 import { runLivenessSeed } from './liveness.ts';
 import { runProceduresSeed } from './procedures.ts';
 import { runSeed } from './run-seed.ts';
+import { runStartupSeed } from './startup.ts';
 
 /** The simulator's modes, by the name that `--mode` takes. */
 export const modes = {
@@ -11,6 +12,7 @@ export const modes = {
   liveness: runLivenessSeed,
   aged: runAgedSeed,
   procedures: runProceduresSeed,
+  startup: runStartupSeed,
 } as const;
 
 export type Mode = keyof typeof modes;

@@ -3,7 +3,6 @@ import type { NodeAddress } from '../../src/model/node-address.ts';
 import type { Logger } from '../../src/runtime/logger.ts';
 import { clusterHandlers } from '../../src/server/handlers/cluster-handlers.ts';
 import { ClusterEntry } from '../../src/server/node/cluster-entry.ts';
-import type { Engine } from '../../src/server/node/engine.ts';
 import { JoinAdmission } from '../../src/server/node/join-admission.ts';
 import {
   type JoinedCluster,
@@ -32,8 +31,6 @@ const responseMsMax = 15_000;
  * seed, and start with `--rebuild` or `--restore`. The initial nodes are those of the replicas file.
  */
 export class OperatedCluster extends SimulatedCluster {
-  /** The reasons for which peers refused to let a member start. */
-  readonly refusals: string[] = [];
   readonly #options: SimulatedClusterOptions;
   readonly #file: readonly NodeAddress[];
   readonly #resources = new Map<string, NodeResources>();
@@ -133,7 +130,11 @@ export class OperatedCluster extends SimulatedCluster {
         throw error;
       });
     this.#resources.set(node, resources);
-    return { disk: resources.disk, enter: (engine) => this.#enter(engine, resources) };
+    const onRefused = (message: string) => this.onRefused(node, message);
+    return {
+      disk: resources.disk,
+      entryOf: (engine) => new ClusterEntry(engine, resources.restore, onRefused),
+    };
   }
 
   /** Only the operator starts new nodes. */
@@ -146,20 +147,6 @@ export class OperatedCluster extends SimulatedCluster {
       logger.warn(event, data);
     };
     return { ...logger, warn };
-  }
-
-  async #enter(engine: Engine, { restore }: NodeResources): Promise<void> {
-    const { node } = engine.context;
-    const onRefused = (message: string) => {
-      if (this.ring.nodes.includes(node)) this.refusals.push(`${node}: ${message}`);
-    };
-    const entry = new ClusterEntry(engine, restore, onRefused);
-    await engine.start();
-    const refusal = await entry.complete(() => false);
-    if (refusal === undefined) return engine.open();
-    if (!refusal.includes('has left the cluster')) onRefused(refusal);
-    await engine.stop();
-    throw new QuorateError('CONFIGURATION', {}, refusal);
   }
 
   /** The seed address resolves to any other running node, like a DNS name of the whole cluster. */

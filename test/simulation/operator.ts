@@ -1,3 +1,4 @@
+import { encodeText } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { Ring } from '../../src/model/ring.ts';
 import { canDoWithout } from '../../src/server/ring/ring-change.ts';
@@ -6,6 +7,7 @@ import {
   type RingChangeParameters,
   ringActions,
 } from '../../src/wire/cluster-proto.ts';
+import { CallRecorder } from '../support/call-recorder.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import { dropHints, rethrowUnlessFailedRequest } from './backups.ts';
 import type { Faults } from './faults.ts';
@@ -26,6 +28,8 @@ const pollMs = 250;
 export class Operator {
   /** What the operator did, for failure reports. */
   readonly log: string[] = [];
+  /** Keys that a node wrote just before its machine was lost, and that nothing writes again. */
+  readonly lastWrites: Uint8Array[] = [];
   readonly #cluster: OperatedCluster;
   readonly #random: SeededRandom;
   readonly #faults: Faults;
@@ -129,6 +133,7 @@ export class Operator {
       return true;
     };
     this.#leaver = leaver;
+    if (loss === 'before' && this.#toleratedLosses() >= 2) await this.#leaveHints(leaver);
     const isLost = loss === 'before' && loseMachine();
     if (isLost && this.#random.fraction() < 0.5) this.loseDisk();
     const resumeWithout = async () => {
@@ -143,6 +148,25 @@ export class Operator {
     this.#leaver = undefined;
     if (cluster.names.includes(leaver) && !cluster.ring.nodes.includes(leaver))
       cluster.retire(leaver);
+  }
+
+  /** Writes keys through a node that is cut off from one peer, so that only its hints record them. */
+  async #leaveHints(node: string): Promise<void> {
+    const cluster = this.#cluster;
+    const { random, ring, time } = cluster;
+    if (!cluster.joined.includes(node)) return;
+    const other = random.pick(ring.nodes.filter((peer) => peer !== node));
+    this.#note(`cut ${node} off from ${other}`);
+    this.#faults.schedule([{ atMs: 0, kind: 'cut', node, other, durationMs: 1_500, detail: 0 }]);
+    const recorder = new CallRecorder(cluster, { giveUpMs: 100 });
+    const keys = Array.from({ length: 8 }, () =>
+      encodeText(`${String.fromCharCode(random.below(128))}last${random.below(1e6)}`),
+    );
+    this.lastWrites.push(...keys);
+    await Promise.all([
+      ...keys.map((key) => recorder.call({ by: node, key, kind: 'put', timeoutMs: 500 })),
+      time.sleep(1_000),
+    ]);
   }
 
   /** Plans and commits a change, interferes with it, and waits until it is over. */

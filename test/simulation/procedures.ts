@@ -188,9 +188,9 @@ class ProceduresRun {
       for (const workload of [coldKeys, backups, lockers]) workload.stop();
     });
     await time.settle(Promise.all([steps, background]), lifeMsMax);
-    // Replicas purge tombstones at different times, so this mode compares reads instead of disks.
+    // Replicas purge tombstones at different times, so only keys without deletes are compared on disk.
     this.problems.push(
-      ...(await quieten(cluster, faults, [], profile)),
+      ...(await quieten(cluster, faults, [...coldKeys.keys, ...operator.lastWrites], profile)),
       ...(await lockers.problems()),
     );
     await time.settle(Promise.all([clients.readAll('QUORUM'), coldKeys.readAll()]), lifeMsMax);
@@ -273,6 +273,7 @@ class ProceduresRun {
     const isMissing = backup.isRedundant && losesOne;
     const missing = isMissing ? this.#choices.pick([...backup.snapshots.keys()]) : undefined;
     placeSnapshots(cluster, backup, missing);
+    if (old.cluster.zookeeper) cluster.zookeeper?.copyFrom(old.cluster.zookeeper);
     const site = this.#start(cluster, profile);
     site.operator.log.push(
       `restore ${cluster.names.join(', ')}${missing ? ` without a snapshot of ${missing}` : ''}`,

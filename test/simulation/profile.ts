@@ -53,8 +53,8 @@ export interface Profile {
   readonly flushMsMax: number;
   readonly slowFlushes: number;
   readonly hintLimits: Partial<HintLimits>;
-  /** Whether node recovery notifications may be delayed, lost or spurious. */
-  readonly isMembershipUnreliable: boolean;
+  /** Whether the nodes use ZooKeeper, which then has faults of its own. */
+  readonly hasZookeeper: boolean;
   readonly clockSkewMsMax: number;
   readonly clockDriftMax: number;
   readonly faults: number;
@@ -70,6 +70,8 @@ export interface Profile {
   readonly typedCallers?: number;
   /** Divides all capacity limits while the workload runs. */
   readonly capacityDivisor?: number;
+  /** How many keys are written during one more fault, after the cluster has recovered. */
+  readonly missedWrites?: number;
 }
 
 const allKeys = [7, 8, 70, 130, 200, 255, 0];
@@ -109,7 +111,7 @@ export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile 
     flushMsMax: random.pick([1, 5, 25]),
     slowFlushes: chance(0.2) ? 0.02 : 0,
     hintLimits: chance(0.3) ? { hintsPerTargetMax: random.pick([1, 2, 4]) } : {},
-    isMembershipUnreliable: chance(0.3),
+    hasZookeeper: chance(0.4),
     clockSkewMsMax: random.pick([0, 0, 100, 240]),
     clockDriftMax: chance(0.2) ? 0.02 : 0,
     faults: random.pick([0, 2, 4, 8]),
@@ -167,6 +169,11 @@ export function withTypedCallers(seed: number, profile: Profile): Profile {
     // Lists of all keys would copy the large values again and again.
     listers: 0,
   };
+}
+
+/** In half of the seeds, a final check of hinted handoff or read repair. */
+export function withMissedWrites(seed: number, profile: Profile): Profile {
+  return { ...profile, missedWrites: new SeededRandom(seed * 2 + 72).pick([0, 0, 20, 60]) };
 }
 
 function olderReleasesOf(random: SeededRandom, { hasZones }: Partial<Profile>): OlderVersion[] {

@@ -8,8 +8,9 @@ const seedGroups = [
   ['safety', [8, 377, 615, 698, 8_658, 21_979, 3_487_315]],
   ['liveness', [0, 8]],
   ['procedures', [13, 20, 30, 41, 49, 119]],
+  ['startup', [12, 14]],
   // These groups run only while a path is missing, since a change to the server can alter any run.
-  ['safety', [30, 259, 280, 10_009, 10_033]],
+  ['safety', [10_002, 10_005, 30, 259, 280, 10_009, 10_033]],
   ['liveness', [17, 33]],
   ['procedures', [1, 5, 6, 47]],
 ] as const;

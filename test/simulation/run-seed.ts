@@ -1,34 +1,36 @@
-import { formatHex } from '../../src/base/bytes.ts';
 import { defaultCapacity } from '../../src/base/capacity-limits.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../src/model/partitioner.ts';
 import { keepsHints } from '../../src/model/repair-mode.ts';
-import { clockAtMs, formatVersion } from '../../src/model/version.ts';
-import { isAbsentBefore } from '../../src/model/versioned-value.ts';
+import { clockAtMs } from '../../src/model/version.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
-import {
-  SimulatedCluster,
-  type SimulatedClusterOptions,
-  textOf,
-} from '../support/simulated-cluster.ts';
+import { SimulatedCluster, type SimulatedClusterOptions } from '../support/simulated-cluster.ts';
 import { realtimeStartMs, SeededRandom } from '../support/simulated-time.ts';
 import { AbsentNode } from './absent-node.ts';
 import { BulkKeys } from './bulk-keys.ts';
 import { Clients, keysOf } from './clients.ts';
+import { differences } from './differences.ts';
 import { Expirers } from './expirers.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { Listers } from './listers.ts';
 import { Lockers } from './lockers.ts';
-import { type Profile, profileOf, withGcRounds, withTypedCallers } from './profile.ts';
+import { probeMissedWrites } from './missed-writes.ts';
+import {
+  type Profile,
+  profileOf,
+  withGcRounds,
+  withMissedWrites,
+  withTypedCallers,
+} from './profile.ts';
 import { Releases } from './releases.ts';
 import { ScaledCapacity } from './scaled-capacity.ts';
 import { TraceHash } from './trace-hash.ts';
 import { TypedClients } from './typed-clients.ts';
 import type { TypedCall } from './typed-operation.ts';
-import { UnreliableMembership } from './unreliable-membership.ts';
 import { probeWatchedExpiries } from './watched-expiries.ts';
 import { Watchers } from './watchers.ts';
 import { drawZones } from './zone-faults.ts';
+import { membershipProblems } from './zookeeper-faults.ts';
 
 /**
  * One deterministic simulation: real engines run in virtual time under client load and faults. The
@@ -60,7 +62,9 @@ const quietMsMax = 300_000;
 export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutcome> {
   const drawn = profileOf(seed, options.profile);
   const hasOwnWorkload = Object.keys(options.profile ?? {}).some((name) => name !== 'hasZones');
-  const profile = hasOwnWorkload ? drawn : withTypedCallers(seed, withGcRounds(seed, drawn));
+  const profile = hasOwnWorkload
+    ? drawn
+    : withMissedWrites(seed, withTypedCallers(seed, withGcRounds(seed, drawn)));
   const random = new SeededRandom(seed);
   const trace = new TraceHash();
   const capacity = new ScaledCapacity(profile.capacityDivisor);
@@ -107,12 +111,15 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
     ...clients.late.map((call) => `no answer within 100 ms of its deadline: ${call}`),
     ...expirers.problems(),
     ...(typed?.problems() ?? []),
+    ...cluster.refusals.slice(0, 1),
     ...cluster.audit.problems(),
     ...differences(cluster, [...keys, ...absent.keys]),
     ...problemsOf(calls, { isDiskLost }),
   );
   // Inspect replicas only after a clean recovery; otherwise one may be down or corrupt.
   if (isSound) problems.push(...clients.recorder.losses({ isDiskLost }), ...bulkKeys.problems());
+  if (problems.length === 0)
+    problems.push(...(await probeMissedWrites(cluster, seed, profile, capacity)));
   if (problems.length === 0) problems.push(...(await probeWatchedExpiries(cluster, seed, profile)));
   for (const call of calls) trace.add(`${call.endMs}${call.outcome}${call.version}`);
   const typedCalls = typed?.calls ?? [];
@@ -160,9 +167,7 @@ export function clusterOptionsOf(
       gcTiming: { ageMsMin: profile.gcAgeMs, pollMs: 150 },
     }),
     flushMs: () => 1 + latencyMs(random, profile.flushMsMax - 1, profile.slowFlushes, 300),
-    ...(profile.isMembershipUnreliable && {
-      membershipOf: (ring, clock) => new UnreliableMembership(ring, { clock, random }),
-    }),
+    hasZookeeper: profile.hasZookeeper,
   };
 }
 
@@ -208,10 +213,11 @@ export async function quieten(
     const waits = cluster.names.filter((node) => !isBootstrapped(cluster, node));
     return [`not quiet ${quietMsMax / 1_000} s after the last fault: ${waits.join(', ')}`];
   }
+  const problems = await membershipProblems(cluster);
   // Let stale clock skew samples age out.
   await cluster.time.advance(2_000);
-  if (!keepsHints(mode)) return [];
-  return differences(cluster, keys).map((problem) => `${problem}, and no hint or mark tells of it`);
+  const stale = keepsHints(mode) ? differences(cluster, keys) : [];
+  return [...problems, ...stale.map((problem) => `${problem}, and no hint or mark tells of it`)];
 }
 
 function isBootstrapped(cluster: SimulatedCluster, node: string): boolean {
@@ -219,31 +225,4 @@ function isBootstrapped(cluster: SimulatedCluster, node: string): boolean {
   const { rebuild, storage } = cluster.engine(node).parts;
   const isHealed = rebuild?.status().isOver !== false && storage.corrupt.size === 0;
   return isHealed && storage.proposals.count === 0;
-}
-
-/** One message for each key whose replicas differ. */
-function differences(cluster: SimulatedCluster, keys: readonly Uint8Array[]): string[] {
-  return keys.flatMap((key) => {
-    const held = cluster.replicasOf(key).map((node) => heldBy(cluster, node, key));
-    return new Set(held).size > 1
-      ? [`the replicas of ${formatHex(key)} hold ${held.join(', ')}`]
-      : [];
-  });
-}
-
-function heldBy(cluster: SimulatedCluster, node: string, key: Uint8Array): string {
-  if (!cluster.isUp(node)) return `nothing, for ${node} is down`;
-  try {
-    const record = cluster.engine(node).parts.storage.get(key);
-    if (record === undefined) return '';
-    // Replicas learn of a threshold, and delete the records below it, at different times.
-    const token = cluster.ring.partitioner.tokenOf(key);
-    const isCollectedBy = (replica: string) =>
-      cluster.isUp(replica) && isAbsentBefore(record, cluster.gcThresholdOf(replica, token));
-    if (cluster.replicasOf(key).some(isCollectedBy)) return '';
-    const { version, value } = record;
-    return `${formatVersion(version)} ${value === undefined ? 'deleted' : textOf(value)}`;
-  } catch {
-    return `a corrupt record on ${node}`;
-  }
 }

@@ -11,6 +11,13 @@ export class ScaledCapacity {
     }
   }
 
+  /** Divides only the limits of read repair. */
+  limitReadRepair(divisor: number): void {
+    for (const name of ['readRepairsInFlightMax', 'comparedKeysMax'] as const) {
+      Object.assign(this.limits, { [name]: Math.ceil(defaultCapacity[name] / divisor) });
+    }
+  }
+
   /**
    * Ends the overload, as the other faults end. Repair sends batches of a fixed size, which need not
    * fit a scaled link. Caches and response quotas keep the size with which they were created,

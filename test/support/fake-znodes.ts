@@ -1,9 +1,10 @@
 /**
  * The tree of a fake ZooKeeper: znodes with versions and owners, one-shot watches, transactions.
- * Pure: no network, no time. Failures are thrown as the numbers of the protocol.
+ * It does no I/O. Failures are thrown as the numbers of the protocol.
  */
 export interface FakeStat {
   readonly czxid: bigint;
+  readonly createdMs: number;
   readonly mzxid: bigint;
   readonly version: number;
   readonly cversion: number;
@@ -50,6 +51,7 @@ interface Znode {
   mzxid: bigint;
   pzxid: bigint;
   readonly czxid: bigint;
+  readonly createdMs: number;
   readonly ephemeralOwner: bigint;
   readonly children: Set<string>;
   sequence: number;
@@ -64,11 +66,12 @@ const notEmpty = -111;
 export class FakeZnodes {
   #nodes = new Map<string, Znode>();
   readonly #watches = new Map<string, Set<FakeWatcher>>();
-  #zxid: bigint;
+  readonly #realtimeMs: () => number;
+  #zxid = 0n;
 
-  constructor(firstZxid = 0n) {
-    this.#zxid = firstZxid;
-    this.#nodes.set('/', newZnode(Buffer.alloc(0), 0n, 0n));
+  constructor(realtimeMs = () => 0) {
+    this.#realtimeMs = realtimeMs;
+    this.#nodes.set('/', newZnode(Buffer.alloc(0), 0n, 0n, 0));
   }
 
   get zxid(): bigint {
@@ -87,6 +90,7 @@ export class FakeZnodes {
     const node = this.#node(path);
     return {
       czxid: node.czxid,
+      createdMs: node.createdMs,
       mzxid: node.mzxid,
       version: node.version,
       cversion: node.cversion,
@@ -132,7 +136,7 @@ export class FakeZnodes {
     if (this.#nodes.has(created)) throw new FakeRefusal(nodeExists);
     this.#zxid++;
     const owner = (flags & 1) === 0 ? 0n : sessionId;
-    this.#nodes.set(created, newZnode(data, this.#zxid, owner));
+    this.#nodes.set(created, newZnode(data, this.#zxid, owner, this.#realtimeMs()));
     parent.children.add(created.slice(created.lastIndexOf('/') + 1));
     parent.sequence++;
     this.#touch(parent);
@@ -237,12 +241,13 @@ export class FakeZnodes {
   }
 }
 
-function newZnode(data: Buffer, zxid: bigint, ephemeralOwner: bigint): Znode {
+function newZnode(data: Buffer, zxid: bigint, ephemeralOwner: bigint, createdMs: number): Znode {
   return {
     data,
     version: 0,
     cversion: 0,
     czxid: zxid,
+    createdMs,
     mzxid: zxid,
     pzxid: zxid,
     ephemeralOwner,

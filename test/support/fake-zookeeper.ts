@@ -56,8 +56,8 @@ export class FakeZookeeper {
   #server: Server | undefined;
   #state: FakeState = 'up';
   /** Consecutive ids of this size would collide if converted to a JS number. */
-  #nextSessionId = 0x7123_4567_89ab_cde0n;
-  znodes = new FakeZnodes();
+  #sessionIds = { next: 0x7123_4567_89ab_cde0n };
+  znodes = new FakeZnodes(() => this.#clock.realtimeMs());
   /** Delay added to each response. */
   delayMs = 0;
   /** Request counts by kind. */
@@ -133,7 +133,7 @@ export class FakeZookeeper {
   empty(): void {
     for (const { timer } of this.#sessions.values()) timer?.cancel();
     this.#sessions.clear();
-    this.znodes = new FakeZnodes();
+    this.znodes = new FakeZnodes(() => this.#clock.realtimeMs());
   }
 
   /** Sends raw bytes to all clients, to test malformed responses. */
@@ -149,6 +149,7 @@ export class FakeZookeeper {
   /** Serves the same ensemble as another: its sessions and znodes. */
   shareWith(other: FakeZookeeper): void {
     this.#sessions = other.#sessions;
+    this.#sessionIds = other.#sessionIds;
     this.znodes = other.znodes;
   }
 
@@ -203,7 +204,7 @@ export class FakeZookeeper {
   }
 
   #newSession({ timeoutMs }: ConnectFrame): FakeSession {
-    const id = this.#nextSessionId++;
+    const id = this.#sessionIds.next++;
     const password = Buffer.alloc(16, Number(id % 251n) + 1);
     const { sessionTimeoutMsMax = timeoutMs } = this.#options;
     const session: FakeSession = {

@@ -9,6 +9,8 @@ import type { GcTiming } from '../../src/server/gc/gc-timing.ts';
 import type { HintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
 import type { Membership } from '../../src/server/membership/membership.ts';
 import type { Disk } from '../../src/server/node/disk.ts';
+import type { EngineOptions } from '../../src/server/node/engine-options.ts';
+import { simulatedClusterName } from './simulated-disk.ts';
 import type { FlushMs } from './simulated-file-system.ts';
 
 /** The settings of a `SimulatedCluster`. */
@@ -35,8 +37,10 @@ export interface SimulatedClusterOptions {
   readonly clusterId?: string;
   /** How long each flush of a disk takes; 1 ms by default. */
   readonly flushMs?: FlushMs;
+  /** Whether the nodes register in a simulated ZooKeeper. */
+  readonly hasZookeeper?: boolean;
   /** Creates the membership service. By default nodes detect restarts through their peer links. */
-  readonly membershipOf?: (ring: RingView, clock: Clock) => Membership;
+  readonly membershipOf?: (ring: RingView) => Membership;
   /** What every node announces to its peers; this release by default. */
   readonly release?: Release | undefined;
   /** Chooses the release of one node at each start; takes precedence over `release`. */
@@ -51,4 +55,23 @@ export interface SimulatedClusterOptions {
   readonly onOutdated?: (node: string) => void;
   /** Whether a node accepts the loss of records that several replicas have lost. */
   readonly acceptsLoss?: (node: string) => boolean;
+}
+
+/** The settings of a node's engine for one start. */
+export function engineOptionsOf(
+  options: SimulatedClusterOptions,
+  node: string,
+): Omit<EngineOptions, 'incarnation'> {
+  const { mode = 'BOTH', tombstoneAgeMs, gcTiming, scrubPassMs } = options;
+  const release = options.releaseOf?.(node) ?? options.release;
+  return {
+    clusterName: simulatedClusterName,
+    mode,
+    gcTiming,
+    onOutdated: () => options.onOutdated?.(node),
+    acceptsLoss: options.acceptsLoss?.(node) ?? false,
+    ...(release && { release }),
+    ...(tombstoneAgeMs !== undefined && { tombstoneAgeMs }),
+    ...(scrubPassMs !== undefined && { scrubPassMs }),
+  };
 }

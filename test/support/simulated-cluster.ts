@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type CapacityLimits, capacityOf } from '../../src/base/capacity-limits.ts';
+import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import { everything } from '../../src/model/key-range.ts';
 import type { NodeAddress } from '../../src/model/node-address.ts';
@@ -18,32 +19,38 @@ import type { Clock } from '../../src/runtime/clock.ts';
 import { type Logger, silentLogger } from '../../src/runtime/logger.ts';
 import { defaultHintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
 import { StaticMembership } from '../../src/server/membership/membership.ts';
+import type { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
+import type { ClusterEntry } from '../../src/server/node/cluster-entry.ts';
 import { type Disk, openDisk } from '../../src/server/node/disk.ts';
 import { Engine } from '../../src/server/node/engine.ts';
 import { MemoryDirectory } from '../../src/server/node/memory-directory.ts';
+import { zookeeperWaitMsMax } from '../../src/server/node/node-options.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
 import { beginChange } from '../../src/server/ring/ring-change.ts';
 import { withNode } from '../../src/server/ring/ring-nodes.ts';
 import { planLeave, type RingPlan } from '../../src/server/ring/ring-plan.ts';
-import type { SimulatedClusterOptions } from './simulated-cluster-options.ts';
-import { SimulatedDisk, simulatedClusterName } from './simulated-disk.ts';
+import { engineOptionsOf, type SimulatedClusterOptions } from './simulated-cluster-options.ts';
+import { SimulatedDisk } from './simulated-disk.ts';
 import type { UnsyncedFate } from './simulated-file.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
+import { SimulatedZookeeper } from './simulated-zookeeper.ts';
 import { WriteAudit } from './write-audit.ts';
 
 export type { SimulatedClusterOptions };
 
-/** The storage of a starting node, and the steps that make its engine ready. */
+/** The storage of a starting node. */
 export interface OpenedNode {
   readonly disk: Disk;
-  readonly enter: (engine: Engine) => Promise<void>;
+  /** Called before the engine starts. The result waits until it may open, or says why it must not. */
+  readonly entryOf?: (engine: Engine) => Pick<ClusterEntry, 'complete'>;
 }
 
 interface Running {
   readonly host: SimulatedHost;
   /** `undefined` while its disk is being opened. */
   readonly engine: Engine | undefined;
+  readonly zookeeper?: ZookeeperMembership | undefined;
 }
 
 const clusterIdDefault = 'c1'.repeat(16);
@@ -53,6 +60,9 @@ export class SimulatedCluster {
   readonly time = new SimulatedTime();
   readonly network = new SimulatedNetwork(this.time);
   readonly audit = new WriteAudit();
+  /** The reasons for which members with their own volume were not allowed to start. */
+  readonly refusals: string[] = [];
+  readonly zookeeper: SimulatedZookeeper | undefined;
   readonly #names: string[];
   readonly random: SeededRandom;
   readonly #options: SimulatedClusterOptions;
@@ -62,6 +72,7 @@ export class SimulatedCluster {
 
   constructor(options: SimulatedClusterOptions = {}) {
     this.#options = options;
+    this.zookeeper = options.hasZookeeper ? new SimulatedZookeeper(this.time) : undefined;
     this.random = new SeededRandom(options.seed ?? 1);
     this.#names = Array.from({ length: options.nodes ?? 4 }, (_, index) => `replica${index}`);
     this.#firstRing = new Ring({
@@ -102,9 +113,29 @@ export class SimulatedCluster {
     const context = this.#context(node, host);
     this.#running.set(node, { host, engine: undefined });
     // Crash immediately, like a real process: nothing may be acknowledged after a failure.
-    return this.open(context, () => this.kill(node)).then(({ disk, enter }) =>
-      host.isDead ? new Promise(() => undefined) : enter(this.#attach(context, host, disk)),
+    return this.open(context, () => this.kill(node)).then((opened) =>
+      host.isDead ? new Promise(() => undefined) : this.#enter(context, host, opened),
     );
+  }
+
+  /** Follows `QuorateNode.start`. */
+  async #enter(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, opened: OpenedNode) {
+    const { engine, zookeeper } = this.#attach(context, host, opened.disk);
+    const entry = opened.entryOf?.(engine);
+    await Promise.all([engine.start(), zookeeper?.start(zookeeperWaitMsMax)]);
+    const rejection = await entry?.complete(() => zookeeper?.problem !== undefined);
+    const refusal = zookeeper?.problem ?? rejection;
+    if (refusal === undefined) return engine.open();
+    this.onRefused(context.node, refusal);
+    await zookeeper?.stop();
+    await engine.stop();
+    throw new QuorateError('CONFIGURATION', {}, refusal);
+  }
+
+  /** Called when the peers or ZooKeeper reject a node. */
+  protected onRefused(node: string, message: string): void {
+    const isMember = this.ring.nodes.includes(node) && !message.includes('has left the cluster');
+    if (isMember && this.disk(node).isMounted) this.refusals.push(`${node}: ${message}`);
   }
 
   /** Opens a node's storage with the cluster's initial ring, without a seed node. */
@@ -124,7 +155,7 @@ export class SimulatedCluster {
     });
     // A joining node receives the ring before it starts.
     if (!disk.ring.current.nodes.includes(node)) await disk.ring.adopt(this.ring);
-    return { disk, enter: (engine) => engine.start().then(() => engine.open()) };
+    return { disk };
   }
 
   protected loggerOf(_node: string): Logger {
@@ -164,35 +195,26 @@ export class SimulatedCluster {
     await Promise.all(newcomers.map((node) => this.boot(node)));
   }
 
-  #attach(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, disk: Disk): Engine {
+  #attach(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, disk: Disk) {
     const { node } = context;
-    const release = this.#options.releaseOf?.(node) ?? this.#options.release;
+    const incarnation = this.random.uint64();
+    const own = { ...addressOf(node), incarnation };
+    const zookeeper = this.zookeeper?.membershipOf({ ...context, ring: disk.ring }, disk, own);
     const engine = new Engine(
       {
         ...context,
         dialerOf: (peer) => this.network.dialer(node, peer),
         membership:
-          this.#options.membershipOf?.(disk.ring, host) ?? new StaticMembership(disk.ring),
+          zookeeper ?? this.#options.membershipOf?.(disk.ring) ?? new StaticMembership(disk.ring),
+        register: zookeeper?.register,
         disk: { ...disk, ...this.#options.diskOf?.(node, host) },
       },
-      {
-        clusterName: simulatedClusterName,
-        ...(release && { release }),
-        incarnation: this.random.uint64(),
-        mode: this.#options.mode ?? 'BOTH',
-        ...(this.#options.tombstoneAgeMs !== undefined && {
-          tombstoneAgeMs: this.#options.tombstoneAgeMs,
-        }),
-        gcTiming: this.#options.gcTiming,
-        onOutdated: () => this.#options.onOutdated?.(node),
-        acceptsLoss: this.#options.acceptsLoss?.(node) ?? false,
-        ...(this.#options.scrubPassMs !== undefined && { scrubPassMs: this.#options.scrubPassMs }),
-      },
+      { ...engineOptionsOf(this.#options, node), incarnation },
     );
     if (this.#options.isAudited) this.audit.observe(engine, host);
-    this.#running.set(node, { host, engine });
+    this.#running.set(node, { host, engine, zookeeper });
     this.network.attach(node, { host, accept: (channel) => engine.parts.links.accept(channel) });
-    return engine;
+    return { engine, zookeeper };
   }
 
   /** Kills a node's process or cuts its power. By default, all data that was not fsynced is lost. */
@@ -204,9 +226,10 @@ export class SimulatedCluster {
 
   /** Stops a node gracefully. The caller must advance time. */
   async stopNode(node: string): Promise<void> {
-    const { host } = this.#get(node);
+    const { host, zookeeper } = this.#get(node);
     const engine = this.engine(node);
     await engine.drain();
+    await zookeeper?.stop();
     await engine.stop();
     if (host.isDead) return;
     host.kill();

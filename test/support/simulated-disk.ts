@@ -44,6 +44,7 @@ export class SimulatedDisk {
   readonly #random: SeededRandom;
   readonly #flushMs: FlushMs;
   #fileSystem: SimulatedFileSystem;
+  #unmounted: SimulatedFileSystem | undefined;
   #preassignedId: string;
   #flag: 'rebuild' | 'restore' | undefined;
 
@@ -110,6 +111,24 @@ export class SimulatedDisk {
   wipe(): void {
     this.#fileSystem = new SimulatedFileSystem(this.#random, this.#flushMs);
     this.rebuild();
+  }
+
+  /** Whether the node's own volume is in place. */
+  get isMounted(): boolean {
+    return this.#unmounted === undefined;
+  }
+
+  /** Leaves a stopped node with an empty directory, as a boot without the data volume does. */
+  unmount(): void {
+    if (!this.isMounted) return;
+    this.#unmounted = this.#fileSystem;
+    this.#fileSystem = new SimulatedFileSystem(this.#random, this.#flushMs);
+  }
+
+  /** Reverts {@link unmount}. */
+  mount(): void {
+    this.#fileSystem = this.#unmounted ?? this.#fileSystem;
+    this.#unmounted = undefined;
   }
 
   /** Replaces the disk with one that holds a snapshot, on which the next start passes `--restore`. */

@@ -189,9 +189,10 @@ function frameOf(records: readonly JuteRecord[]): Buffer {
 
 function statRecord(stat: FakeStat): JuteRecord {
   const { czxid, mzxid, version, cversion, ephemeralOwner, dataLength, numChildren, pzxid } = stat;
+  const createdMs = toLong(BigInt(Math.floor(stat.createdMs)));
   return create(
     'Stat',
-    ...[toLong(czxid), toLong(mzxid), toLong(0n), toLong(0n), version, cversion, 0],
+    ...[toLong(czxid), toLong(mzxid), createdMs, toLong(0n), version, cversion, 0],
     ...[toLong(ephemeralOwner), dataLength, numChildren, toLong(pzxid)],
   );
 }

@@ -1,3 +1,4 @@
+import { reached } from '../../base/rare-paths.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { memberPath } from '../../zookeeper/paths.ts';
@@ -113,6 +114,7 @@ export class RegistrationKeeper {
   }
 
   async #replace({ stat }: ZnodeValue): Promise<void> {
+    reached('zookeeper: stale registration is replaced');
     const path = this.#path;
     try {
       await this.#session.multi([
@@ -128,6 +130,7 @@ export class RegistrationKeeper {
   }
 
   #onRegistered(czxid: bigint | undefined): void {
+    reached('zookeeper: node registers');
     this.#isTaken = false;
     this.#awaitsConfirmation = false;
     this.#registeredIn = this.#session.sessionId;

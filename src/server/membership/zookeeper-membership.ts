@@ -1,3 +1,4 @@
+import { reached } from '../../base/rare-paths.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { shortId } from '../../runtime/random.ts';
 import { memberPath, membersPath } from '../../zookeeper/paths.ts';
@@ -91,10 +92,13 @@ export class ZookeeperMembership implements Membership {
       const checkReachable = () => {
         if (this.#hasRead) return;
         // Keep waiting while ZooKeeper is reachable.
-        if (session.state === 'connected' && !this.#isDenied) scheduleCheck();
-        else proceed('cannot reach ZooKeeper: serving with the ring from the replicas file');
+        if (session.state === 'connected' && !this.#isDenied) return scheduleCheck();
+        reached('zookeeper: node starts without it');
+        proceed('cannot reach ZooKeeper: serving with the ring from the replicas file');
       };
-      const scheduleCheck = () => this.#startTimers.push(clock.schedule(waitMs, checkReachable));
+      const scheduleCheck = (): void => {
+        this.#startTimers.push(clock.schedule(waitMs, checkReachable));
+      };
       scheduleCheck();
       // The leader or ZooKeeper may fail before the cluster is declared ready.
       const readyTimeout = clock.schedule(this.#context.startupWindowMs + waitMs, () =>
@@ -260,6 +264,7 @@ export class ZookeeperMembership implements Membership {
     const { text, czxid, isNew } = await readOrPut(this.#context.session, ringPath, own);
     // After data loss, one node recreates the znode and the others see a new czxid.
     if (this.#ringCzxid !== undefined && (isNew || this.#ringCzxid !== czxid)) {
+      reached('zookeeper: data is lost');
       this.#context.logger.error(
         'ZooKeeper has lost its data: this node keeps the ring that it has',
       );

@@ -63,3 +63,5 @@ export interface QuorateNodeComponents {
 export const clusterNameDefault = 'quorate';
 export const startupWindowMsDefault = 10_000;
 export const zookeeperSessionMsDefault = 6_000;
+/** How long startup waits for ZooKeeper before continuing without it. */
+export const zookeeperWaitMsMax = 5_000;

@@ -10,16 +10,17 @@ import type { AddressPublisher } from './address-publisher.ts';
 import type { AddressWarnings } from './address-warnings.ts';
 import { ClusterEntry } from './cluster-entry.ts';
 import type { Engine } from './engine.ts';
-import type { QuorateNodeComponents, QuorateNodeOptions } from './node-options.ts';
+import {
+  type QuorateNodeComponents,
+  type QuorateNodeOptions,
+  zookeeperWaitMsMax,
+} from './node-options.ts';
 import { createNodeParts } from './node-parts.ts';
 import { type NodeResources, openNodeResources } from './node-resources.ts';
 import type { Warnings } from './warnings.ts';
 
 /** Grace period for in-flight requests during shutdown. */
 const drainMsMax = 5_000;
-
-/** How long startup waits for ZooKeeper before continuing without it. */
-const zookeeperWaitMsMax = 5_000;
 
 /** The ports that a node has bound. */
 export interface NodePorts {

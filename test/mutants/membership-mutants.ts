@@ -1,0 +1,54 @@
+import type { Mutant } from './mutants.ts';
+
+/** Bugs in founding and in the triggers of repair. */
+export const membershipMutants: readonly Mutant[] = [
+  {
+    name: 'admits an empty directory with the cluster ID from ZooKeeper',
+    mode: 'startup',
+    profile: {},
+    firstSeed: 6,
+    edits: [
+      {
+        file: 'src/server/peers/cluster-joining.js',
+        find: 'isPeerMissing && register.isStartupWindowOver ? this.#adopt(stored)',
+        replace: 'isPeerMissing ? stored',
+      },
+    ],
+  },
+  {
+    name: 'drops read repairs without marking tokens dirty',
+    profile: {},
+    firstSeed: 10_002,
+    edits: [
+      {
+        file: 'src/server/coordinator/read-repair/read-repair.js',
+        find: 'dirty.mark(node, tokens)',
+        replace: 'Promise.resolve()',
+      },
+    ],
+  },
+  {
+    name: 'forgets the hints of a lost node',
+    mode: 'procedures',
+    profile: {},
+    edits: [
+      {
+        file: 'src/server/hinted-handoff/lost-backlogs.js',
+        find: '!mayHaveLostBacklog(before, after)',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    name: 'does not replay hints on a membership notification',
+    profile: {},
+    firstSeed: 10_005,
+    edits: [
+      {
+        file: 'src/server/node/engine.js',
+        find: 'parts.membership.onRecovered(() => this.#wakeRepairSchedulers());',
+        replace: '',
+      },
+    ],
+  },
+];

@@ -1,0 +1,31 @@
+import { formatHex } from '../../src/base/bytes.ts';
+import { formatVersion } from '../../src/model/version.ts';
+import { isAbsentBefore } from '../../src/model/versioned-value.ts';
+import { type SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
+
+/** One message for each key whose replicas differ. */
+export function differences(cluster: SimulatedCluster, keys: readonly Uint8Array[]): string[] {
+  return keys.flatMap((key) => {
+    const held = cluster.replicasOf(key).map((node) => heldBy(cluster, node, key));
+    return new Set(held).size > 1
+      ? [`the replicas of ${formatHex(key)} hold ${held.join(', ')}`]
+      : [];
+  });
+}
+
+function heldBy(cluster: SimulatedCluster, node: string, key: Uint8Array): string {
+  if (!cluster.isUp(node)) return `nothing, for ${node} is down`;
+  try {
+    const record = cluster.engine(node).parts.storage.get(key);
+    if (record === undefined) return '';
+    // Replicas learn of a threshold, and delete the records below it, at different times.
+    const token = cluster.ring.partitioner.tokenOf(key);
+    const isCollectedBy = (replica: string) =>
+      cluster.isUp(replica) && isAbsentBefore(record, cluster.gcThresholdOf(replica, token));
+    if (cluster.replicasOf(key).some(isCollectedBy)) return '';
+    const { version, value } = record;
+    return `${formatVersion(version)} ${value === undefined ? 'deleted' : textOf(value)}`;
+  } catch {
+    return `a corrupt record on ${node}`;
+  }
+}

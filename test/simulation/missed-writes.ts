@@ -1,0 +1,106 @@
+/** Checks that hinted handoff and read repair catch up a replica long before anti-entropy would. */
+import { encodeText } from '../../src/base/bytes.ts';
+import { reached } from '../../src/base/rare-paths.ts';
+import { keepsHints } from '../../src/model/repair-mode.ts';
+import { CallRecorder } from '../support/call-recorder.ts';
+import type { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { SeededRandom } from '../support/simulated-time.ts';
+import { differences } from './differences.ts';
+import { Faults } from './faults.ts';
+import type { Profile } from './profile.ts';
+import type { ScaledCapacity } from './scaled-capacity.ts';
+
+/** A replay starts within 1 s of a notification. Without one, it can take 10 s. */
+const replayMsMax = 3_000;
+const convergeMsMax = 60_000;
+
+/**
+ * One node of a quiet cluster fails while keys are written, and returns. With hints, every holder
+ * must start its replay at once. Otherwise the keys are read in one burst, which often exceeds the
+ * limits of read repair. In both cases the replicas must converge.
+ *
+ * @returns any violations.
+ */
+export async function probeMissedWrites(
+  cluster: SimulatedCluster,
+  seed: number,
+  profile: Profile,
+  capacity: ScaledCapacity,
+): Promise<readonly string[]> {
+  const { network, ring, time } = cluster;
+  if (!profile.missedWrites || profile.mode === 'NONE' || ring.nodes.length < 2) return [];
+  const random = new SeededRandom(seed * 2 + 73);
+  const recorder = new CallRecorder(cluster);
+  const node = random.pick(ring.owners);
+  const others = ring.nodes.filter((other) => other !== node);
+  const keys = Array.from({ length: profile.missedWrites }, (_, index) =>
+    encodeText(`${String.fromCharCode(random.below(128))}missed${index}`),
+  );
+  // A very slow frame would make a replica unreachable.
+  network.delayMs = () => random.below(profile.delayMsMax + 1);
+  // A full disk leaves the links up, so that only ZooKeeper can announce the node's return.
+  const mayFill = profile.hasZookeeper && keepsHints(profile.mode);
+  const kind = random.pick(['kill', 'pause', 'isolate', mayFill ? 'full' : 'kill'] as const);
+  const durationMs = 1_000 + random.below(3_000);
+  new Faults(cluster, []).schedule([{ atMs: 0, kind, node, other: '', durationMs, detail: 0 }]);
+  const writes = keys.map(async (key) => {
+    await time.sleep(random.below(durationMs));
+    await recorder.call({
+      by: random.pick(others),
+      key,
+      kind: 'put',
+      level: 'ONE',
+      timeoutMs: 500,
+    });
+  });
+  await time.settle(Promise.all([...writes, time.sleep(durationMs + 1)]));
+  await time.until(() => isConnected(cluster), convergeMsMax, 50);
+  if (keepsHints(profile.mode)) {
+    const problems = await lateReplays(cluster, node, kind === 'full');
+    return [...problems, ...(await unconverged(cluster, keys, `${node} returned`))];
+  }
+  capacity.limitReadRepair(random.pick([1, 64, 256, 1_024]));
+  const level = random.pick(['ONE', 'QUORUM'] as const);
+  const reads = keys.map(async (key) => {
+    const by = random.pick(ring.nodes);
+    const { outcome } = await recorder.call({ by, key, kind: 'get', level, timeoutMs: 2_000 });
+    return outcome === 'ok' ? [key] : [];
+  });
+  const read = (await time.settle(Promise.all(reads))).flat();
+  return unconverged(cluster, read, `a read at ${level}`);
+}
+
+/** Whether every node regards every replica as fully available. */
+function isConnected(cluster: SimulatedCluster): boolean {
+  const { nodes } = cluster.ring;
+  const reaches = (node: string, peer: string) => {
+    const { servesReads, takesWrites } = cluster.engine(node).parts.links.replicaStatusOf(peer);
+    return servesReads && takesWrites;
+  };
+  return nodes.every((node) => cluster.isUp(node) && nodes.every((peer) => reaches(node, peer)));
+}
+
+/** One message for each node that delivers none of its hints for a target that has just returned. */
+async function lateReplays(cluster: SimulatedCluster, target: string, registersAgain: boolean) {
+  const counts = cluster.ring.nodes.map(
+    (holder) => [holder, cluster.hints(holder, target)] as const,
+  );
+  const waiting = () =>
+    counts.filter(([holder, count]) => count > 0 && cluster.hints(holder, target) >= count);
+  if (registersAgain && waiting().length > 0) {
+    reached('hints: only ZooKeeper announces the target');
+    cluster.zookeeper?.expire(target);
+  }
+  await cluster.time.until(() => waiting().length === 0, replayMsMax, 100).catch(() => undefined);
+  return waiting().map(
+    ([holder]) => `${holder} has replayed no hint ${replayMsMax} ms after ${target} returned`,
+  );
+}
+
+async function unconverged(cluster: SimulatedCluster, keys: readonly Uint8Array[], event: string) {
+  const stale = () => differences(cluster, keys);
+  await cluster.time.until(() => stale().length === 0, convergeMsMax, 500).catch(() => undefined);
+  const [first] = stale();
+  if (first === undefined) return [];
+  return [`${stale().length} keys differ ${convergeMsMax / 1_000} s after ${event}: ${first}`];
+}
