@@ -37,6 +37,8 @@ export const capabilities = [
   'traffic-sampling',
   // Heartbeats list the members that the node cannot reach.
   'down-peers',
+  // A cluster that the node founds can prove which directory of each node was the first.
+  'founding-record',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

@@ -20,8 +20,10 @@
  *    ring, it adopts only the ID of the cluster that the files belonged to.
  * 8. An empty directory may stand in for a lost one, and a peer that has never met the node cannot
  *    tell. So a new directory joins an existing cluster only with proof that it is the node's first.
- *    With ZooKeeper, the proof is a claim there. Without ZooKeeper, it is a welcome from the first
- *    node, which met every node under rule 3. A welcome from every other node serves in both cases.
+ *    Any of these is proof, unless ZooKeeper denies the node's claim:
+ *    - ZooKeeper grants the claim.
+ *    - The node that generated the ID under rule 3, and therefore met every node, welcomes it.
+ *    - Every other node welcomes it as a member. A node without an ID may have lost its data too.
  * 9. After the startup window, a node that is still missing peers may adopt the ID in ZooKeeper, if
  *    its claim is granted. An in-memory node may do so unless its claim is denied.
  *
@@ -29,13 +31,17 @@
  * module makes the decisions; `cluster-joining.ts` collects the inputs and acts on them.
  */
 import { clockAtMs, laterClock } from '../../model/version.ts';
+import { isFoundedBy } from '../protocol/cluster-lineage.ts';
 import type { DirectoryClaim } from '../protocol/ports.ts';
 import type { Hello } from './codecs/frames.ts';
 
 /** The part of a reachable peer's handshake that these rules use. */
 interface FoundingPeer
-  extends Pick<Hello, 'clusterId' | 'epoch' | 'clockMs' | 'isRestored' | 'versionBaseline'> {
-  readonly data: { readonly isRebuilding: boolean };
+  extends Pick<
+    Hello,
+    'clusterId' | 'epoch' | 'clockMs' | 'isRestored' | 'release' | 'versionBaseline'
+  > {
+  readonly data: Pick<Hello['data'], 'id' | 'isRebuilding'>;
 }
 
 /** What a node without a cluster ID knows about its cluster. */
@@ -56,9 +62,9 @@ export interface FoundingView {
 
 /** The inputs of rule 8. */
 export interface FirstDirectoryEvidence {
-  /** The peers that have welcomed this run of the node, including those that are gone again. */
-  readonly welcomedBy: ReadonlySet<string>;
-  /** Absent without ZooKeeper. */
+  /** The cluster ID of each member that has welcomed this process, even if it is gone again. */
+  readonly welcomes: ReadonlyMap<string, string>;
+  /** Absent without ZooKeeper. `pending` until one attempt to reach ZooKeeper has ended. */
   readonly claimIn?: ((clusterId: string) => DirectoryClaim | 'pending') | undefined;
 }
 
@@ -104,13 +110,23 @@ function admissionStep(view: FoundingView, from: FoundingPeer): FoundingStep {
   if (evidence === undefined) return { kind: 'take', from };
   const claim = evidence.claimIn?.(from.clusterId);
   if (claim === 'denied') return { kind: 'lost-directory' };
-  const missing = nodes.filter((node) => node !== own && !evidence.welcomedBy.has(node));
-  const founder = peers.get(nodes[0] ?? own);
-  const isKnownToFounder =
-    claim === undefined && founder?.clusterId === from.clusterId && !founder.data.isRebuilding;
-  const isProven =
-    claim === 'granted' || isKnownToFounder || (claim !== 'pending' && missing.length === 0);
+  const members = [...peers].filter(([, { clusterId }]) => clusterId === from.clusterId);
+  // Older releases found a cluster in ZooKeeper without a record, so new nodes vouch for each other.
+  const isOlderCluster = members.every(([, peer]) => !keepsFoundingRecord(peer));
+  const hasVouched = (node: string) =>
+    evidence.welcomes.get(node) === from.clusterId || (isOlderCluster && peers.has(node));
+  const missing = nodes.filter((node) => node !== own && !hasVouched(node));
+  const isFounder = ([node, { data }]: readonly [string, FoundingPeer]) =>
+    isFoundedBy(from.clusterId, data.id) ||
+    // Without ZooKeeper only the first node founds, even if it is in-memory or an older release.
+    (claim === undefined && node === nodes[0] && !data.isRebuilding);
+  const isWelcomed = missing.length === 0 || members.some(isFounder);
+  const isProven = claim === 'granted' || (claim !== 'pending' && isWelcomed);
   return isProven ? { kind: 'take', from } : { kind: 'unproven', from, for: missing };
+}
+
+function keepsFoundingRecord({ release }: FoundingPeer): boolean {
+  return release?.capabilities.includes('founding-record') === true;
 }
 
 /** Whether an inherited ring is known to come from a cluster other than the one being joined. */

@@ -3,12 +3,11 @@ import { firstEpoch, type RingKeeper } from '../../model/ring.ts';
 import { laterClock } from '../../model/version.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { drawId, shortId } from '../../runtime/random.ts';
-import { lineageOf, withLineage } from '../protocol/cluster-lineage.ts';
+import { foundedBy, lineageOf, withLineage } from '../protocol/cluster-lineage.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { ClusterIdentity, ClusterRegister, DirectoryClaim } from '../protocol/ports.ts';
+import type { ClusterIdentity, ClusterRegister } from '../protocol/ports.ts';
 import {
-  type FirstDirectoryEvidence,
   type FoundingStep,
   type FoundingView,
   foundingBaseline,
@@ -16,6 +15,7 @@ import {
   nextFoundingStep,
 } from './cluster-founding.ts';
 import type { OwnData } from './data-history.ts';
+import { FirstDirectory } from './first-directory.ts';
 import { clockAdvice, notJoinedWarning, splitAdvice, waitAdvice } from './founding-advice.ts';
 
 /** Dependencies of {@link ClusterJoining}. */
@@ -47,13 +47,11 @@ const laterMemberMs = 60_000;
 /** Obtains a node's cluster ID, following the rules in `cluster-founding.ts`. */
 export class ClusterJoining {
   readonly #context: ClusterJoiningContext;
+  readonly #firstDirectory: FirstDirectory;
   #timer: Timer | undefined;
   #startedAtMs: number | undefined;
   /** Since when this node has been the one to generate an ID; unset while a peer is missing. */
   #founderSinceMs: number | undefined;
-  readonly #welcomedBy = new Set<string>();
-  /** The register's last answer to a claim. */
-  #lastClaim: { readonly clusterId: string; readonly claim: DirectoryClaim } | undefined;
   #hasStoredCluster = false;
   /** Set if the register has refused to replace its cluster. */
   #isStoredClusterRunning = false;
@@ -65,6 +63,7 @@ export class ClusterJoining {
 
   constructor(context: ClusterJoiningContext) {
     this.#context = context;
+    this.#firstDirectory = new FirstDirectory(context.ownData, context.register);
   }
 
   /** Starts polling. Call it after one connection attempt to every peer. */
@@ -112,7 +111,7 @@ export class ClusterJoining {
 
   /** Re-evaluates the rules, for example after a handshake. */
   look(): void {
-    if (this.#isBusy || this.#isStopped || this.#context.ownData.clusterId !== '') return;
+    if (this.#isBusy || this.#isDone) return;
     this.#isBusy = true;
     this.#step()
       .catch((error: unknown) => {
@@ -124,19 +123,26 @@ export class ClusterJoining {
   }
 
   async #step(): Promise<void> {
-    const { logger, ownData, ring, onJoined } = this.#context;
+    const { logger, ownData, random, ring, onJoined } = this.#context;
+    if (ownData.clusterId !== '') {
+      // The node may have joined without ZooKeeper, and an empty directory must not claim first.
+      await this.#firstDirectory.claim(ownData.clusterId);
+      return;
+    }
     // A sole founder has no peer to ask, so it first gives later members time to call.
     const isSoleFounder = ring.current.nodes.length === 1 && ownData.origin.id !== '';
     if (isSoleFounder && this.#waitedMs < redialMsMax) return;
     const first = this.#nextStep();
     if (this.#awaitsClocks(first)) return this.#warn();
-    if (first.kind === 'unproven') await this.#claim(first.from.clusterId);
+    if (first.kind === 'unproven') await this.#firstDirectory.claim(first.from.clusterId);
     const agreed = await this.#agree(first);
     // Decide again: a peer may have supplied an ID during the call to the register.
     const step = this.#nextStep();
     const identity = step.kind === 'take' ? this.#taken(step) : (agreed ?? this.#drawn(step));
     if (identity === undefined || this.#isStopped) return;
     await ring.setBaseline(identity.versionBaseline);
+    // Rule 5 of `data-history.ts` needs a mark on every directory that has joined.
+    ownData.mark(random.uint64());
     await ownData.joinCluster(identity.clusterId);
     if (this.#isStopped) return;
     logger.info('joined the cluster', { cluster: shortId(identity.clusterId) });
@@ -144,10 +150,10 @@ export class ClusterJoining {
   }
 
   #nextStep(): FoundingStep {
-    const { heard, node, ownData, ring } = this.#context;
+    const { heard, node, ownData, restoreMarker, ring } = this.#context;
     const { isRebuilding } = ownData.origin;
     const peers = heard();
-    for (const peer of peers.keys()) this.#welcomedBy.add(peer);
+    const needsProof = !this.#isKnownToBeEmpty && !restoreMarker?.isSet;
     const formerCluster = isRebuilding ? ring.formerCluster : undefined;
     const wasAlone = formerCluster !== undefined && ring.current.nodes.length === 1;
     return nextFoundingStep({
@@ -158,25 +164,8 @@ export class ClusterJoining {
       peers,
       // A restore replaces the cluster that a later member belongs to.
       hasLaterMember: this.#hasLaterMember && !this.#isRestoring,
-      evidence: this.#evidence(),
+      evidence: needsProof ? this.#firstDirectory.evidence(peers) : undefined,
     });
-  }
-
-  #evidence(): FirstDirectoryEvidence | undefined {
-    const { register, restoreMarker } = this.#context;
-    if (this.#isKnownToBeEmpty || restoreMarker?.isSet) return undefined;
-    const claimIn = (clusterId: string) => {
-      if (this.#lastClaim?.clusterId === clusterId) return this.#lastClaim.claim;
-      return this.#waitedMs < registerMsMax ? 'pending' : 'unrecorded';
-    };
-    return { welcomedBy: this.#welcomedBy, claimIn: register && claimIn };
-  }
-
-  async #claim(clusterId: string): Promise<DirectoryClaim | undefined> {
-    const { ownData, register } = this.#context;
-    const claim = await register?.claim(clusterId, ownData.origin.id);
-    if (claim !== undefined) this.#lastClaim = { clusterId, claim };
-    return claim;
   }
 
   /** A baseline from a slow clock would lower the fencing tokens of a restored cluster. */
@@ -205,7 +194,9 @@ export class ClusterJoining {
     this.#isStoredClusterRunning &&= this.#hasStoredCluster;
     if (stored === undefined) return undefined;
     if (stored.clusterId === proposed.clusterId)
-      return (await this.#claim(stored.clusterId)) === 'granted' ? stored : undefined;
+      return (await this.#firstDirectory.claim(stored.clusterId)) === 'granted'
+        ? stored
+        : undefined;
     if (step.kind !== 'wait') return this.#replace(register, stored);
     const isPeerMissing = step.for.some((node) => !heard().has(node));
     return isPeerMissing && register.isStartupWindowOver ? this.#adopt(stored) : undefined;
@@ -219,7 +210,7 @@ export class ClusterJoining {
     if (this.#nextStep().kind !== 'draw' || this.#founderForMs < announceMsMax) return undefined;
     // Clients pin the lineage. They must notice an accidental loss, but not a declared one.
     const lineage = this.#isKnownToBeEmpty ? lineageOf(stored.clusterId) : undefined;
-    const identity = await register.replace(this.#newIdentity(lineage, stored.versionBaseline));
+    const identity = await register.replace(this.#ownIdentity(lineage, stored.versionBaseline));
     this.#isStoredClusterRunning = identity === undefined;
     if (identity === undefined) return undefined;
     this.#context.logger.warn('no node has data: replacing the cluster that ZooKeeper records', {
@@ -231,7 +222,7 @@ export class ClusterJoining {
   /** Rule 9. */
   async #adopt(stored: ClusterIdentity): Promise<ClusterIdentity | undefined> {
     const { logger, ownData, ring } = this.#context;
-    const claim = await this.#claim(stored.clusterId);
+    const claim = await this.#firstDirectory.claim(stored.clusterId);
     const isInMemory = ownData.origin.id === '';
     if (claim !== 'granted' && !(isInMemory && claim === 'unrecorded')) return undefined;
     if (isInMemory) {
@@ -257,13 +248,20 @@ export class ClusterJoining {
       this.#founderSinceMs ??= clock.monotonicMs();
       // A peer that just connected may be able to reach the register, so give it time to do so.
       const isWithoutRegister = !this.#hasStoredCluster && this.#founderForMs >= registerMsMax;
-      if (register === undefined || isWithoutRegister) return this.#newIdentity();
+      if (register === undefined || isWithoutRegister) return this.#ownIdentity();
     } else {
       if (step.kind === 'needs-seed') reached('founding: node needs a seed');
       this.#founderSinceMs = undefined;
     }
     this.#warn();
     return undefined;
+  }
+
+  /** An identity under rule 3. Each restore of a snapshot has the same data ID, and must not use it. */
+  #ownIdentity(lineage?: string, formerBaseline?: bigint): ClusterIdentity {
+    const identity = this.#newIdentity(lineage, formerBaseline);
+    const dataId = this.#isRestoring ? '' : this.#context.ownData.origin.id;
+    return { ...identity, clusterId: foundedBy(identity.clusterId, dataId) };
   }
 
   #newIdentity(lineage = this.#context.ownData.lineage, formerBaseline = 0n): ClusterIdentity {
@@ -309,6 +307,11 @@ export class ClusterJoining {
     return !ring.current.nodes.includes(node) && clock.monotonicMs() < atMs + laterMemberMs;
   }
 
+  get #isDone(): boolean {
+    const { clusterId } = this.#context.ownData;
+    return this.#isStopped || (clusterId !== '' && !this.#firstDirectory.isUnclaimedIn(clusterId));
+  }
+
   get #founderForMs(): number {
     return this.#elapsedMs(this.#founderSinceMs);
   }
@@ -322,7 +325,7 @@ export class ClusterJoining {
   }
 
   #poll(): void {
-    if (this.#isStopped || this.#context.ownData.clusterId !== '') return;
+    if (this.#isDone) return;
     this.look();
     this.#timer = this.#context.clock.schedule(pollEveryMs, () => this.#poll());
   }

@@ -9,10 +9,11 @@
  *    peer that was down during the rebuild finds the ID that it remembers. This orders directories
  *    without a clock.
  * 3. A replaced directory can never return, even to finish its own rebuild.
- * 4. A node appends a mark to its data when it starts serving, hourly after that, and when a clone
- *    of it calls a peer. A mark is a sequence number plus random bits. Peers remember the latest mark and refuse a directory
- *    without it as a stale copy. The random bits are needed because a stale copy in use reaches the
- *    same number. The number only shows whether a mark has aged out of the bounded list.
+ * 4. A node appends a mark to its data when it joins the cluster, when it starts serving, hourly
+ *    after that, and when a clone of it calls a peer. A mark is a sequence number plus random bits.
+ *    Peers remember the latest mark and refuse a directory without it as a stale copy. The random
+ *    bits are needed because a stale copy in use reaches the same number. The number only shows
+ *    whether a mark has aged out of the bounded list.
  * 5. A directory with marks may replace one that the peer has never seen with a mark. An empty
  *    directory that waited for admission therefore cannot lock out the node's real one.
  *

@@ -15,3 +15,12 @@ export function lineageOf(clusterId: string): string {
 export function withLineage(randomId: string, lineage = ''): string {
   return /^[0-9a-f]{16}$/.test(lineage) ? randomId.slice(0, lineageStart) + lineage : randomId;
 }
+
+/** Starts a new cluster ID with the data ID of its founder, so that peers can recognize that node. */
+export function foundedBy(clusterId: string, dataId: string): string {
+  return dataId === '' ? clusterId : withLineage(dataId, lineageOf(clusterId));
+}
+
+export function isFoundedBy(clusterId: string, dataId: string): boolean {
+  return dataId !== '' && foundedBy(clusterId, dataId) === clusterId;
+}

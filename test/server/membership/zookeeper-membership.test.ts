@@ -7,6 +7,7 @@ import { ZookeeperMembership } from '../../../src/server/membership/zookeeper-me
 import { encodeMember } from '../../../src/zookeeper/znode-data.ts';
 import { membershipConformance } from '../../conformance/membership.ts';
 import { contextOf, ringOf } from '../../support/node-context.ts';
+import { SimulatedHost } from '../../support/simulated-time.ts';
 import { bytes, sessionTimeoutMs, ZookeeperFixture } from '../../zookeeper/zookeeper-fixture.ts';
 
 const nodes = ['replica0', 'replica1', 'replica2'];
@@ -288,12 +289,15 @@ describe('ZookeeperMembership', () => {
     assert.match((await start('replica2', 1)).problem ?? '', /^ZooKeeper has cluster 22222222 /);
   });
 
-  it("limits a proposed baseline to the server's time, which is 0 in this fake", async () => {
+  it("limits a proposed baseline to the server's time", async () => {
     const { fixture, members } = await joinAll();
-    const proposed = { clusterId: 'ahead', versionBaseline: clockAtMs(60_000) };
+    const nowMs = new SimulatedHost(fixture.time).realtimeMs();
+    const proposed = { clusterId: 'ahead', versionBaseline: clockAtMs(nowMs + 60_000) };
     const agreed = members.map(({ membership }) => membership.register.agree(proposed));
     for (const identity of await fixture.time.settle(Promise.all(agreed))) {
-      assert.deepEqual(identity, { clusterId: 'ahead', versionBaseline: 0n });
+      assert.equal(identity?.clusterId, 'ahead');
+      assert.ok(identity.versionBaseline >= clockAtMs(nowMs));
+      assert.ok(identity.versionBaseline < clockAtMs(nowMs + 1_000));
     }
   });
 

@@ -19,7 +19,7 @@ function join(
 ) {
   const time = new SimulatedTime();
   const ownData = {
-    origin: { ...dataOf('1-a'), isRebuilding },
+    origin: { ...dataOf('d'.repeat(32)), isRebuilding },
     clusterId: '',
     joinCluster: async (id: string) => {
       ownData.clusterId = id;
@@ -46,7 +46,7 @@ function join(
       new Map(
         [...heard].map(([node, clusterId]) => [
           node,
-          { clusterId, epoch: 1, clockMs: 0, data: { isRebuilding: false } },
+          { clusterId, epoch: 1, clockMs: 0, data: { id: node, isRebuilding: false } },
         ]),
       ),
     onJoined: () => undefined,
