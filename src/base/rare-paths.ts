@@ -5,6 +5,7 @@
  * single node can observe.
  */
 export const rarePaths = [
+  'address: seed publishes a new address',
   'cas: increment joins a batch',
   'cas: late increment leaves its batch',
   'cas: batch member is retried',

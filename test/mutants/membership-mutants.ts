@@ -1,6 +1,6 @@
 import type { Mutant } from './mutants.ts';
 
-/** Bugs in founding and in the triggers of repair. */
+/** Bugs in founding, in address changes and in the triggers of repair. */
 export const membershipMutants: readonly Mutant[] = [
   {
     name: 'admits an empty directory with the cluster ID from ZooKeeper',
@@ -12,6 +12,19 @@ export const membershipMutants: readonly Mutant[] = [
         file: 'src/server/peers/cluster-joining.js',
         find: 'isPeerMissing && register.isStartupWindowOver ? this.#adopt(stored)',
         replace: 'isPeerMissing ? stored',
+      },
+    ],
+  },
+  {
+    name: 'does not publish a new address in the ring',
+    mode: 'procedures',
+    profile: {},
+    firstSeed: 5,
+    edits: [
+      {
+        file: 'src/server/node/join-admission.js',
+        find: 'publisher.publish(address.name);',
+        replace: ';',
       },
     ],
   },

@@ -4,6 +4,7 @@ import {
 } from '../../generated/quorate/v1/cluster.ts';
 import { encodeText, formatHex } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
+import type { NodeAddress } from '../../src/model/node-address.ts';
 import { clockAtMs } from '../../src/model/version.ts';
 import { StorageError } from '../../src/server/storage/tables/storage-error.ts';
 import { entryToWire } from '../../src/wire/entry-proto.ts';
@@ -23,6 +24,8 @@ export interface ExportBackup {
 
 export interface SnapshotBackup {
   readonly snapshots: ReadonlyMap<string, FolderCopy>;
+  /** The addresses in the ring of the snapshots. */
+  readonly addresses: readonly NodeAddress[];
   /** Whether every key had at least two replicas, so that one snapshot may be lost. */
   readonly isRedundant: boolean;
   readonly acknowledged: Acknowledged;
@@ -92,9 +95,11 @@ export class Backups {
 
   async snapshot(): Promise<void> {
     const { acknowledged } = this.#workloads.coldKeys;
-    const isRedundant = this.#cluster.ring.replicas >= 2;
+    const { addresses, replicas } = this.#cluster.ring;
+    const isRedundant = replicas >= 2;
     const snapshots = await takeSnapshots(this.#cluster);
-    if (snapshots !== undefined) this.lastSnapshots = { snapshots, acknowledged, isRedundant };
+    if (snapshots !== undefined)
+      this.lastSnapshots = { snapshots, addresses, acknowledged, isRedundant };
   }
 
   /** Imports a record that another cluster has just written, while clients race to create other keys. */

@@ -1,7 +1,8 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { NodeAddress } from '../../src/model/node-address.ts';
+import { formatHostPort, isSameAddress, type NodeAddress } from '../../src/model/node-address.ts';
 import type { Logger } from '../../src/runtime/logger.ts';
 import { clusterHandlers } from '../../src/server/handlers/cluster-handlers.ts';
+import { AddressPublisher } from '../../src/server/node/address-publisher.ts';
 import { ClusterEntry } from '../../src/server/node/cluster-entry.ts';
 import { JoinAdmission } from '../../src/server/node/join-admission.ts';
 import {
@@ -11,15 +12,17 @@ import {
   joinRequestOf,
 } from '../../src/server/node/joining.ts';
 import { type NodeResources, openNodeResources } from '../../src/server/node/node-resources.ts';
+import type { FrameDialer } from '../../src/server/peers/codecs/frames.ts';
 import { lineageOf } from '../../src/server/protocol/cluster-lineage.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
 import {
-  addressOf,
   type OpenedNode,
   SimulatedCluster,
   type SimulatedClusterOptions,
 } from '../support/simulated-cluster.ts';
 import { dataPath, type FolderCopy, simulatedClusterName } from '../support/simulated-disk.ts';
+import type { SimulatedHost } from '../support/simulated-time.ts';
+import { MachineAddresses } from './machine-addresses.ts';
 
 type ClusterHandlers = ReturnType<typeof clusterHandlers>;
 
@@ -29,10 +32,16 @@ const responseMsMax = 15_000;
 /**
  * A simulated cluster whose nodes run the real startup code: they found the cluster, join through a
  * seed, and start with `--rebuild` or `--restore`. The initial nodes are those of the replicas file.
+ * Nodes dial the addresses in their address books, and reach a peer only at its machine's address.
  */
 export class OperatedCluster extends SimulatedCluster {
+  readonly machines = new MachineAddresses(this.names);
+  /** The nodes that start with `--host` and `--join`, to announce a new address. */
+  readonly announcing = new Set<string>();
   readonly #options: SimulatedClusterOptions;
-  readonly #file: readonly NodeAddress[];
+  readonly #publishers = new Map<string, AddressPublisher>();
+  /** The process that admitted each node at its latest start. */
+  readonly #seeds = new Map<string, SimulatedHost>();
   readonly #resources = new Map<string, NodeResources>();
   /** Founders whose operator was told to pass `--join`. */
   readonly #toldToJoin = new Set<string>();
@@ -41,8 +50,7 @@ export class OperatedCluster extends SimulatedCluster {
   constructor(options: SimulatedClusterOptions) {
     super({ ...options, isDurable: true, clusterId: '' });
     this.#options = options;
-    this.#file = this.names.map(addressOf);
-    for (const { name } of this.#file) this.add(name);
+    for (const node of this.founders) this.add(node);
   }
 
   /** The running nodes that have a cluster ID. */
@@ -57,12 +65,17 @@ export class OperatedCluster extends SimulatedCluster {
 
   /** The nodes of the replicas file, including those that have left. */
   get founders(): readonly string[] {
-    return this.#file.map(({ name }) => name);
+    return this.machines.founders;
   }
 
   /** Whether a running node asks for `--join` and was started without it. */
   waitsForSeed(node: string): boolean {
     return this.#toldToJoin.has(node) && this.isUp(node) && !this.engine(node).parts.links.isJoined;
+  }
+
+  /** Whether a seed admitted the node at its latest start, and that process still runs. */
+  hasLiveSeed(node: string): boolean {
+    return this.#seeds.get(node)?.isDead === false;
   }
 
   /** Decides whether a founder's next start passes `--join`, regardless of what it asked for. */
@@ -108,20 +121,25 @@ export class OperatedCluster extends SimulatedCluster {
     const isFounder = this.founders.includes(node);
     const disk = this.disk(node);
     const isTold = this.#toldToJoin.delete(node);
+    const isAnnouncing = this.announcing.has(node);
+    const replicasFile = this.machines.fileOf(node, context.clock);
+    const joinCluster = (params: JoinParams) => this.#join(params);
+    this.#seeds.delete(node);
     const resources = await disk
       .start(context, ({ files, ...flags }) => {
         const hasCluster = disk.clusterId !== '' && !flags.rebuild;
         if (flags.rebuild) this.#withSnapshot.delete(node);
         const needsSeed = isTold || !(isFounder || hasCluster || this.#withSnapshot.has(node));
         return openNodeResources(
-          { ...context, files, onDiskFailure, joinCluster: (params) => this.#join(params) },
+          { ...context, files, onDiskFailure, joinCluster, replicasFile },
           {
             ...{ node, mode, hintLimits, replicationFactor, ...flags },
             clusterName: simulatedClusterName,
             dataDirectory: dataPath,
             partitioner: partitioner?.name,
-            replicas: isFounder ? this.#file : [],
-            ...(needsSeed && { join: 'seed:1' }),
+            replicas: replicasFile.current,
+            ...((needsSeed || isAnnouncing) && { join: 'seed:1' }),
+            ...(isAnnouncing && { host: this.machines.of(node).host }),
           },
         );
       })
@@ -131,10 +149,25 @@ export class OperatedCluster extends SimulatedCluster {
       });
     this.#resources.set(node, resources);
     const onRefused = (message: string) => this.onRefused(node, message);
+    const { addresses } = resources;
     return {
       disk: resources.disk,
-      entryOf: (engine) => new ClusterEntry(engine, resources.restore, onRefused),
+      address: addresses.of(node),
+      entryOf: (engine) => {
+        const { ringChanges } = engine.parts;
+        this.#publishers.set(
+          node,
+          new AddressPublisher({ ...engine.context, addresses, ringChanges }),
+        );
+        return new ClusterEntry(engine, resources.restore, onRefused);
+      },
     };
+  }
+
+  protected override dialerOf(node: string, peer: string): FrameDialer {
+    const { addresses } = this.#resourcesOf(node);
+    const target = () => (this.#isAt(addresses.of(peer)) ? peer : 'vacated');
+    return { dial: (handlers) => super.dialerOf(node, target()).dial(handlers) };
   }
 
   /** Only the operator starts new nodes. */
@@ -152,10 +185,13 @@ export class OperatedCluster extends SimulatedCluster {
   /** The seed address resolves to any other running node, like a DNS name of the whole cluster. */
   async #join(params: JoinParams): Promise<JoinedCluster> {
     const others = this.names.filter((node) => node !== params.node && this.isUp(node));
-    const named = others.find((node) => params.through === `${node}:1`);
+    const named = others.find((node) => params.through === formatHostPort(this.machines.of(node)));
     const members = others.filter((node) => this.#isSeed(node));
     const seed = named ?? (members.length > 0 ? this.random.pick(members) : undefined);
     if (seed === undefined) throw unreachable();
+    const machine = this.machines.of(params.node);
+    const address = { ...machine, host: params.host ?? machine.host };
+    const seedHost = this.host(seed);
     const response = await this.#onNode(seed, () => {
       const { context, parts } = this.engine(seed);
       const { links, ringChanges } = parts;
@@ -165,13 +201,18 @@ export class OperatedCluster extends SimulatedCluster {
         isDurable: true,
         isRestoring: () => disk.restoreMarker.isSet,
         ownData: disk.ownData,
-        probeNonce: async () => undefined,
-        // Simulated nodes keep their addresses.
-        publisher: { publish: () => undefined },
+        probeNonce: async (probed) => (this.#isAt(probed) ? undefined : 'connection refused'),
+        publisher: { publish: (node) => this.#publishers.get(seed)?.publish(node) },
       });
-      return admission.admit(joinRequestOf(params, addressOf(params.node), ''), undefined);
+      return admission.admit(joinRequestOf(params, address, ''), undefined);
     });
-    return joinedClusterOf(response);
+    const joined = joinedClusterOf(response);
+    this.#seeds.set(params.node, seedHost);
+    return { ...joined, address };
+  }
+
+  #isAt(address: NodeAddress): boolean {
+    return isSameAddress(this.machines.of(address.name), address);
   }
 
   #isSeed(node: string): boolean {

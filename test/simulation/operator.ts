@@ -1,5 +1,6 @@
 import { encodeText } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
+import { isSameAddress } from '../../src/model/node-address.ts';
 import type { Ring } from '../../src/model/ring.ts';
 import { canDoWithout } from '../../src/server/ring/ring-change.ts';
 import {
@@ -18,10 +19,13 @@ type Parameters = Partial<RingChangeParameters>;
 /** Every procedure must complete within this time. Each fault lasts a few seconds. */
 const procedureMsMax = 120_000;
 const pollMs = 250;
+/** How long the operator waits before repeating an announcement that no running seed knows of. */
+const announceMsMax = 10_000;
 
 /**
- * Follows docs/scale.md and docs/backup.md: adds, removes and replaces nodes, changes the ring, and
- * rebuilds lost disks. It destroys a disk or a machine only where the documented guarantees cover that.
+ * Follows docs/scale.md, docs/backup.md and docs/networking.md: adds, removes and replaces nodes,
+ * changes the ring and addresses, and rebuilds lost disks. It destroys a disk or a machine only where
+ * the documented guarantees cover that.
  *
  * Each method throws if its procedure does not complete in time.
  */
@@ -89,6 +93,35 @@ export class Operator {
     await this.#change(action, parameters);
   }
 
+  /** Stops a node and starts it at a new address, while the others keep running. */
+  async changeAddress(random: SeededRandom): Promise<void> {
+    const cluster = this.#cluster;
+    const { announcing, founders, machines, names, time } = cluster;
+    await this.untilWhole();
+    const node = random.pick(names);
+    const needsSeed = names.some((name) => !founders.includes(name));
+    if (needsSeed && names.length === 1) return;
+    const label = `change the address of ${node}${needsSeed ? ' with --join' : ''}`;
+    this.#note(label);
+    if (random.fraction() < 0.5 && cluster.isUp(node))
+      await Promise.race([cluster.stopNode(node).catch(() => undefined), time.sleep(9_000)]);
+    cluster.kill(node, 'cached');
+    machines.set({ ...machines.of(node), host: `${node}-${Math.round(time.nowMs)}` });
+    if (needsSeed) announcing.add(node);
+    await time.sleep(random.below(3_000));
+    this.#faults.boot(node);
+    let startedAtMs = time.nowMs;
+    await this.#until(label, () => {
+      if (names.every((peer) => this.#hasFollowed(peer, node))) return true;
+      const isLost = needsSeed && cluster.isUp(node) && !cluster.hasLiveSeed(node);
+      if (!isLost || time.nowMs < startedAtMs + announceMsMax) return false;
+      this.#restartWithSeed(node);
+      startedAtMs = time.nowMs;
+      return false;
+    });
+    announcing.delete(node);
+  }
+
   /** Destroys or discards one node's data and starts it with `--rebuild`, without waiting for it. */
   loseDisk(): void {
     const cluster = this.#cluster;
@@ -103,6 +136,23 @@ export class Operator {
     cluster.kill(node);
     if (isKept) cluster.disk(node).rebuild();
     else cluster.disk(node).wipe();
+    this.#faults.boot(node);
+  }
+
+  /** Whether a peer is connected to a moved node, and has any announced address in its ring. */
+  #hasFollowed(peer: string, node: string): boolean {
+    const cluster = this.#cluster;
+    if (!cluster.isUp(peer) || !cluster.isUp(node)) return false;
+    const { links, ring } = cluster.engine(peer).parts;
+    const stored = ring.current.addresses.find(({ name }) => name === node);
+    const isStale =
+      cluster.announcing.has(node) && !isSameAddress(stored, cluster.machines.of(node));
+    return !isStale && links.isLive(node) && cluster.engine(node).parts.links.isLive(peer);
+  }
+
+  #restartWithSeed(node: string): void {
+    this.#note(`restart ${node} with --join`);
+    this.#cluster.kill(node, 'cached');
     this.#faults.boot(node);
   }
 
@@ -317,11 +367,8 @@ export class Operator {
     while (!(await isDone())) {
       if (cluster.clusterIds.size > 1) throw new Error(`${label}: a second cluster was founded`);
       if (cluster.time.nowMs > untilMs) throw new Error(`${label} did not complete`);
-      for (const node of cluster.names.filter((name) => cluster.waitsForSeed(name))) {
-        this.#note(`restart ${node} with --join`);
-        cluster.kill(node, 'cached');
-        this.#faults.boot(node);
-      }
+      for (const node of cluster.names.filter((name) => cluster.waitsForSeed(name)))
+        this.#restartWithSeed(node);
       await cluster.time.sleep(pollMs);
     }
     if (cluster.clusterIds.size > 1) throw new Error(`${label}: a second cluster was founded`);

@@ -84,6 +84,8 @@ class ProceduresRun {
   readonly #random: SeededRandom;
   /** For the choice of procedures, so that a seed keeps them when the server changes. */
   readonly #choices: SeededRandom;
+  /** For address changes, so that they leave a seed's other procedures as they are. */
+  readonly #moves: SeededRandom;
   readonly #trace = new TraceHash();
   readonly #planned: Fault[] = [];
   readonly #histories: Call[][] = [];
@@ -93,6 +95,7 @@ class ProceduresRun {
     this.#options = options;
     this.#profile = proceduresProfileOf(options.seed, options.profile);
     this.#choices = new SeededRandom(options.seed * 2 + 22);
+    this.#moves = new SeededRandom(options.seed * 2 + 91);
     this.#random = new SeededRandom(this.#choices.below(1e9));
   }
 
@@ -207,10 +210,11 @@ class ProceduresRun {
   async #steps(site: Site, sizes: readonly number[], clients: Clients): Promise<void> {
     const { cluster, operator, profile } = site;
     const random = this.#choices;
-    const step = async (procedure: () => Promise<void>) => {
-      this.#injectFaults(site);
-      const listers = new Listers(cluster, random.below(1e6), profile, clients.recorder.calls);
-      await Promise.all([clients.run(), cluster.time.sleep(random.below(1_500)).then(procedure)]);
+    const moves = this.#moves;
+    const step = async (procedure: () => Promise<void>, draws = random) => {
+      this.#injectFaults(site, draws);
+      const listers = new Listers(cluster, draws.below(1e6), profile, clients.recorder.calls);
+      await Promise.all([clients.run(), cluster.time.sleep(draws.below(1_500)).then(procedure)]);
       this.problems.push(...listers.problems);
     };
     const loseDisk = async () => {
@@ -229,13 +233,14 @@ class ProceduresRun {
         if (random.fraction() < 0.15) await step(random.pick(others));
       }
       await step(random.pick(others));
+      if (moves.fraction() < 0.3) await step(() => operator.changeAddress(moves), moves);
     }
     await operator.untilWhole();
   }
 
-  #injectFaults({ cluster, faults, profile }: Site): void {
+  #injectFaults({ cluster, faults, profile }: Site, draws = this.#choices): void {
     const { keptFaults } = this.#options;
-    const planned = planFaults(this.#choices.below(1e9), cluster.names, profile);
+    const planned = planFaults(draws.below(1e9), cluster.names, profile);
     const first = this.#planned.length;
     this.#planned.push(
       ...planned.map((fault) => ({ ...fault, atMs: cluster.time.nowMs + fault.atMs })),

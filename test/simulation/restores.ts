@@ -17,10 +17,11 @@ const retryMs = 50;
 /** Gives each node of the backup its snapshot, except `missing`. No node may have started yet. */
 export function placeSnapshots(
   cluster: OperatedCluster,
-  { snapshots }: SnapshotBackup,
+  { addresses, snapshots }: SnapshotBackup,
   missing?: string,
 ): void {
   for (const node of [...cluster.names]) cluster.retire(node);
+  for (const address of addresses) cluster.machines.set(address);
   for (const [node, snapshot] of snapshots) {
     cluster.add(node);
     cluster.restore(node, node === missing ? undefined : snapshot);

@@ -25,6 +25,7 @@ import { type Disk, openDisk } from '../../src/server/node/disk.ts';
 import { Engine } from '../../src/server/node/engine.ts';
 import { MemoryDirectory } from '../../src/server/node/memory-directory.ts';
 import { zookeeperWaitMsMax } from '../../src/server/node/node-options.ts';
+import type { FrameDialer } from '../../src/server/peers/codecs/frames.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
 import { beginChange } from '../../src/server/ring/ring-change.ts';
 import { withNode } from '../../src/server/ring/ring-nodes.ts';
@@ -42,6 +43,8 @@ export type { SimulatedClusterOptions };
 /** The storage of a starting node. */
 export interface OpenedNode {
   readonly disk: Disk;
+  /** The address that the node has for itself; {@link addressOf} by default. */
+  readonly address?: NodeAddress;
   /** Called before the engine starts. The result waits until it may open, or says why it must not. */
   readonly entryOf?: (engine: Engine) => Pick<ClusterEntry, 'complete'>;
 }
@@ -120,7 +123,7 @@ export class SimulatedCluster {
 
   /** Follows `QuorateNode.start`. */
   async #enter(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, opened: OpenedNode) {
-    const { engine, zookeeper } = this.#attach(context, host, opened.disk);
+    const { engine, zookeeper } = this.#attach(context, host, opened);
     const entry = opened.entryOf?.(engine);
     await Promise.all([engine.start(), zookeeper?.start(zookeeperWaitMsMax)]);
     const rejection = await entry?.complete(() => zookeeper?.problem !== undefined);
@@ -156,6 +159,10 @@ export class SimulatedCluster {
     // A joining node receives the ring before it starts.
     if (!disk.ring.current.nodes.includes(node)) await disk.ring.adopt(this.ring);
     return { disk };
+  }
+
+  protected dialerOf(node: string, peer: string): FrameDialer {
+    return this.network.dialer(node, peer);
   }
 
   protected loggerOf(_node: string): Logger {
@@ -195,15 +202,16 @@ export class SimulatedCluster {
     await Promise.all(newcomers.map((node) => this.boot(node)));
   }
 
-  #attach(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, disk: Disk) {
+  #attach(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, opened: OpenedNode) {
     const { node } = context;
+    const { disk, address = addressOf(node) } = opened;
     const incarnation = this.random.uint64();
-    const own = { ...addressOf(node), incarnation };
+    const own = { ...address, incarnation };
     const zookeeper = this.zookeeper?.membershipOf({ ...context, ring: disk.ring }, disk, own);
     const engine = new Engine(
       {
         ...context,
-        dialerOf: (peer) => this.network.dialer(node, peer),
+        dialerOf: (peer) => this.dialerOf(node, peer),
         membership:
           zookeeper ?? this.#options.membershipOf?.(disk.ring) ?? new StaticMembership(disk.ring),
         register: zookeeper?.register,

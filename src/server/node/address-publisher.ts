@@ -1,3 +1,4 @@
+import { reached } from '../../base/rare-paths.ts';
 import { isSameAddress, type NodeAddress } from '../../model/node-address.ts';
 import { firstEpoch, type Ring } from '../../model/ring.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
@@ -34,6 +35,7 @@ export class AddressPublisher {
   /** Copies the address book's entry for a member to the ring, if the two differ. */
   publish(node: string): void {
     if (this.#unpublished(this.#components.ring.current, node) === undefined) return;
+    reached('address: seed publishes a new address');
     this.#pending.add(node);
     this.#task.start(0);
   }

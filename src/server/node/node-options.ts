@@ -3,6 +3,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { IdentityFiles } from '../../tls/identity-files.ts';
+import type { ReplicasView } from '../handlers/follow-replicas.ts';
 import type { FileSystem } from '../storage/directory/file-system.ts';
 import type { OpenDirectory } from './disk.ts';
 import type { JoinCluster } from './joining.ts';
@@ -43,10 +44,11 @@ export interface QuorateNodeComponents {
   readonly logger: Logger;
   /** Defaults to the system clock. Tests inject skewed clocks. */
   readonly clock?: Clock;
-  /** The simulator replaces these three; by default they use the operating system. */
+  /** The simulator replaces these four; by default they use the operating system. */
   readonly random?: Random;
   readonly files?: FileSystem;
   readonly joinCluster?: JoinCluster;
+  readonly replicasFile?: ReplicasView;
   /** Replaces the data directory. */
   readonly directory?: OpenDirectory;
   /**

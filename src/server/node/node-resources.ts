@@ -50,7 +50,8 @@ export async function openNodeResources(
   const join: JoinCluster =
     components.joinCluster ??
     ((params) => joinCluster(runtime, { ...params, hasUsers }, identity?.credentialsFor()));
-  const replicas = followReplicas(runtime, options.replicasPath, options.replicas);
+  const replicas =
+    components.replicasFile ?? followReplicas(runtime, options.replicasPath, options.replicas);
   const { disk, announced } = await openNodeStorage(
     { ...runtime, directory, files, joinCluster: join, onFailure },
     { ...options, clusterName },
