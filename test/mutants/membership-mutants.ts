@@ -44,6 +44,7 @@ export const membershipMutants: readonly Mutant[] = [
     name: 'forgets the hints of a lost node',
     mode: 'procedures',
     profile: {},
+    firstSeed: 4,
     edits: [
       {
         file: 'src/server/hinted-handoff/lost-backlogs.js',

@@ -11,6 +11,7 @@ import {
 import { CallRecorder } from '../support/call-recorder.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import { dropHints, rethrowUnlessFailedRequest } from './backups.ts';
+import { differences } from './differences.ts';
 import type { Faults } from './faults.ts';
 import type { OperatedCluster } from './operated-cluster.ts';
 
@@ -56,6 +57,21 @@ export class Operator {
     return this.#until('waiting for all nodes', () =>
       cluster.names.every((node) => this.#isBootstrapped(node)),
     );
+  }
+
+  /**
+   * Waits until the replicas agree on {@link lastWrites}. Throws if they differ while no repair is
+   * pending, because an export or a later procedure would soon hide that.
+   */
+  untilLastWritesConverge(): Promise<void> {
+    const cluster = this.#cluster;
+    return this.#until('repairing the writes whose hints were lost', () => {
+      const [stale] = differences(cluster, this.lastWrites);
+      if (stale === undefined) return true;
+      if (cluster.names.every((node) => this.#isBootstrapped(node)) && cluster.owesNothing())
+        throw new Error(`${stale} after the loss of a node, but no hint or dirty mark records it`);
+      return false;
+    });
   }
 
   async grow(): Promise<void> {

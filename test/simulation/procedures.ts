@@ -4,6 +4,7 @@
  * cluster and operate that one too. The others lose most disks and salvage the rest.
  */
 import assert from 'node:assert/strict';
+import { keepsHints } from '../../src/model/repair-mode.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
@@ -216,6 +217,7 @@ class ProceduresRun {
       const listers = new Listers(cluster, draws.below(1e6), profile, clients.recorder.calls);
       await Promise.all([clients.run(), cluster.time.sleep(draws.below(1_500)).then(procedure)]);
       this.problems.push(...listers.problems);
+      if (keepsHints(profile.mode)) await operator.untilLastWritesConverge();
     };
     const loseDisk = async () => {
       operator.loseDisk();
