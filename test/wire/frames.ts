@@ -428,8 +428,12 @@ export const arbitraryResponseFrame: fc.Arbitrary<ResponseFrame> = fc.oneof(
         'protocol',
       ),
       fc.string(),
+      fc.constantFrom({}, { addressFault: 'no-callback' }, { addressFault: 'wrong-node' }),
     )
-    .map(([reason, message]) => ({ kind: 'refusal', refusal: { reason, message } }) as const),
+    .map(
+      ([reason, message, fault]) =>
+        ({ kind: 'refusal', refusal: { reason, message, ...fault } }) as const,
+    ),
 );
 
 /** Converts bytes to text, so that Buffer and Uint8Array compare by content. */

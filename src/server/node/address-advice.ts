@@ -1,6 +1,7 @@
 /** Tells an operator which address keeps two nodes apart, and what to do about it. */
 import { isIP } from 'node:net';
 import { formatEndpoint, isLoopback, type ResolvedEndpoint } from '../../model/node-address.ts';
+import type { AddressFault } from '../peers/codecs/frames.ts';
 
 /** A peer with which the local node has no link. */
 export interface UnconnectedPeer {
@@ -12,7 +13,7 @@ export interface UnconnectedPeer {
   /** Why the last connection attempt failed. */
   readonly problem: string;
   /** The outcome of that attempt, if a node responded. */
-  readonly refusal: 'no-callback' | 'wrong-node' | 'other' | undefined;
+  readonly refusal: AddressFault | 'other' | undefined;
   /** Whether the peer calls the local node, which cannot call it back. */
   readonly isCalling: boolean;
 }

@@ -111,8 +111,5 @@ export class AddressWarnings {
 
 function refusalOf({ lastRefusal, problem }: PeerLink): UnconnectedPeer['refusal'] {
   if (lastRefusal?.message !== problem) return undefined;
-  if (lastRefusal.reason === 'unconfirmed')
-    return /^\S+ cannot reach /.test(problem) ? 'no-callback' : 'other';
-  // Refusals from peers have no finer reasons than their text.
-  return /connected to itself|identifies itself as/.test(problem) ? 'wrong-node' : 'other';
+  return lastRefusal.addressFault ?? 'other';
 }

@@ -1,4 +1,8 @@
-import type { JoinRequest, JoinResponse } from '../../../generated/quorate/internal/v1/peer.ts';
+import {
+  AddressFault,
+  type JoinRequest,
+  type JoinResponse,
+} from '../../../generated/quorate/internal/v1/peer.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import {
   formatHostPort,
@@ -68,13 +72,14 @@ export class JoinAdmission {
     const address = { name, host, port, zone };
     try {
       if (zone !== undefined) parseZoneName(zone);
+      const mismatch = this.#checkIdentity(request, certificate?.node);
+      const unreachable = mismatch ? undefined : await this.#checkReachable(address, request.sign);
       const refusal =
-        this.#checkIdentity(request, certificate?.node) ??
-        (await this.#checkReachable(address, request.sign)) ??
-        (await this.#addToRing(address, request, certificate));
+        mismatch ?? unreachable ?? (await this.#addToRing(address, request, certificate));
       if (refusal !== undefined) {
         logger.warn('join request refused', { node: name, reason: refusal });
-        return { refusal, ring: '', clusterId: '' };
+        const addressFault = unreachable ? AddressFault.NO_CALLBACK : undefined;
+        return { refusal, addressFault, ring: '', clusterId: '' };
       }
       logger.info('a node has joined the ring', { node: name, address: formatHostPort(address) });
       // The ring of a restored cluster may still have the addresses from the snapshot.

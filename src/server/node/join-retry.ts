@@ -40,7 +40,7 @@ export async function retryJoin<Result>(
   }
 }
 
-/** The peer protocol carries refusals as text only, so released nodes fix these phrases. */
+/** Seeds of version 0.4.0 and earlier refuse with text only, so these phrases must not change. */
 function isTransientRefusal(reason: string, { host }: JoinAddresses): boolean {
   if (/^\S+ is in no cluster yet/.test(reason)) return true;
   const ownAddressFailure = /^\S+ cannot reach |\((ENOTFOUND|EAI_AGAIN|EADDRNOTAVAIL)\)/;

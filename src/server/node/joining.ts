@@ -1,6 +1,10 @@
 import { once } from 'node:events';
 import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
-import type { JoinRequest, JoinResponse } from '../../../generated/quorate/internal/v1/peer.ts';
+import {
+  AddressFault,
+  type JoinRequest,
+  type JoinResponse,
+} from '../../../generated/quorate/internal/v1/peer.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { capabilities } from '../../model/capabilities.ts';
 import {
@@ -82,7 +86,10 @@ export async function joinCluster(
       responseMsMax +
       (isIP(target.host) === 0 || isIP(host) === 0 ? lookupMsMax : 0);
     const response = await requestJoin(formatHostPort(peer), { request, deadline }, credentials);
-    const refusal = explainUnreachable(response.refusal, listeningHost, address);
+    const refusal =
+      response.addressFault === AddressFault.NO_CALLBACK
+        ? explainUnreachable(response.refusal, listeningHost, address)
+        : response.refusal;
     return { ...joinedClusterOf({ ...response, refusal }), address };
   } finally {
     await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
@@ -187,7 +194,6 @@ async function serveNonce(
 
 /** Adds where the nonce was served to a seed's refusal to connect, since only this node knows. */
 function explainUnreachable(refusal: string, host: string, address: NodeAddress): string {
-  if (!/^\S+ cannot reach /.test(refusal)) return refusal;
   const endpoint = systemResolver.endpointOf({ host, port: peerPortOf(address) });
   const remedy = loopbackRemedy(endpoint);
   const advice = remedy === undefined ? '' : `, which is loopback: ${remedy}`;

@@ -71,10 +71,11 @@ export function validateHello(
     };
   }
   if (other.node === own.node) {
-    const message =
-      other.incarnation === own.incarnation
-        ? `${own.node} connected to itself: the address of another node is its own, or resolves to its own`
-        : `another process also runs as ${own.node}: stop one of the two, or use another name`;
+    if (other.incarnation === own.incarnation) {
+      const message = `${own.node} connected to itself: the address of another node is its own, or resolves to its own`;
+      return { reason: 'duplicate-node', addressFault: 'wrong-node', message };
+    }
+    const message = `another process also runs as ${own.node}: stop one of the two, or use another name`;
     return { reason: 'duplicate-node', message };
   }
   return refuseOpenRebuild(other, own) ?? refuseOpenRebuild(own, other);
@@ -163,6 +164,7 @@ export function refuseUnconfirmed(
 ): Refusal {
   return {
     reason: 'unconfirmed',
+    addressFault: 'no-callback',
     message: `${by} cannot reach ${caller} at ${addressIn(by, caller, address)} (${problem}). Make ${caller} listen there (--host :: covers IPv4 and IPv6), and open the port. If ${caller} has moved, read "Change the address of a node" in docs/networking.md`,
   };
 }

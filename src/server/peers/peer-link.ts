@@ -352,6 +352,7 @@ export class PeerLink {
         ? this.#options.judge(welcome, replaced)
         : ({
             reason: 'unknown-node',
+            addressFault: 'wrong-node',
             message: `the node at the address of ${this.#options.peer} identifies itself as ${welcome.node}: check that address`,
           } as const);
     this.#isPeerAtFault = refusal?.reason === 'data';

@@ -72,6 +72,16 @@ describe('a node that cannot connect to its peers', () => {
     assert.match(text, /Add db2 to DNS/);
   });
 
+  it('names its listening address if a peer cannot call it back', async () => {
+    const { text } = await warningsAfter((cluster) => {
+      const dialer = cluster.network.dialer.bind(cluster.network);
+      cluster.network.dialer = (from, to) => dialer(from, to === 'replica0' ? 'nowhere' : to);
+      cluster.kill('replica1');
+      void cluster.boot('replica1');
+    });
+    assert.match(text, /replica0 listens at db0:19090 \(10.0.0.1\), but replica1 cannot reach/);
+  });
+
   it('warns of nothing while a peer that it has met is merely down', async () => {
     const { cluster, warnings } = await warningsAfter(killPeers);
     await cluster.time.settle(cluster.boot('replica1'));

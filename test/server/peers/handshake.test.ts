@@ -71,6 +71,8 @@ describe('validateHello', () => {
     );
     assert.match(other?.message ?? '', /another process also runs as a/);
     assert.match(judge({ node: 'a' })?.message ?? '', /a connected to itself/);
+    assert.equal(judge({ node: 'a' })?.addressFault, 'wrong-node');
+    assert.equal(other?.addressFault, undefined);
   });
 
   it('reports the root cause when several fields differ', () => {

@@ -228,6 +228,7 @@ describe('PeerLink', () => {
     link.start();
     dialer.answer(welcomeOf(helloOf('c')));
     assert.equal(link.refusal?.reason, 'unknown-node');
+    assert.equal(link.refusal.addressFault, 'wrong-node');
     assert.equal(link.isLive(), false);
   });
 

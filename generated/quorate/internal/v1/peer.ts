@@ -39,6 +39,24 @@ import { NodeHealth } from "../../v1/cluster.ts";
  * - HLC: hybrid logical clock.
  */
 
+/** A problem with an address that caused a refusal. */
+export const AddressFault = {
+  /** UNSPECIFIED - Never sent. */
+  UNSPECIFIED: 0,
+  /** NO_CALLBACK - The callee cannot connect to the caller's address. */
+  NO_CALLBACK: 1,
+  /** WRONG_NODE - The address that the caller dialed leads to another node. */
+  WRONG_NODE: 2,
+} as const;
+
+export type AddressFault = typeof AddressFault[keyof typeof AddressFault];
+
+export namespace AddressFault {
+  export type UNSPECIFIED = typeof AddressFault.UNSPECIFIED;
+  export type NO_CALLBACK = typeof AddressFault.NO_CALLBACK;
+  export type WRONG_NODE = typeof AddressFault.WRONG_NODE;
+}
+
 /** Sent by a joining node before it starts serving. */
 export interface JoinRequest {
   /** The version of this protocol. */
@@ -78,6 +96,8 @@ export interface JoinResponse {
   ring: string;
   /** The id of the cluster. */
   clusterId: string;
+  /** Set if the node was refused because of its address. Version 0.4.0 and earlier omit it. */
+  addressFault?: AddressFault | undefined;
 }
 
 /** A frame from the caller. */
@@ -235,6 +255,8 @@ export interface Refusal {
   reason: Refusal_Reason;
   /** Human-readable description that includes both mismatched values. */
   message: string;
+  /** Set if an address caused the refusal. Version 0.4.0 and earlier omit it. */
+  addressFault?: AddressFault | undefined;
 }
 
 /** The closed set of reasons. */
@@ -1371,7 +1393,7 @@ export const JoinRequest: MessageFns<JoinRequest> = {
 };
 
 function createBaseJoinResponse(): JoinResponse {
-  return { refusal: "", ring: "", clusterId: "" };
+  return { refusal: "", ring: "", clusterId: "", addressFault: undefined };
 }
 
 export const JoinResponse: MessageFns<JoinResponse> = {
@@ -1384,6 +1406,9 @@ export const JoinResponse: MessageFns<JoinResponse> = {
     }
     if (message.clusterId !== "") {
       writer.uint32(26).string(message.clusterId);
+    }
+    if (message.addressFault !== undefined) {
+      writer.uint32(32).int32(message.addressFault);
     }
     return writer;
   },
@@ -1425,6 +1450,14 @@ export const JoinResponse: MessageFns<JoinResponse> = {
             message.clusterId = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.addressFault = reader.int32() as any;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1445,6 +1478,7 @@ export const JoinResponse: MessageFns<JoinResponse> = {
     message.refusal = object.refusal ?? "";
     message.ring = object.ring ?? "";
     message.clusterId = object.clusterId ?? "";
+    message.addressFault = object.addressFault ?? undefined;
     return message;
   },
 };
@@ -2401,7 +2435,7 @@ export const ReplicaStanding: MessageFns<ReplicaStanding> = {
 };
 
 function createBaseRefusal(): Refusal {
-  return { reason: 0, message: "" };
+  return { reason: 0, message: "", addressFault: undefined };
 }
 
 export const Refusal: MessageFns<Refusal> = {
@@ -2411,6 +2445,9 @@ export const Refusal: MessageFns<Refusal> = {
     }
     if (message.message !== "") {
       writer.uint32(18).string(message.message);
+    }
+    if (message.addressFault !== undefined) {
+      writer.uint32(24).int32(message.addressFault);
     }
     return writer;
   },
@@ -2444,6 +2481,14 @@ export const Refusal: MessageFns<Refusal> = {
             message.message = reader.string();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.addressFault = reader.int32() as any;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2463,6 +2508,7 @@ export const Refusal: MessageFns<Refusal> = {
     const message = createBaseRefusal();
     message.reason = object.reason ?? 0;
     message.message = object.message ?? "";
+    message.addressFault = object.addressFault ?? undefined;
     return message;
   },
 };

@@ -57,7 +57,12 @@ export interface Refusal {
   readonly reason: HandshakeRefusalReason;
   /** A human-readable description of the mismatch. */
   readonly message: string;
+  /** Set if an address caused the refusal. Absent from version 0.4.0 and earlier. */
+  readonly addressFault?: AddressFault;
 }
+
+/** The callee cannot connect to the caller, or the dialed address leads to another node. */
+export type AddressFault = 'no-callback' | 'wrong-node';
 
 export type HandshakeRefusalReason =
   | 'protocol-version'

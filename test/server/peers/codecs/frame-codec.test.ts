@@ -507,7 +507,8 @@ describe('the frame codec', () => {
         refusal: { reason: 'duplicate-node', message: 'another' },
       }),
     );
-    assert.deepEqual(frame, { $case: 'refusal', value: { reason: 5, message: 'another' } });
+    const value = { reason: 5, message: 'another', addressFault: undefined };
+    assert.deepEqual(frame, { $case: 'refusal', value });
     const status = { servesReads: true, takesWrites: false };
     const backlog = { node: 'a', dirtyTokens: 3 };
     const health = {
