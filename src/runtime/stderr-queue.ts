@@ -1,5 +1,5 @@
 /** Connects a {@link LogQueue} to the stderr of this process. */
-import { constants, openSync, writeSync } from 'node:fs';
+import { constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { LogQueue, type LogQueueComponents } from './log-queue.ts';
 import { SystemClock } from './system-clock.ts';
 
@@ -20,14 +20,18 @@ export function openStderrQueue(describeDrop: LogQueueComponents['describeDrop']
   return queue;
 }
 
-/** Node.js makes a pipe or socket non-blocking when it creates `process.stderr`, but not a terminal. */
+/**
+ * Node.js makes a pipe or socket non-blocking when it creates `process.stderr`, but not a terminal. Any
+ * Node.js process that shares the descriptor makes it blocking again on exit. On Linux, reopening a
+ * terminal or pipe gives this process its own flags; a socket cannot be reopened.
+ */
 function nonBlockingStderr(): number {
   const { fd, isTTY } = process.stderr;
-  if (!isTTY) return fd;
+  if (!isTTY && !fstatSync(fd).isFIFO()) return fd;
   try {
     return openSync('/dev/stderr', constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
   } catch {
-    // The terminal belongs to another user.
+    // The terminal or pipe belongs to another user, or the pipe has no reader.
     return fd;
   }
 }
