@@ -10,6 +10,8 @@ import { errorAt } from '../config/source-line.ts';
 /** The current lines of the replicas file. */
 export interface ReplicasView {
   readonly current: readonly NodeAddress[];
+  /** Whether the last reload failed. */
+  readonly isStale?: boolean;
 }
 
 /**

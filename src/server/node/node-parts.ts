@@ -56,7 +56,7 @@ export function createNodeParts(
   options: QuorateNodeOptions,
   { status, onOutdated, onDeparting, onClockVerdict }: NodeCallbacks,
 ): NodeParts {
-  const { context, clusterName, addresses, disk, identity, users } = resources;
+  const { context, clusterName, replicas, addresses, disk, identity, users } = resources;
   const { node, random, ring } = context;
   const { mode } = options;
   const own = addresses.of(node);
@@ -65,6 +65,7 @@ export function createNodeParts(
     address: { host: options.host ?? own.host, port: options.port ?? own.port },
     identity: identity?.tls.identity,
     users,
+    replicas,
   });
   const zookeeper = createZookeeper(
     context,

@@ -6,7 +6,7 @@ import { chainExpiryMs } from '../../tls/tls-identity.ts';
 import { followUsers } from '../api/auth/follow-users.ts';
 import type { UsersView } from '../api/auth/users.ts';
 import { AddressBook } from '../handlers/address-book.ts';
-import { followReplicas } from '../handlers/follow-replicas.ts';
+import { followReplicas, type ReplicasView } from '../handlers/follow-replicas.ts';
 import { PeerIdentity } from '../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { ClusterRestore } from './cluster-restore.ts';
@@ -26,6 +26,7 @@ import { openNodeStorage } from './open-node-storage.ts';
 export interface NodeResources {
   readonly context: NodeContext;
   readonly clusterName: string;
+  readonly replicas: ReplicasView;
   readonly addresses: AddressBook;
   readonly disk: Disk;
   readonly identity: PeerIdentity | undefined;
@@ -66,7 +67,7 @@ export async function openNodeResources(
     await disk.close(false);
     throw error;
   });
-  return { context, clusterName, addresses, disk, identity, users, restore };
+  return { context, clusterName, replicas, addresses, disk, identity, users, restore };
 }
 
 /** Peers accept expired members, so a node that rebuilds without a seed must check its own certificate. */

@@ -5,28 +5,33 @@ import { parseCertificateTime } from '../../runtime/format-time.ts';
 import { expiryWarning } from '../../tls/expiry.ts';
 import type { TlsIdentity } from '../../tls/tls-identity.ts';
 import type { UsersView } from '../api/auth/users.ts';
+import type { ReplicasView } from '../handlers/follow-replicas.ts';
 import { revokedRemedy } from '../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { type Warning, warningsOf } from '../status/warning.ts';
 
-interface SecuritySettings {
+interface WarningSettings {
   /** The client address. */
   readonly address: { readonly host: string; readonly port: number };
   /** The node's certificate, if it has one. */
   readonly identity: { readonly current: TlsIdentity; readonly isStale?: boolean } | undefined;
   /** `undefined` if access control is disabled. */
   readonly users: UsersView | undefined;
+  readonly replicas: ReplicasView;
 }
 
 const repeatMs = 86_400_000;
 
-/** A node's security warnings. Certificate expiry and unauthenticated access are logged once a day. */
+/**
+ * A node's warnings about security and about files that it cannot reload. Certificate expiry and
+ * unauthenticated access are logged once a day.
+ */
 export class Warnings {
   readonly #context: NodeContext;
-  readonly #settings: SecuritySettings;
+  readonly #settings: WarningSettings;
   #timer: Timer | undefined;
 
-  constructor(context: NodeContext, settings: SecuritySettings) {
+  constructor(context: NodeContext, settings: WarningSettings) {
     this.#context = context;
     this.#settings = settings;
   }
@@ -34,7 +39,7 @@ export class Warnings {
   /** The warnings for status, each of which names this node. */
   get current(): readonly Warning[] {
     const { node } = this.#context;
-    const { identity, users } = this.#settings;
+    const { identity, users, replicas } = this.#settings;
     const open = this.#openAccess();
     const stale = (file: string): string =>
       `${node} cannot reload its ${file} and still uses the previous version: fix the error in its log`;
@@ -46,6 +51,7 @@ export class Warnings {
         users?.isStale && stale('users file'),
         identity?.isStale && stale('certificate'),
       ]),
+      ...warningsOf('address', [replicas.isStale && stale('replicas file')]),
     ];
   }
 
@@ -82,7 +88,7 @@ export class Warnings {
 }
 
 /** Warns about unauthenticated access, unless the node listens only on loopback. */
-function openAccessWarning({ host, port }: SecuritySettings['address']): string | undefined {
+function openAccessWarning({ host, port }: WarningSettings['address']): string | undefined {
   const isLocal =
     host === 'localhost' || host === '::1' || (isIP(host) === 4 && /^127\./.test(host));
   if (isLocal) return undefined;
