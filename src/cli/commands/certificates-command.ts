@@ -17,6 +17,8 @@ import { warnTo } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
 import { replicasPath } from '../framework/target.ts';
 
+const usersDefault = 'users.txt';
+
 /** `quorate certificates`: creates a CA and issues node and user certificates. */
 export const certificatesCommand = defineCommand({
   names: ['certificates'],
@@ -27,7 +29,11 @@ export const certificatesCommand = defineCommand({
   flags: {
     replicas: preset('replicas.txt', 'file that lists the nodes', replicasPath),
     directory: preset('certificates', 'directory for the CA and certificates', String),
-    users: preset('users.txt', 'the users file, whose revocations are shown', String, 'Security'),
+    users: optional(
+      `the users file, whose revocations are shown [default: ${usersDefault}]`,
+      String,
+      'Security',
+    ),
     clusterName: nodeFlags.clusterName,
     output: outputFlag,
   },
@@ -40,7 +46,9 @@ export const certificatesCommand = defineCommand({
     folder.requireCluster();
     const nodes = readReplicas(replicas);
     const warn = warnTo(session);
-    const revocations = readRevocations(users, warn);
+    const usersPath = users ?? usersDefault;
+    const hasUsers = users !== undefined || existsSync(usersPath);
+    const revocations = hasUsers ? readRevocations(usersPath, warn) : new Revocations();
     const certificates = folder.complete(nodes, names).map((each) => ({
       ...each,
       isRevoked: revocablesIn(each.path).some((certificate) => revocations.includes(certificate)),
@@ -54,7 +62,9 @@ export const certificatesCommand = defineCommand({
       }),
     });
     for (const { path } of certificates.filter(({ isRevoked }) => isRevoked))
-      warn(`${path} is revoked in ${users}: delete it, then issue a replacement if one is needed`);
+      warn(
+        `${path} is revoked in ${usersPath}: delete it, then issue a replacement if one is needed`,
+      );
     // Renewing these silently would keep the identity of a decommissioned node valid.
     for (const name of folder.namesOf('node')) {
       if (nodes.some((node) => node.name === name)) continue;
@@ -69,7 +79,7 @@ export const certificatesCommand = defineCommand({
 /** A missing or invalid users file must not prevent a renewal. */
 function readRevocations(path: string, warn: Warn): Revocations {
   try {
-    if (existsSync(path)) return new Revocations(readTextFile(path), path);
+    return new Revocations(readTextFile(path), path);
   } catch (error: unknown) {
     warn(`revocations are not shown: ${QuorateError.from(error).message}`);
   }

@@ -81,6 +81,11 @@ describe('quorate certificates', () => {
     assert.match(printed.join('\n'), /ada +\d+ +new /);
   });
 
+  it('warns if the users file that --users names is missing', async () => {
+    assert.equal(await run('--users', join(folder.path, 'typo.txt')), 0);
+    assert.match(said.join('\n'), /warning: revocations are not .*typo\.txt/);
+  });
+
   it('issues no certificates for the wrong cluster when --cluster-name is omitted', async () => {
     await run('ada', '--cluster-name', 'shop');
     const files = ['nodes/replica0.pem', 'users/ada.pem'].map((file) => join(folder.path, file));
