@@ -64,15 +64,22 @@ export class CertificateFolder {
    * Issues missing certificates and renews those close to expiry.
    *
    * @param users the users to add. Existing users' certificates are renewed too.
+   * @param isRevoked whether an existing file is revoked. It is kept, because a renewal would restore access.
    * @throws QuorateError CONFIGURATION if a file cannot be read or written.
    */
-  complete(nodes: readonly NodeAddress[], users: readonly string[]): readonly CertificateStatus[] {
+  complete(
+    nodes: readonly NodeAddress[],
+    users: readonly string[],
+    isRevoked: (path: string) => boolean = () => false,
+  ): readonly CertificateStatus[] {
     const { authority, isNew } = this.#authority();
     const all = new Set([...this.namesOf('user'), ...users]);
     return [
       this.#describe('authority', this.#cluster, authority.certificate, isNew),
-      ...nodes.map(({ name, host }) => this.#ensureValid(authority, 'node', name, [host])),
-      ...[...all].map((name) => this.#ensureValid(authority, 'user', name, [])),
+      ...nodes.map(({ name, host }) =>
+        this.#ensureValid(authority, 'node', name, [host], isRevoked),
+      ),
+      ...[...all].map((name) => this.#ensureValid(authority, 'user', name, [], isRevoked)),
     ];
   }
 
@@ -132,8 +139,11 @@ export class CertificateFolder {
     kind: CertificateName['kind'],
     name: string,
     hosts: readonly string[],
+    isRevoked: (path: string) => boolean,
   ): CertificateStatus {
     const path = this.pathOf(kind, name);
+    if (existsSync(path) && isRevoked(path))
+      return this.#describe(kind, name, readTextFile(path), false);
     const existing = existsSync(path) ? this.#reusable(path, authority, hosts) : undefined;
     if (existing !== undefined) return this.#describe(kind, name, existing, false);
     const fullName = { cluster: this.#cluster, kind, name };

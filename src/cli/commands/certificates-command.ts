@@ -30,7 +30,7 @@ export const certificatesCommand = defineCommand({
     replicas: preset('replicas.txt', 'file that lists the nodes', replicasPath),
     directory: preset('certificates', 'directory for the CA and certificates', String),
     users: optional(
-      `the users file, whose revocations are shown [default: ${usersDefault}]`,
+      `the users file, whose revoked certificates are not renewed [default: ${usersDefault}]`,
       String,
       'Security',
     ),
@@ -49,9 +49,11 @@ export const certificatesCommand = defineCommand({
     const usersPath = users ?? usersDefault;
     const hasUsers = users !== undefined || existsSync(usersPath);
     const revocations = hasUsers ? readRevocations(usersPath, warn) : new Revocations();
-    const certificates = folder.complete(nodes, names).map((each) => ({
+    const isRevokedFile = (path: string): boolean =>
+      revocablesIn(path).some((certificate) => revocations.includes(certificate));
+    const certificates = folder.complete(nodes, names, isRevokedFile).map((each) => ({
       ...each,
-      isRevoked: revocablesIn(each.path).some((certificate) => revocations.includes(certificate)),
+      isRevoked: isRevokedFile(each.path),
     }));
     printRows(session, output, {
       json: certificates,
@@ -63,7 +65,7 @@ export const certificatesCommand = defineCommand({
     });
     for (const { path } of certificates.filter(({ isRevoked }) => isRevoked))
       warn(
-        `${path} is revoked in ${usersPath}: delete it, then issue a replacement if one is needed`,
+        `${path} is revoked in ${usersPath} and is not renewed: delete it, then issue a replacement if one is needed`,
       );
     // Renewing these silently would keep the identity of a decommissioned node valid.
     for (const name of folder.namesOf('node')) {
@@ -81,7 +83,7 @@ function readRevocations(path: string, warn: Warn): Revocations {
   try {
     return new Revocations(readTextFile(path), path);
   } catch (error: unknown) {
-    warn(`revocations are not shown: ${QuorateError.from(error).message}`);
+    warn(`revocations are not checked: ${QuorateError.from(error).message}`);
   }
   return new Revocations();
 }

@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { certificatesCommand } from '../../../src/cli/commands/certificates-command.ts';
 import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { revocablesIn } from '../../../src/cli/framework/revocables.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
+import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { withRevocation } from '../../../src/server/config/revocations.ts';
+import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 
 describe('quorate certificates', () => {
@@ -73,11 +76,31 @@ describe('quorate certificates', () => {
     );
   });
 
+  it('replaces a revoked certificate only after its file is deleted', async () => {
+    const elevenMonthsAgo = new SystemClock(() => -335 * 86_400_000);
+    const components = { clock: elevenMonthsAgo, random: new SystemRandom() };
+    const moved = { name: 'replica0', host: '127.0.0.2', port: 9090 };
+    new CertificateFolder(components, folder.path, 'quorate').complete([moved], ['ada', 'bob']);
+    const files = ['nodes/replica0.pem', 'users/ada.pem'].map((file) => join(folder.path, file));
+    const users = join(folder.path, 'users.txt');
+    writeFileSync(users, files.flatMap(revocablesIn).reduce(withRevocation, ''));
+    const issued = async () => {
+      printed = [];
+      assert.equal(await run('ada', '--users', users), 0);
+      return printed.join('\n').match(/\w+(?= +\d+ +new )/g);
+    };
+
+    assert.deepEqual(await issued(), ['bob']);
+    assert.match(said.join('\n'), /ada\.pem is revoked in .* and is not renewed/);
+    for (const file of files) rmSync(file);
+    assert.deepEqual(await issued(), ['replica0', 'ada']);
+  });
+
   it('issues certificates although the users file is invalid', async () => {
     const users = join(folder.path, 'users.txt');
     writeFileSync(users, '#!revoke ada\n');
     assert.equal(await run('ada', '--users', users), 0);
-    assert.match(said.join('\n'), /revocations are not shown: .*users\.txt/);
+    assert.match(said.join('\n'), /revocations are not checked: .*users\.txt/);
     assert.match(printed.join('\n'), /ada +\d+ +new /);
   });
 
