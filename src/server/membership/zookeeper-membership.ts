@@ -284,10 +284,17 @@ export class ZookeeperMembership implements Membership {
     // The cluster was restored while ZooKeeper was unreachable, unless the original still runs.
     const isRestored =
       lineageOf(text) === lineageOf(own) && versionBaseline > (await this.register.baseline());
-    if (isRestored && !(await this.#hasForeignMember())) {
-      await this.register.overwrite(identity);
+    // The nodes may also have run once without their data, and formed another cluster.
+    const mayTakeOver = isRestored || (await this.register.wasReplaced(own));
+    if (mayTakeOver && !(await this.#hasForeignMember())) {
+      this.#context.logger.warn('taking over the ZooKeeper root', { former: shortId(text) });
+      await (isRestored
+        ? this.register.overwrite(identity)
+        : this.register.takeOver(text, identity));
       return undefined;
     }
+    // A peer may have taken over the root, and registered, in the meantime.
+    if ((await this.register.ensure(identity)) === own) return undefined;
     return `ZooKeeper has cluster ${shortId(text)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
   }
 

@@ -33,6 +33,9 @@ const clusterPath = '/cluster';
 /** The version baseline of the initial ring, in decimal. Missing below the root of an older release. */
 const baselinePath = '/baseline';
 const foundingPath = '/founding';
+/** The IDs of the latest clusters that had this root, separated by spaces. */
+const replacedPath = '/replaced';
+const replacedMax = 16;
 
 export class ZookeeperRegister implements ClusterRegister {
   readonly #context: ZookeeperRegisterContext;
@@ -62,13 +65,37 @@ export class ZookeeperRegister implements ClusterRegister {
     });
   }
 
-  replace(identity: ClusterIdentity): Promise<ClusterIdentity | undefined> {
+  replace(
+    identity: ClusterIdentity,
+    dataIds: readonly string[],
+  ): Promise<ClusterIdentity | undefined> {
     const { ring, session } = this.#context;
     return ifReachable(async () => {
       const members = (await session.children(membersPath)) ?? [];
       const hasLaterMember = members.some((node) => !ring.current.nodes.includes(node));
-      return hasLaterMember ? undefined : this.overwrite(identity);
+      if (hasLaterMember) return undefined;
+      const clusterId = await this.ensure(identity);
+      if (await this.#isIntact(clusterId, dataIds))
+        return { clusterId, versionBaseline: await this.baseline() };
+      return this.takeOver(clusterId, identity);
     });
+  }
+
+  /** Replaces the stored identity, but lets the former cluster take the root back. */
+  async takeOver(formerId: string, identity: ClusterIdentity): Promise<ClusterIdentity> {
+    const { session } = this.#context;
+    const { text } = await readOrPut(session, replacedPath, formerId);
+    const others = text.split(' ').filter((id) => id !== formerId);
+    await session.set(
+      replacedPath,
+      encodeText([formerId, ...others].slice(0, replacedMax).join(' ')),
+    );
+    return this.overwrite(identity);
+  }
+
+  /** Whether another cluster has taken over the root from this one. */
+  async wasReplaced(clusterId: string): Promise<boolean> {
+    return (await this.#read(replacedPath))?.split(' ').includes(clusterId) === true;
   }
 
   claim(clusterId: string, dataId: string): Promise<DirectoryClaim | undefined> {
@@ -112,6 +139,14 @@ export class ZookeeperRegister implements ClusterRegister {
     if (znode === undefined || digits === undefined) return 0n;
     const { createdMs } = znode.stat;
     return isTooFarAhead(BigInt(digits), createdMs) ? clockAtMs(createdMs) : BigInt(digits);
+  }
+
+  /** Whether directories have claimed a place in a cluster, and all of them are still present. */
+  async #isIntact(clusterId: string, dataIds: readonly string[]): Promise<boolean> {
+    if ((await this.#read(foundingPath)) !== clusterId) return false;
+    const nodes = (await this.#context.session.children(foundingPath)) ?? [];
+    const claimed = await Promise.all(nodes.map((node) => this.#read(`${foundingPath}/${node}`)));
+    return claimed.length > 0 && claimed.every((id) => id !== undefined && dataIds.includes(id));
   }
 
   async #found(proposed: ClusterIdentity): Promise<string> {

@@ -52,7 +52,8 @@ export class ClusterJoining {
   #startedAtMs: number | undefined;
   /** Since when this node has been the one to generate an ID; unset while a peer is missing. */
   #founderSinceMs: number | undefined;
-  #hasStoredCluster = false;
+  /** The cluster ID that the register last returned; unset while it is unreachable. */
+  #storedId: string | undefined;
   /** Set if the register has refused to replace its cluster. */
   #isStoredClusterRunning = false;
   #laterMember = { node: '', atMs: Number.NEGATIVE_INFINITY };
@@ -105,7 +106,7 @@ export class ClusterJoining {
     return waitAdvice(step.kind === 'draw' ? { kind: 'needs-seed' } : step, {
       isRebuilding: ownData.origin.isRebuilding,
       isRestoring: this.#isRestoring,
-      hasStoredCluster: this.#hasStoredCluster,
+      hasStoredCluster: this.#storedId !== undefined,
     });
   }
 
@@ -190,8 +191,11 @@ export class ClusterJoining {
     const proposed = this.#newIdentity();
     if (this.#isRestoring) return register.agree(proposed, { lineage: ownData.lineage });
     const stored = await register.agree(proposed);
-    this.#hasStoredCluster = stored !== undefined;
-    this.#isStoredClusterRunning &&= this.#hasStoredCluster;
+    // The node that stored this ID needs time to announce it.
+    if (stored !== undefined && stored.clusterId !== this.#storedId)
+      this.#founderSinceMs = undefined;
+    this.#storedId = stored?.clusterId;
+    this.#isStoredClusterRunning &&= stored !== undefined;
     if (stored === undefined) return undefined;
     if (stored.clusterId === proposed.clusterId)
       return (await this.#firstDirectory.claim(stored.clusterId)) === 'granted'
@@ -210,10 +214,13 @@ export class ClusterJoining {
     if (this.#nextStep().kind !== 'draw' || this.#founderForMs < announceMsMax) return undefined;
     // Clients pin the lineage. They must notice an accidental loss, but not a declared one.
     const lineage = this.#isKnownToBeEmpty ? lineageOf(stored.clusterId) : undefined;
-    const identity = await register.replace(this.#ownIdentity(lineage, stored.versionBaseline));
+    const { heard, logger, ownData } = this.#context;
+    const dataIds = [ownData.origin.id, ...[...heard().values()].map(({ data }) => data.id)];
+    const proposed = this.#ownIdentity(lineage, stored.versionBaseline);
+    const identity = await register.replace(proposed, dataIds);
     this.#isStoredClusterRunning = identity === undefined;
-    if (identity === undefined) return undefined;
-    this.#context.logger.warn('no node has data: replacing the cluster that ZooKeeper records', {
+    if (identity?.clusterId !== proposed.clusterId) return identity;
+    logger.warn('no node has data: replacing the cluster that ZooKeeper records', {
       former: shortId(stored.clusterId),
     });
     return identity;
@@ -247,7 +254,7 @@ export class ClusterJoining {
       if (this.#awaitsClocks(step)) return undefined;
       this.#founderSinceMs ??= clock.monotonicMs();
       // A peer that just connected may be able to reach the register, so give it time to do so.
-      const isWithoutRegister = !this.#hasStoredCluster && this.#founderForMs >= registerMsMax;
+      const isWithoutRegister = this.#storedId === undefined && this.#founderForMs >= registerMsMax;
       if (register === undefined || isWithoutRegister) return this.#ownIdentity();
     } else {
       if (step.kind === 'needs-seed') reached('founding: node needs a seed');

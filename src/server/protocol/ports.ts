@@ -82,10 +82,14 @@ export interface ClusterRegister {
   /**
    * Replaces the identity of a cluster whose nodes have all lost their data.
    *
-   * @returns `identity`, or `undefined` if the register is unreachable or a node that is not in
-   * the local ring is running.
+   * @param dataIds the present data ID of every node.
+   * @returns `identity`, or the contents if a node is still founding that cluster; `undefined` if
+   * the register is unreachable or a node that is not in the local ring is running.
    */
-  replace(identity: ClusterIdentity): Promise<ClusterIdentity | undefined>;
+  replace(
+    identity: ClusterIdentity,
+    dataIds: readonly string[],
+  ): Promise<ClusterIdentity | undefined>;
   /**
    * Records a data directory as this node's first one in a cluster. Idempotent.
    *
