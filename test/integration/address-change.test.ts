@@ -181,6 +181,45 @@ describe('a clone of a running node', { skip: skipWithoutLinux }, () => {
     assert.match(later.stderr, /n1 has an old copy of its data directory/);
   });
 
+  it('is refused if one peer follows the file and another still reaches the original', async (test) => {
+    const cluster = await started(test, { founders: 3 });
+    cluster.copy('n2');
+    cluster.setHost('n2', '127.0.0.2');
+    await cluster.stopNode('n0');
+    await cluster.startNode('n0');
+    const clone = cluster.startClone('n2');
+    await clone.until('it exits or serves', () => clone.exit !== undefined || clone.isReady);
+    assert.match(clone.stderr, /n1 was contacted by a process that claims to be n2/);
+    assert.equal(clone.isReady, false);
+  });
+
+  it('stays refused after a seed has turned it away', { skip: skipUnlessLong }, async (test) => {
+    const cluster = await started(test, { founders: 1, joiners: 1 });
+    const flags = ['--host=127.0.0.2', `--join=${cluster.address('n0')}`];
+    cluster.copy('n1');
+    const clone = cluster.startClone('n1', ...flags);
+    await clone.until('it exits', () => clone.exit !== undefined);
+    assert.match(clone.stderr, /a node named n1 already exists/);
+    await sleep(2_000);
+    await cluster.stopNode('n1');
+    const later = cluster.startClone('n1', ...flags);
+    await later.until('it exits or serves', () => later.exit !== undefined || later.isReady);
+    assert.match(later.stderr, /n1 has an old copy of its data directory/);
+  });
+
+  it('leaves the ring alone if only the file has its address', {
+    skip: skipUnlessLong,
+  }, async (test) => {
+    const cluster = await started(test, { founders: 2, joiners: 1 });
+    const { ringEpoch } = await cluster.describe('n0');
+    cluster.copy('n1');
+    cluster.setHost('n1', '127.0.0.2');
+    const clone = cluster.startClone('n1', `--join=${cluster.address('n0')}`);
+    await clone.until('it exits', () => clone.exit !== undefined);
+    assert.match(clone.stderr, /a node named n1 already exists/);
+    assert.equal((await cluster.describe('n0')).ringEpoch, ringEpoch);
+  });
+
   it('never takes its registration', { skip: skipLongZookeeper }, async (test) => {
     const cluster = await started(test, { founders: 3, args: [await zookeeperFlag(test)] });
     cluster.copy('n1');

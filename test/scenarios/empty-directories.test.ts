@@ -65,6 +65,14 @@ describe('an empty directory of a node that has run before', () => {
     await assertRecovers(cluster);
   });
 
+  it('is not admitted by that member as a seed either', async () => {
+    const cluster = await withLateMember();
+    cluster.announcing.add('replica1');
+    await start(cluster, ['replica1'], 'unmount');
+    assert.deepEqual(cluster.joined, ['replica2']);
+    assert.match(cluster.engine('replica1').parts.links.warnings().join(), /ZooKeeper records/);
+  });
+
   for (const fault of ['down', 'wiped']) {
     it(`is not admitted by that member and another empty node while ZooKeeper is ${fault}`, async () => {
       const cluster = await withLateMember();
@@ -114,6 +122,33 @@ describe('a new cluster', () => {
     setZookeeper(cluster, 'down');
     await cluster.time.settle(Promise.all(all.map((node) => cluster.boot(node))));
     assert.deepEqual(cluster.joined, all);
+  });
+
+  it('gets one ID although its ZooKeeper starts late', async () => {
+    for (let seed = 0; seed < 8; seed++) {
+      const cluster = new OperatedCluster({ nodes: 3, hasZookeeper: true, seed });
+      setZookeeper(cluster, 'down');
+      const booted = Promise.all(all.map((node) => cluster.boot(node)));
+      await cluster.time.advance(2_000);
+      setZookeeper(cluster, 'up', ['replica1']);
+      // The peers learn only from ZooKeeper that replica1 has founded the cluster.
+      cluster.network.delayMs = (from) => (from === 'replica1' ? 150 * seed : 1);
+      await cluster.time.until(() => cluster.zookeeper?.hasCluster === true, 5_000, 1);
+      setZookeeper(cluster, 'up');
+      await cluster.time.settle(booted);
+      assert.equal(cluster.clusterIds.size, 1, `seed ${seed}`);
+    }
+  });
+
+  it('returns the ZooKeeper root when the volumes of the former cluster are back', async () => {
+    const cluster = await founded(all);
+    for (const volume of ['unmount', 'mount'] as const) {
+      for (const node of all) cluster.kill(node);
+      await cluster.time.advance(10_000);
+      await start(cluster, all, volume);
+      assert.deepEqual(cluster.joined, all);
+    }
+    assert.equal(await cluster.get('replica2', 7, 'ALL'), 'kept');
   });
 
   it('issues greater fencing tokens than the wiped one on the same ZooKeeper root', async () => {

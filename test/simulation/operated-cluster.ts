@@ -4,6 +4,7 @@ import type { Logger } from '../../src/runtime/logger.ts';
 import { clusterHandlers } from '../../src/server/handlers/cluster-handlers.ts';
 import { AddressPublisher } from '../../src/server/node/address-publisher.ts';
 import { ClusterEntry } from '../../src/server/node/cluster-entry.ts';
+import { FollowingDialer } from '../../src/server/node/following-dialer.ts';
 import { JoinAdmission } from '../../src/server/node/join-admission.ts';
 import {
   type JoinedCluster,
@@ -166,8 +167,10 @@ export class OperatedCluster extends SimulatedCluster {
 
   protected override dialerOf(node: string, peer: string): FrameDialer {
     const { addresses } = this.#resourcesOf(node);
-    const target = () => (this.#isAt(addresses.of(peer)) ? peer : 'vacated');
-    return { dial: (handlers) => super.dialerOf(node, target()).dial(handlers) };
+    return new FollowingDialer(addresses, peer, (address) => ({
+      dial: (handlers) =>
+        super.dialerOf(node, this.#isAt(address()) ? peer : 'vacated').dial(handlers),
+    }));
   }
 
   /** Only the operator starts new nodes. */

@@ -1,21 +1,25 @@
 import { assert } from '../../base/assert.ts';
-import { formatHostPort, type NodeAddress } from '../../model/node-address.ts';
+import { formatHostPort, isSameAddress, type NodeAddress } from '../../model/node-address.ts';
 import type { RingView } from '../../model/ring.ts';
 import type { ReplicasView } from './follow-replicas.ts';
 
 /**
- * Resolves node names to addresses. The replicas file takes precedence, so that an operator can
- * change an address while the node runs. The ring supplies the addresses of nodes that joined later.
+ * Resolves node names to addresses. The replicas file takes precedence, and the ring supplies the
+ * addresses of nodes that joined later. An address that is edited in the file applies once the node
+ * has been reached there, or the ring has it too.
  */
 export class AddressBook {
   readonly #file: ReplicasView;
   readonly #ring: RingView;
+  /** The addresses from the file that are in use, by node. */
+  readonly #listed: Map<string, NodeAddress>;
   /** New addresses that are not in the ring yet, by node. Each applies until the ring replaces `from`. */
   readonly #relocations = new Map<string, { readonly from: string; readonly to: NodeAddress }>();
 
   constructor(file: ReplicasView, ring: RingView) {
     this.#file = file;
     this.#ring = ring;
+    this.#listed = new Map(file.current.map((address) => [address.name, address]));
   }
 
   /** The addresses of all members, in ring order. */
@@ -39,10 +43,16 @@ export class AddressBook {
     return this.#file.current.find(({ name }) => name === node);
   }
 
+  /** Uses the file's address of a node that has proved to be there. */
+  useListed(address: NodeAddress): void {
+    const listed = this.inFile(address.name);
+    if (listed && isSameAddress(listed, address)) this.#listed.set(listed.name, listed);
+  }
+
   /** Overrides the ring's address of a node until the ring is updated. */
   relocate(to: NodeAddress): void {
     const old = this.#inRing(to.name);
-    if (old === undefined || this.inFile(to.name) !== undefined) return;
+    if (old === undefined || this.#listed.has(to.name)) return;
     const from = formatHostPort(old);
     if (from === formatHostPort(to)) this.#relocations.delete(to.name);
     else this.#relocations.set(to.name, { from, to });
@@ -66,6 +76,8 @@ export class AddressBook {
   }
 
   #find(node: string): NodeAddress | undefined {
-    return this.inFile(node) ?? this.#relocated(node) ?? this.#inRing(node);
+    const [inFile, inRing] = [this.inFile(node), this.#inRing(node)];
+    if (inFile !== undefined && isSameAddress(inRing, inFile)) return inFile;
+    return this.#listed.get(node) ?? this.#relocated(node) ?? inRing;
   }
 }

@@ -93,7 +93,8 @@ export class AddressWarnings {
 
   #peers(): readonly UnconnectedPeer[] {
     const { addresses, links, resolver } = this.#components;
-    return addresses.all.flatMap((address) => {
+    return addresses.all.flatMap((inUse) => {
+      const address = addresses.inFile(inUse.name) ?? inUse;
       const { name, host } = address;
       const link = links.linkTo(name);
       if (link === undefined || link.welcome !== undefined) return [];

@@ -129,20 +129,25 @@ export class JoinAdmission {
       return undefined;
     }
     const hasData = request.clusterId !== '' && ring.current.nodes.includes(address.name);
-    if (hasData) await this.#untilMovable(address, request);
+    if (hasData || request.isRebuilding) await this.#untilMovable(address, request);
+    // A request has no peer port, so a member keeps its own.
+    const { peerPort } = addresses.find(address.name) ?? {};
+    const moved = { ...address, ...(peerPort !== undefined && { peerPort }) };
     let refusal: string | undefined;
     await ringChanges.decide((now) => {
-      const next = withNode(now, address, addresses.all);
+      const next = withNode(now, moved, addresses.all);
       requireRingSupport(now, next, links.capabilities);
       refusal =
         this.#checkAccess(request, certificate, now.nodes.includes(address.name)) ??
         this.#checkNameAndAddress(address, request) ??
         missingRingSupport(now, address.name, request.capabilities);
       if (refusal !== undefined) return undefined;
-      if (hasData && isInEveryMajority(now, address.name)) addresses.relocate(address);
+      addresses.useListed(address);
+      if (hasData && isInEveryMajority(now, address.name)) addresses.relocate(moved);
       return isSameAddress(addresses.find(address.name), address) ? undefined : next;
     });
     if (refusal === undefined) publisher.publish(address.name);
+    else if (hasData) links.reportClone(address.name);
     return refusal;
   }
 
@@ -198,15 +203,24 @@ export class JoinAdmission {
       return `the ring has ${tokenCount} nodes, which is the maximum: remove one first with quorate ring leave`;
     }
     // The caller served the nonce at this node's known address, so no other process is there.
-    if (occupant !== undefined) return undefined;
+    if (occupant !== undefined && this.#isInRing(address)) return undefined;
     const isRejoining = request.clusterId !== '' || request.isRebuilding;
-    if (known !== undefined && (!isRejoining || this.#mayBeRunning(name))) {
+    // A restarted seed has the file's address, while the member may still run at its previous one.
+    if (known !== undefined && ((!isRejoining && !occupant) || this.#mayBeRunning(name))) {
       return `a node named ${name} already exists at ${formatHostPort(known)}. Choose another name, or stop the existing node and start ${name} with its data directory (or with --rebuild if the directory is lost)`;
     }
     // The replicas file overrides the ring's address, even for a node that left and rejoins.
     const listed = addresses.inFile(name);
     if (listed === undefined || isSameAddress(listed, address)) return undefined;
     return `the replicas file has ${name} at ${formatHostPort(listed)} on ${node}, but it announces ${formatHostPort(address)}: correct it there, on every node, if ${name} has moved; otherwise pass the listed host or 0.0.0.0 to --host, or choose another name`;
+  }
+
+  #isInRing(address: NodeAddress): boolean {
+    const { addresses } = this.#components.ring.current;
+    return isSameAddress(
+      addresses.find(({ name }) => name === address.name),
+      address,
+    );
   }
 
   /** Whether this node or a live peer is in contact with a member, or has yet to try. */

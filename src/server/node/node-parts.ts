@@ -19,6 +19,7 @@ import { AddressWarnings } from './address-warnings.ts';
 import type { Disk } from './disk.ts';
 import { Engine } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
+import { FollowingDialer } from './following-dialer.ts';
 import { JoinAdmission } from './join-admission.ts';
 import { probeNonce } from './joining.ts';
 import {
@@ -81,7 +82,12 @@ export function createNodeParts(
       register: zookeeper?.register,
       disk,
       dialerOf: (peer) =>
-        new SocketDialer({ ...context, identity }, peer, () => peerAddress(addresses.of(peer))),
+        new FollowingDialer(
+          addresses,
+          peer,
+          (address) =>
+            new SocketDialer({ ...context, identity }, peer, () => peerAddress(address())),
+        ),
     },
     {
       ...options,

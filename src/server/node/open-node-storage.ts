@@ -93,7 +93,7 @@ export async function openNodeStorage(
   }
   await opened.bindToRing(firstRing.origin);
   const disk = await openDisk(components, opened, { limits, firstRing, onFailure });
-  if (joined !== undefined) await adoptCluster(disk, joined);
+  if (joined !== undefined) await adoptCluster(disk, joined, node);
   if (opened.isRebuilding) await markRestore(disk, options);
   const known = [...options.replicas, ...disk.ring.current.addresses];
   if (known.some(({ name }) => name === node)) return { disk, announced: joined?.address };
@@ -146,12 +146,15 @@ async function discardForeignRing(
 async function adoptCluster(
   { ownData, peerData, ring }: Disk,
   joined: JoinedCluster,
+  node: string,
 ): Promise<void> {
   const { nodes } = ring.current;
   // A peer that left and rejoined while this node was down has a new data ID.
   for (const peer of joined.ring.nodes) if (!nodes.includes(peer)) peerData.forget(peer);
   await ring.adopt(joined.ring);
-  if (ownData.clusterId !== '') return;
+  // The empty directory of a replica may stand in for a lost one; see rule 8 in `cluster-founding.ts`.
+  const needsProof = !ownData.origin.isRebuilding && !joined.ring.tokensHeld(node).isEmpty;
+  if (ownData.clusterId !== '' || needsProof) return;
   if (joined.ring.epoch === ring.current.epoch) await ring.setBaseline(joined.ring.versionBaseline);
   await ownData.joinCluster(joined.clusterId);
 }
@@ -177,8 +180,17 @@ async function join(
   // A sole founder that rebuilt without its seed would found a new cluster.
   const canRejoin = stored?.formerCluster !== undefined && replicas.length > 1;
   const isMember = known !== undefined || (isFounder && (clusterId !== '' || canRejoin));
+  // A node's own file may name it differently from the seed's, for example as localhost.
+  const unlisted = { ...params, ...placeOf({ host, port }, undefined, known) };
+  const attempt = () =>
+    joinCluster(params).catch((error: unknown) => {
+      const isRefused = QuorateError.from(error).code === 'CONFIGURATION';
+      const usesFile = isFounder && (host === undefined || everyHost.includes(host));
+      if (!isRefused || !usesFile) throw error;
+      return joinCluster(unlisted).catch(() => Promise.reject(error));
+    });
   try {
-    return await retryJoin(components, params, isMember, () => joinCluster(params));
+    return await retryJoin(components, params, isMember, attempt);
   } catch (error: unknown) {
     const { code, message } = QuorateError.from(error);
     if (!isMember || code !== 'CONNECTION_FAILED') throw error;

@@ -8,7 +8,6 @@ import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { ReplicaStatus } from '../protocol/replica-messages.ts';
 import { missingRingSupport } from '../ring/ring-capabilities.ts';
 import type { SnapshotTime } from '../storage/state/snapshot-time.ts';
-import { CloneFence } from './clone-fence.ts';
 import { ClusterJoining, type ClusterJoiningContext } from './cluster-joining.ts';
 import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
 import {
@@ -78,7 +77,6 @@ export class LinkSet {
   readonly #liveListeners: ((node: string) => void)[] = [];
   readonly #dataRefusedListeners: ((refusal: Refusal) => void)[] = [];
   readonly #joining: ClusterJoining;
-  readonly #cloneFence: CloneFence;
   /** Per peer, the incarnation whose data was accepted on the outbound link. */
   readonly #accepted = new Map<string, bigint>();
   /** How far each peer's clock was ahead at its welcome. Used until a ping has measured it. */
@@ -86,12 +84,13 @@ export class LinkSet {
   #onSettled: (() => void) | undefined;
   #timer: Timer | undefined;
   #hasFormerData = false;
+  /** Set for good once every peer has been tried, and none knows another process of this node. */
+  #isSoleProcess = false;
   #isStarted = false;
   #isStopped = false;
 
   constructor(context: LinkSetContext) {
     this.#context = context;
-    this.#cloneFence = new CloneFence(context.clock, context.ownData);
     this.#release = context.release ?? ownRelease;
     this.capabilities = new CapabilityGate(context.ring, context.peerData);
     this.capabilities.record(context.node, this.#release);
@@ -128,7 +127,8 @@ export class LinkSet {
     const obstacle = this.#joining.obstacle();
     const warning =
       obstacle === undefined ? this.#joining.splitWarning() : notJoinedWarning(obstacle);
-    return warning === undefined ? [] : [warning];
+    const rivals = this.#rivalRefusals().map(({ message }) => message);
+    return warning === undefined ? rivals : [warning, ...rivals];
   }
 
   /** Starts all links; resolves when each has connected or failed once, or after 2 s. */
@@ -140,6 +140,7 @@ export class LinkSet {
         this.#timer?.cancel();
         this.#unknown.clear();
         this.#joining.start();
+        this.#checkSoleProcess();
         resolve();
       };
       this.#onSettled = settle;
@@ -165,7 +166,10 @@ export class LinkSet {
         ring: this.#context.ring,
         onHello: (hello, stream, greeted) => this.#onHello(hello, stream, greeted),
         isOwnStream: (node, stream) => this.#links.get(node)?.isStream(stream) === true,
-        onClone: (stream) => this.#cloneFence.onClone(stream),
+        // The mark makes the clone's directory an old copy, so peers also refuse it later.
+        onClone: (stream) => this.#context.ownData.mark(stream),
+        // Otherwise a clone could form a quorum with one peer, and the original with another.
+        isPaused: () => !this.#isSoleProcess,
         mark: () => this.#context.ownData.origin.marks.at(-1) ?? 0n,
         heartbeatStats: () => this.#context.heartbeatStats(),
         maySendRing: () => this.#maySendRing,
@@ -190,7 +194,17 @@ export class LinkSet {
 
   /** Whether a peer has confirmed that this process is the one at this node's address. */
   get isConfirmed(): boolean {
-    return [...this.#links.values()].some((link) => link.welcome !== undefined);
+    const isWelcomed = [...this.#links.values()].some((link) => link.welcome !== undefined);
+    return isWelcomed && this.#isSoleProcess;
+  }
+
+  /** Tells a running peer that another process has used its name and data. */
+  reportClone(peer: string): void {
+    const link = this.#links.get(peer);
+    if (!link?.isLive()) return;
+    const stream = this.#context.random.uint64();
+    link.confirm(stream, () => undefined);
+    link.forget(stream);
   }
 
   /** See `PeerLink.probe`; always true for this node. */
@@ -236,13 +250,27 @@ export class LinkSet {
     this.#dataRefusedListeners.push(listener);
   }
 
-  /** The refusals received from peers; empty if any peer accepts this node. */
+  /** The refusals that keep this node from starting. Only that of a clone outweighs a welcome. */
   peerRefusals(): readonly Refusal[] {
-    if (this.isConfirmed) return [];
+    const rivals = this.#isSoleProcess ? [] : this.#rivalRefusals();
+    if (rivals.length > 0 || this.isConfirmed) return rivals;
     // A peer that cannot call this node back yet may still accept it.
     return [...this.#links.values()]
       .flatMap(({ refusal }) => refusal ?? [])
       .filter(({ reason }) => reason !== 'unconfirmed');
+  }
+
+  /** The refusals by peers that are in contact with another process of this node. */
+  #rivalRefusals(): readonly Refusal[] {
+    return [...this.#links.values()]
+      .flatMap(({ refusal }) => refusal ?? [])
+      .filter(({ reason, addressFault }) => reason === 'duplicate-node' && !addressFault);
+  }
+
+  #checkSoleProcess(): void {
+    if (this.#isSoleProcess || this.#unknown.size > 0 || this.#rivalRefusals().length > 0) return;
+    this.#isSoleProcess = true;
+    for (const session of [...this.#sessions]) session.resume();
   }
 
   /** Opens and closes links to match the members of the ring. */

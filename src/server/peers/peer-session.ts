@@ -43,6 +43,8 @@ export interface PeerSessionOptions {
   readonly isOwnStream: (node: string, stream: bigint) => boolean;
   /** Called when a peer has been contacted by another process under this node's name. */
   readonly onClone?: (stream: bigint) => void;
+  /** While this holds, requests wait for {@link PeerSession.resume}. */
+  readonly isPaused?: () => boolean;
   /** The latest mark of this node's data. */
   readonly mark: () => bigint;
   readonly heartbeatStats: () => HeartbeatStats;
@@ -66,7 +68,8 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
   #state: 'handshaking' | 'welcomed' | 'serving' = 'handshaking';
   #replies: LinkReply[] = [];
   #replyBytes = 0;
-  #reads: { readonly request: LinkRequest; readonly untilMs: number }[] = [];
+  /** Reads that may have large replies, and all requests that arrived during a pause. */
+  #waiting: { readonly request: LinkRequest; readonly untilMs: number }[] = [];
   #isBlocked = false;
   #isEnded = false;
   #flush: Timer | undefined;
@@ -163,21 +166,23 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
 
   #onRequests(arrived: readonly LinkRequest[]): void {
     const small: LinkRequest[] = [];
+    const isPaused = this.#options.isPaused?.() === true;
     const nowMs = this.#clock.monotonicMs();
     for (const request of arrived) {
       if (request.timeoutMs <= 0) continue;
-      if (!mayBeLarge(request)) small.push(request);
-      else this.#reads.push({ request, untilMs: nowMs + request.timeoutMs });
+      if (!isPaused && !mayBeLarge(request)) small.push(request);
+      else this.#waiting.push({ request, untilMs: nowMs + request.timeoutMs });
     }
     this.#handle(small);
-    this.#resumeReads();
+    this.resume();
   }
 
-  /** Applies backpressure: small requests for large values could otherwise exhaust memory. */
-  #resumeReads(): void {
+  /** Handles waiting requests, with backpressure: reads of large values could exhaust memory. */
+  resume(): void {
+    if (this.#options.isPaused?.()) return;
     const nowMs = this.#clock.monotonicMs();
-    while (this.#reads.length > 0 && this.#hasReplyCapacity()) {
-      const taken = this.#reads.splice(0, readBatchSize);
+    while (this.#waiting.length > 0 && this.#hasReplyCapacity()) {
+      const taken = this.#waiting.splice(0, readBatchSize);
       const unexpired = taken.filter(({ untilMs }) => untilMs > nowMs);
       this.#handle(unexpired.map(({ request }) => request));
     }
@@ -214,7 +219,7 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
         break;
       }
     }
-    this.#resumeReads();
+    this.resume();
   }
 
   #end(): void {
@@ -222,7 +227,7 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
     this.#isEnded = true;
     this.#flush?.cancel();
     this.#replies = [];
-    this.#reads = [];
+    this.#waiting = [];
     this.#options.onEnded(this);
   }
 }

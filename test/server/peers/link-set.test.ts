@@ -39,7 +39,9 @@ class FakeOwnData implements OwnData {
     this.origin = { ...this.origin, replaced: [...this.origin.replaced, ...ids] };
   }
 
-  mark(): void {}
+  mark(entropy: bigint): void {
+    this.origin = { ...this.origin, marks: [...this.origin.marks, entropy] };
+  }
 }
 
 describe('LinkSet', () => {
@@ -54,6 +56,7 @@ describe('LinkSet', () => {
   let known: Map<string, KnownData>;
   let own: FakeOwnData;
   let warnings: string[];
+  let handled: number;
 
   beforeEach(() => {
     time = new SimulatedTime();
@@ -64,6 +67,7 @@ describe('LinkSet', () => {
     known = new Map();
     own = new FakeOwnData();
     warnings = [];
+    handled = 0;
     membership.onRecovered((node) => recovered.push(node));
     const start = readClock(clock);
     const context = contextOf(clock, ring);
@@ -76,7 +80,7 @@ describe('LinkSet', () => {
       incarnation: 100n,
       membership,
       clockMonitor,
-      service: { status: healthyStatus, handle: () => undefined },
+      service: { status: healthyStatus, handle: () => handled++ },
       heartbeatStats: () => sampleStats,
       ownData: own,
       peerData: {
@@ -283,6 +287,38 @@ describe('LinkSet', () => {
     await time.advance(200);
     welcome('c');
     assert.deepEqual(links.peerRefusals(), []);
+  });
+
+  it('serves no request until it has tried every peer and none knows another process', async () => {
+    void links.start();
+    welcome('b');
+    const request = { operation: 'read-version', key: Uint8Array.of(7) } as const;
+    const requests = [{ id: 1, timeoutMs: 10_000, request }];
+    call(hello('b')).session.onFrame({ kind: 'requests', requests });
+    assert.equal(handled, 0);
+    const refusal = { reason: 'duplicate-node', message: 'another process' } as const;
+    dialerTo('c').answer({ kind: 'refusal', refusal });
+    await time.advance(200);
+    assert.deepEqual([handled, links.isConfirmed], [0, false]);
+    assert.deepEqual(links.peerRefusals(), [refusal]);
+    assert.deepEqual(links.warnings(), ['another process']);
+    welcome('c');
+    assert.deepEqual([handled, links.isConfirmed], [1, true]);
+  });
+
+  it('starts although the address of one peer leads to itself', () => {
+    void links.start();
+    welcome('b');
+    const refusal = { reason: 'duplicate-node', addressFault: 'wrong-node', message: '' } as const;
+    dialerTo('c').answer({ kind: 'refusal', refusal });
+    assert.deepEqual([links.peerRefusals(), links.isConfirmed], [[], true]);
+  });
+
+  it('adds a mark for each clone that a peer asks about', () => {
+    void links.start();
+    const { session } = call(hello('b'));
+    for (const stream of [77n, 78n]) session.onFrame({ kind: 'confirm', stream });
+    assert.deepEqual(own.origin.marks.slice(-2), [77n, 78n]);
   });
 
   it('reports a data refusal even if other peers accept it', async () => {

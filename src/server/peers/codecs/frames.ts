@@ -156,7 +156,7 @@ export interface DialHandlers extends FrameHandlers<ResponseFrame> {
 /** Opens a channel to one peer, on its own connection. Calls `onClosed` later if that fails. */
 export interface FrameDialer {
   /** The address that it dials, for messages. */
-  readonly address?: string;
+  readonly address?: string | undefined;
   dial(handlers: DialHandlers): FrameChannel<RequestFrame>;
 }
 
