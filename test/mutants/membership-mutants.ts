@@ -35,7 +35,7 @@ export const membershipMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/coordinator/read-repair/read-repair.js',
-        find: 'dirty.mark(node, tokens)',
+        find: 'dirty.mark(replica, tokens)',
         replace: 'Promise.resolve()',
       },
     ],

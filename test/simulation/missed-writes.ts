@@ -12,6 +12,9 @@ import type { ScaledCapacity } from './scaled-capacity.ts';
 
 /** A replay starts within 1 s of a notification. Without one, it can take 10 s. */
 const replayMsMax = 3_000;
+/** A shorter silence may go unnoticed. Its hints then wait for the periodic pass, every 10 s. */
+const noticedAfterMs = 2_100;
+const periodicReplayMsMax = 12_000;
 const convergeMsMax = 60_000;
 
 /**
@@ -56,7 +59,9 @@ export async function probeMissedWrites(
   await time.settle(Promise.all([...writes, time.sleep(durationMs + 1)]));
   await time.until(() => isConnected(cluster), convergeMsMax, 50);
   if (keepsHints(profile.mode)) {
-    const problems = await lateReplays(cluster, node, kind === 'full');
+    const isNoticed = kind === 'kill' || kind === 'full' || durationMs > noticedAfterMs;
+    const limitMs = isNoticed ? replayMsMax : periodicReplayMsMax;
+    const problems = await lateReplays(cluster, node, kind === 'full', limitMs);
     return [...problems, ...(await unconverged(cluster, keys, `${node} returned`))];
   }
   capacity.limitReadRepair(random.pick([1, 64, 256, 1_024]));
@@ -81,7 +86,12 @@ function isConnected(cluster: SimulatedCluster): boolean {
 }
 
 /** One message for each node that delivers none of its hints for a target that has just returned. */
-async function lateReplays(cluster: SimulatedCluster, target: string, registersAgain: boolean) {
+async function lateReplays(
+  cluster: SimulatedCluster,
+  target: string,
+  registersAgain: boolean,
+  limitMs: number,
+) {
   const counts = cluster.ring.nodes.map(
     (holder) => [holder, cluster.hints(holder, target)] as const,
   );
@@ -91,9 +101,9 @@ async function lateReplays(cluster: SimulatedCluster, target: string, registersA
     reached('hints: only ZooKeeper announces the target');
     cluster.zookeeper?.expire(target);
   }
-  await cluster.time.until(() => waiting().length === 0, replayMsMax, 100).catch(() => undefined);
+  await cluster.time.until(() => waiting().length === 0, limitMs, 100).catch(() => undefined);
   return waiting().map(
-    ([holder]) => `${holder} has replayed no hint ${replayMsMax} ms after ${target} returned`,
+    ([holder]) => `${holder} has replayed no hint ${limitMs} ms after ${target} returned`,
   );
 }
 

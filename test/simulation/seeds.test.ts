@@ -1,17 +1,18 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { isLong } from '../support/long-suite.ts';
 import { checkSeeds, seedsFrom } from './check-seeds.ts';
 import { runSeed } from './run-seed.ts';
 
 /** Regression seeds for bugs in the product or the simulator; see docs/simulation.md. */
-const keptSeeds = [117, 131, 145, 447, 502, 3052, 3166, 50_278];
+const keptSeeds = [117, 131, 145, 447, 502, 801, 3052, 3166, 50_278];
 
 describe('a cluster of real engines in virtual time', () => {
   it('upholds every guarantee under random faults', (context) =>
-    checkSeeds([...keptSeeds, ...seedsFrom(10_005, 15)], context));
+    checkSeeds([...keptSeeds, ...seedsFrom(10_005, isLong ? 15 : 4)], context));
 
   it('upholds every guarantee and is deterministic for a given seed', async () => {
-    for (const seed of seedsFrom(10_000, 5)) {
+    for (const seed of seedsFrom(10_000, isLong ? 5 : 2)) {
       const [one, again] = [await runSeed({ seed }), await runSeed({ seed })];
       assert.deepEqual(one.problems, [], `npm run simulate -- --from ${seed} --seeds 1`);
       assert.equal(again.hash, one.hash, `seed ${seed}`);

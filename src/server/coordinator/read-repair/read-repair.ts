@@ -62,9 +62,9 @@ interface Comparisons {
  * Recent comparisons are not repeated.
  *
  * Work is dropped when it exceeds its small budget, when a request fails, and when the node stops.
- * A dropped repair marks the key's token dirty for the replica. So does a dropped comparison, unless
- * the mode keeps hints: those already record every missed write, and marks would make each large
- * burst of reads start a scan of a healthy cluster.
+ * A dropped repair marks the key's token dirty for the replica. A dropped comparison marks it for all
+ * replicas, because either side may be behind. It marks nothing if the mode keeps hints: those already
+ * record every missed write, and each large burst of reads would start a scan of a healthy cluster.
  */
 export class ReadRepair {
   /** How many keys were dropped, by kind of work. */
@@ -189,16 +189,19 @@ export class ReadRepair {
   #drop(
     kind: keyof ReadRepair['dropped'],
     node: string,
-    items: readonly { readonly key: Uint8Array }[],
+    items: readonly { readonly key: Uint8Array; readonly readable?: readonly string[] }[],
   ): void {
     const { dirty, mode, ring } = this.#context;
     this.dropped[kind] += items.length;
     if (items.length === 0 || (kind === 'comparison' && keepsHints(mode))) return;
     reached('repair: read repair is dropped');
     const { partitioner } = ring.current;
-    const tokens = TokenSet.of(items.map(({ key }) => partitioner.tokenOf(key)));
-    // A failed write of the marks is reported as a fatal disk failure.
-    dirty.mark(node, tokens).catch(() => undefined);
+    for (const replica of new Set(items.flatMap(({ readable = [node] }) => readable))) {
+      const affected = items.filter(({ readable = [node] }) => readable.includes(replica));
+      const tokens = TokenSet.of(affected.map(({ key }) => partitioner.tokenOf(key)));
+      // A failed write of the marks is reported as a fatal disk failure.
+      dirty.mark(replica, tokens).catch(() => undefined);
+    }
   }
 
   #takeBudget(): boolean {

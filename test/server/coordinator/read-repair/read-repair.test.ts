@@ -249,7 +249,9 @@ describe('read repair', () => {
         create(mode);
         await drop();
         assert.deepEqual(repair.dropped, { repair: 0, comparison: 0, [kind]: 1 });
-        assert.deepEqual(marked, kind === 'comparison' && mode === 'BOTH' ? [] : ['c 7']);
+        // After a dropped comparison, any replica may be the stale one.
+        const suspects = kind === 'repair' ? ['c 7'] : ['a 7', 'b 7', 'c 7'];
+        assert.deepEqual(marked, kind === 'comparison' && mode === 'BOTH' ? [] : suspects);
       }
     });
   }
