@@ -151,6 +151,21 @@ describe('a new cluster', () => {
     assert.equal(await cluster.get('replica2', 7, 'ALL'), 'kept');
   });
 
+  it('keeps the ZooKeeper root if one node of the former cluster starts first', async () => {
+    const cluster = await founded(all);
+    for (const [nodes, volume] of [
+      [all, 'unmount'],
+      [['replica2'], 'mount'],
+    ] as const) {
+      for (const node of all) cluster.kill(node);
+      await cluster.time.advance(10_000);
+      await start(cluster, [...nodes], volume);
+    }
+    await start(cluster, ['replica0', 'replica1'], 'unmount');
+    await cluster.put('replica0', 7, 'new');
+    assert.equal(await cluster.get('replica1', 7), 'new');
+  });
+
   it('issues greater fencing tokens than the wiped one on the same ZooKeeper root', async () => {
     const cluster = await founded(all);
     const lock = () => cluster.time.settle(fencingToken(cluster, 'replica1', 'lock'));

@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { formatHostPort, isSameAddress, type NodeAddress } from '../../model/node-address.ts';
-import type { RingView } from '../../model/ring.ts';
+import { firstEpoch, type RingView } from '../../model/ring.ts';
 import type { ReplicasView } from './follow-replicas.ts';
 
 /**
@@ -77,7 +77,9 @@ export class AddressBook {
 
   #find(node: string): NodeAddress | undefined {
     const [inFile, inRing] = [this.inFile(node), this.#inRing(node)];
-    if (inFile !== undefined && isSameAddress(inRing, inFile)) return inFile;
+    const isPublished =
+      this.#ring.current.epoch !== firstEpoch && inRing?.peerPort === inFile?.peerPort;
+    if (inFile !== undefined && isPublished && isSameAddress(inRing, inFile)) return inFile;
     return this.#listed.get(node) ?? this.#relocated(node) ?? inRing;
   }
 }

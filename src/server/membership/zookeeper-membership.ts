@@ -51,6 +51,8 @@ export class ZookeeperMembership implements Membership {
   #isStopped = false;
   #alarm: string | undefined;
   #problem: string | undefined;
+  /** Set while another cluster has this one's former root, and too few nodes are back to reclaim it. */
+  #awaitsMajority = false;
   /** The czxid of the ring znode at the last read. */
   #ringCzxid: bigint | undefined;
   #onReady: (() => void) | undefined;
@@ -125,6 +127,8 @@ export class ZookeeperMembership implements Membership {
   get warning(): string | undefined {
     const { node, session } = this.#context;
     if (this.#problem !== undefined) return `${node}: ${this.#problem}`;
+    if (this.#awaitsMajority)
+      return `another cluster has replaced that of ${node} in ZooKeeper: stop its nodes and start a majority with their own directories, or start ${node} with the directory of that cluster`;
     if (this.#isDenied)
       return `ZooKeeper denies ${node} access: check its credentials and the ACLs of the root`;
     if (session.state !== 'connected')
@@ -214,6 +218,7 @@ export class ZookeeperMembership implements Membership {
     if (problem !== undefined && problem !== this.#problem) this.#context.logger.error(problem);
     this.#problem = problem;
     if (problem !== undefined) return;
+    if (this.#awaitsMajority) return this.#onReady?.();
     const isConfirmed = this.#context.isConfirmed?.() ?? true;
     const isRegistered = await this.#registration.ensure(this.#refresh, isConfirmed);
     this.#applyRegistrations(await this.#readMembers());
@@ -280,6 +285,7 @@ export class ZookeeperMembership implements Membership {
     const { versionBaseline } = this.#context.ring.current;
     const identity = { clusterId: own, versionBaseline };
     const text = await this.register.ensure(identity);
+    this.#awaitsMajority &&= text !== own;
     if (text === own) return undefined;
     // The cluster was restored while ZooKeeper was unreachable, unless the original still runs.
     const isRestored =
@@ -287,6 +293,9 @@ export class ZookeeperMembership implements Membership {
     // The nodes may also have run once without their data, and formed another cluster.
     const mayTakeOver = isRestored || (await this.register.wasReplaced(own));
     if (mayTakeOver && !(await this.#hasForeignMember())) {
+      // One stale directory must not lock out the nodes of the current cluster.
+      this.#awaitsMajority = !isRestored && !this.#hasMetMajority();
+      if (this.#awaitsMajority) return undefined;
       this.#context.logger.warn('taking over the ZooKeeper root', { former: shortId(text) });
       await (isRestored
         ? this.register.overwrite(identity)
@@ -294,8 +303,18 @@ export class ZookeeperMembership implements Membership {
       return undefined;
     }
     // A peer may have taken over the root, and registered, in the meantime.
+    this.#awaitsMajority = false;
     if ((await this.register.ensure(identity)) === own) return undefined;
     return `ZooKeeper has cluster ${shortId(text)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
+  }
+
+  #hasMetMajority(): boolean {
+    const { node, ring } = this.#context;
+    const known = this.#incarnations.snapshot();
+    const met = ring.current.nodes.filter(
+      (other) => other === node || known.get(other) !== undefined,
+    );
+    return met.length > ring.current.nodes.length / 2;
   }
 
   /** Whether a process that this node has not met as a peer is registered. */

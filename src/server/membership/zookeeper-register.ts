@@ -85,7 +85,7 @@ export class ZookeeperRegister implements ClusterRegister {
   async takeOver(formerId: string, identity: ClusterIdentity): Promise<ClusterIdentity> {
     const { session } = this.#context;
     const { text } = await readOrPut(session, replacedPath, formerId);
-    const others = text.split(' ').filter((id) => id !== formerId);
+    const others = text.split(' ').filter((id) => id !== formerId && id !== identity.clusterId);
     await session.set(
       replacedPath,
       encodeText([formerId, ...others].slice(0, replacedMax).join(' ')),

@@ -30,6 +30,7 @@
  * A crash before a new ID is durable is harmless, because the ID has not been announced. This
  * module makes the decisions; `cluster-joining.ts` collects the inputs and acts on them.
  */
+import { firstEpoch } from '../../model/ring.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
 import { isFoundedBy } from '../protocol/cluster-lineage.ts';
 import type { DirectoryClaim } from '../protocol/ports.ts';
@@ -120,7 +121,8 @@ function admissionStep(view: FoundingView, from: FoundingPeer): FoundingStep {
     isFoundedBy(from.clusterId, data.id) ||
     // Without ZooKeeper only the first node founds, even if it is in-memory or an older release.
     (claim === undefined && node === nodes[0] && !data.isRebuilding);
-  const isWelcomed = missing.length === 0 || members.some(isFounder);
+  // The founder may not have met a node that joined later.
+  const isWelcomed = missing.length === 0 || (from.epoch === firstEpoch && members.some(isFounder));
   const isProven = claim === 'granted' || (claim !== 'pending' && isWelcomed);
   return isProven ? { kind: 'take', from } : { kind: 'unproven', from, for: missing };
 }

@@ -41,7 +41,7 @@ export function waitAdvice(
     return `its data directory is empty, but ZooKeeper records that it has run with another one; ${directoryAdvice}`;
   const waiting = `waiting for ${step.for.join(', ') || 'ZooKeeper'}`;
   if (step.kind === 'unproven')
-    return `${waiting} to confirm that it has never run before, because its data directory is empty; if it has, ${directoryAdvice}; if new nodes wait for each other, start one of them with --rebuild`;
+    return `${waiting} to confirm that it has never run before, because its data directory is empty; if it has, ${directoryAdvice}; if nodes that have never run wait for each other, start one of them with --rebuild`;
   if (isRebuilding) return `${waiting}; if they have left the cluster, ${seedAdvice}`;
   if (isRestoring) return `${waiting}; a restored cluster starts when all its nodes are connected`;
   return hasStoredCluster

@@ -146,12 +146,19 @@ function refuseNonMember(other: Hello, { clusterId, epoch, node }: Hello): Refus
 interface Callback {
   readonly address: string | undefined;
   readonly problem: string;
+  readonly lastRefusal?: Refusal | undefined;
 }
 
 /** The refusal when the node at the caller's address denies having opened the stream. */
-export function refuseImpostor(caller: string, by: string, { address }: Callback): Refusal {
+export function refuseImpostor(
+  caller: string,
+  by: string,
+  { address, lastRefusal }: Callback,
+): Refusal {
   return {
     reason: 'duplicate-node',
+    // A node of another name is no clone of the caller.
+    ...(lastRefusal?.addressFault === 'wrong-node' && { addressFault: 'no-callback' }),
     message: `${by} was contacted by a process that claims to be ${caller}, but a different process is listening at ${addressIn(by, caller, address)}: stop one of the two, or correct that address if it leads to the wrong machine`,
   };
 }

@@ -167,7 +167,8 @@ export class LinkSet {
         onHello: (hello, stream, greeted) => this.#onHello(hello, stream, greeted),
         isOwnStream: (node, stream) => this.#links.get(node)?.isStream(stream) === true,
         // The mark makes the clone's directory an old copy, so peers also refuse it later.
-        onClone: (stream) => this.#context.ownData.mark(stream),
+        // A process that may itself be the clone must not do this to the original.
+        onClone: (stream) => this.#isSoleProcess && this.#context.ownData.mark(stream),
         // Otherwise a clone could form a quorum with one peer, and the original with another.
         isPaused: () => !this.#isSoleProcess,
         mark: () => this.#context.ownData.origin.marks.at(-1) ?? 0n,

@@ -314,9 +314,19 @@ describe('LinkSet', () => {
     assert.deepEqual([links.peerRefusals(), links.isConfirmed], [[], true]);
   });
 
-  it('adds a mark for each clone that a peer asks about', () => {
+  it('does not call a peer a clone if its address leads to a node of another name', async () => {
+    void links.start();
+    dialerTo('b').answer(welcomeOf(hello('c')));
+    const [frame] = call(hello('b'), false).channel.sent;
+    assert.equal(frame?.kind === 'refusal' && frame.refusal.addressFault, 'no-callback');
+  });
+
+  it('adds a mark for each clone that a peer asks about, once it cannot be the clone', () => {
     void links.start();
     const { session } = call(hello('b'));
+    session.onFrame({ kind: 'confirm', stream: 76n });
+    assert.ok(!own.origin.marks.includes(76n));
+    for (const node of ['b', 'c']) welcome(node);
     for (const stream of [77n, 78n]) session.onFrame({ kind: 'confirm', stream });
     assert.deepEqual(own.origin.marks.slice(-2), [77n, 78n]);
   });
