@@ -4,15 +4,15 @@ import { rarePaths, takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { checkSeeds } from './check-seeds.ts';
 
 const seedGroups = [
-  ['safety', [1, 17, 21, 23, 38, 48, 60, 98, 111, 685, 1_969, 2_965, 2_970, 3_061, 3_634, 10_001]],
-  ['safety', [8, 377, 615, 698, 8_658, 21_979, 3_487_315]],
-  ['liveness', [0, 8]],
-  ['procedures', [13, 20, 30, 41, 49, 119]],
-  ['startup', [12, 14]],
+  ['safety', [113, 252, 260, 280, 370, 436, 600, 643, 967, 37_653, 200_800]],
+  ['startup', [5, 26]],
+  ['liveness', [37]],
+  ['procedures', [13, 26, 46, 53, 93]],
   // These groups run only while a path is missing, since a change to the server can alter any run.
-  ['safety', [10_002, 10_005, 30, 259, 280, 10_009, 10_033]],
-  ['liveness', [17, 33]],
-  ['procedures', [1, 5, 6, 47]],
+  ['safety', [289, 338, 415, 518, 562, 680, 718, 833, 839, 891]],
+  ['startup', [12, 14]],
+  ['liveness', [29]],
+  ['procedures', [5, 20, 41, 44, 92]],
 ] as const;
 
 describe('the simulator', () => {
