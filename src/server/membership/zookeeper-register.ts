@@ -85,12 +85,13 @@ export class ZookeeperRegister implements ClusterRegister {
   async takeOver(formerId: string, identity: ClusterIdentity): Promise<ClusterIdentity> {
     const { session } = this.#context;
     const { text } = await readOrPut(session, replacedPath, formerId);
-    const others = text.split(' ').filter((id) => id !== formerId && id !== identity.clusterId);
-    await session.set(
-      replacedPath,
-      encodeText([formerId, ...others].slice(0, replacedMax).join(' ')),
-    );
-    return this.overwrite(identity);
+    const ids = [...new Set([formerId, ...text.split(' ')])].slice(0, replacedMax);
+    await session.set(replacedPath, encodeText(ids.join(' ')));
+    await this.overwrite(identity);
+    // Until now, an interrupted attempt had to be repeatable.
+    const others = ids.filter((id) => id !== identity.clusterId);
+    await session.set(replacedPath, encodeText(others.join(' ')));
+    return identity;
   }
 
   /** Whether another cluster has taken over the root from this one. */

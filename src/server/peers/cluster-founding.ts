@@ -22,7 +22,7 @@
  *    tell. So a new directory joins an existing cluster only with proof that it is the node's first.
  *    Any of these is proof, unless ZooKeeper denies the node's claim:
  *    - ZooKeeper grants the claim.
- *    - The node that generated the ID under rule 3, and therefore met every node, welcomes it.
+ *    - The node that generated the ID under rule 3, and so met every node of the first ring, welcomes it.
  *    - Every other node welcomes it as a member. A node without an ID may have lost its data too.
  * 9. After the startup window, a node that is still missing peers may adopt the ID in ZooKeeper, if
  *    its claim is granted. An in-memory node may do so unless its claim is denied.

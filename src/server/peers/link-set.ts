@@ -165,7 +165,7 @@ export class LinkSet {
         service: this.#context.service,
         ring: this.#context.ring,
         onHello: (hello, stream, greeted) => this.#onHello(hello, stream, greeted),
-        isOwnStream: (node, stream) => this.#links.get(node)?.isStream(stream) === true,
+        isOwnStream: (node, stream) => this.#isOwnStream(node, stream),
         // The mark makes the clone's directory an old copy, so peers also refuse it later.
         // A process that may itself be the clone must not do this to the original.
         onClone: (stream) => this.#isSoleProcess && this.#context.ownData.mark(stream),
@@ -259,6 +259,13 @@ export class LinkSet {
     return [...this.#links.values()]
       .flatMap(({ refusal }) => refusal ?? [])
       .filter(({ reason }) => reason !== 'unconfirmed');
+  }
+
+  /** A node that asks about the stream of another link is at that link's address. */
+  #isOwnStream(node: string, stream: bigint): boolean {
+    const [peer, link] = [...this.#links].find(([, each]) => each.isStream(stream)) ?? [];
+    if (peer !== node && this.#links.has(node)) link?.onMisdialed(node);
+    return peer === node;
   }
 
   /** The refusals by peers that are in contact with another process of this node. */

@@ -135,6 +135,11 @@ export class PeerLink {
     this.#toConfirm.delete(stream);
   }
 
+  /** Closes the stream, because it has reached a node other than the peer. */
+  onMisdialed(responder: string): void {
+    this.#refuse(this.#wrongNode(responder));
+  }
+
   /** Moves the link from `met` to `up` if both nodes now have the same cluster ID. */
   join(): void {
     const state = this.#state;
@@ -350,11 +355,7 @@ export class PeerLink {
     const refusal =
       welcome.node === this.#options.peer
         ? this.#options.judge(welcome, replaced)
-        : ({
-            reason: 'unknown-node',
-            addressFault: 'wrong-node',
-            message: `the node at the address of ${this.#options.peer} identifies itself as ${welcome.node}: check that address`,
-          } as const);
+        : this.#wrongNode(welcome.node);
     this.#isPeerAtFault = refusal?.reason === 'data';
     if (refusal !== undefined) return this.#refuse(refusal);
     const announced = { welcome, mark: welcome.data.marks.at(-1) ?? 0n, peerEpoch: welcome.epoch };
@@ -381,6 +382,11 @@ export class PeerLink {
     this.#options.listener.onWelcome(welcome, replaced);
     this.join();
     this.#options.listener.onAttempted(this.#options.peer);
+  }
+
+  #wrongNode(responder: string): Refusal {
+    const message = `the node at the address of ${this.#options.peer} identifies itself as ${responder}: check that address`;
+    return { reason: 'unknown-node', addressFault: 'wrong-node', message };
   }
 
   #onRefusal(refusal: Refusal): void {

@@ -316,7 +316,10 @@ describe('LinkSet', () => {
 
   it('does not call a peer a clone if its address leads to a node of another name', async () => {
     void links.start();
-    dialerTo('b').answer(welcomeOf(hello('c')));
+    const [greeting] = dialerTo('b').stream.channel.sent;
+    assert.ok(greeting?.kind === 'hello');
+    call(hello('c')).session.onFrame({ kind: 'confirm', stream: greeting.stream });
+    assert.match(links.linkTo('b')?.problem ?? '', /address of b identifies itself as c/);
     const [frame] = call(hello('b'), false).channel.sent;
     assert.equal(frame?.kind === 'refusal' && frame.refusal.addressFault, 'no-callback');
   });
