@@ -8,6 +8,7 @@ import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { ReplicaStatus } from '../protocol/replica-messages.ts';
 import { missingRingSupport } from '../ring/ring-capabilities.ts';
 import type { SnapshotTime } from '../storage/state/snapshot-time.ts';
+import { CloneCheck } from './clone-check.ts';
 import { ClusterJoining, type ClusterJoiningContext } from './cluster-joining.ts';
 import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
 import {
@@ -70,6 +71,7 @@ export class LinkSet {
   readonly #release: Release;
   readonly #context: LinkSetContext;
   readonly #links = new Map<string, PeerLink>();
+  readonly #cloneCheck = new CloneCheck(this.#links);
   readonly #sessions = new Set<PeerSession>();
   /** The last refusal per node. Refused nodes retry every second, so only changes are logged. */
   readonly #refusals = new Map<string, string>();
@@ -84,8 +86,6 @@ export class LinkSet {
   #onSettled: (() => void) | undefined;
   #timer: Timer | undefined;
   #hasFormerData = false;
-  /** Set for good once every peer has been tried, and none knows another process of this node. */
-  #isSoleProcess = false;
   #isStarted = false;
   #isStopped = false;
 
@@ -127,8 +127,8 @@ export class LinkSet {
     const obstacle = this.#joining.obstacle();
     const warning =
       obstacle === undefined ? this.#joining.splitWarning() : notJoinedWarning(obstacle);
-    const rivals = this.#rivalRefusals().map(({ message }) => message);
-    return warning === undefined ? rivals : [warning, ...rivals];
+    const duplicates = this.#cloneCheck.duplicateRefusals().map(({ message }) => message);
+    return warning === undefined ? duplicates : [warning, ...duplicates];
   }
 
   /** Starts all links; resolves when each has connected or failed once, or after 2 s. */
@@ -140,7 +140,7 @@ export class LinkSet {
         this.#timer?.cancel();
         this.#unknown.clear();
         this.#joining.start();
-        this.#checkSoleProcess();
+        this.#runCloneCheck();
         resolve();
       };
       this.#onSettled = settle;
@@ -168,9 +168,9 @@ export class LinkSet {
         isOwnStream: (node, stream) => this.#isOwnStream(node, stream),
         // The mark makes the clone's directory an old copy, so peers also refuse it later.
         // A process that may itself be the clone must not do this to the original.
-        onClone: (stream) => this.#isSoleProcess && this.#context.ownData.mark(stream),
+        onClone: (stream) => this.#cloneCheck.isPassed && this.#context.ownData.mark(stream),
         // Otherwise a clone could form a quorum with one peer, and the original with another.
-        isPaused: () => !this.#isSoleProcess,
+        isPaused: () => !this.#cloneCheck.isPassed,
         mark: () => this.#context.ownData.origin.marks.at(-1) ?? 0n,
         heartbeatStats: () => this.#context.heartbeatStats(),
         maySendRing: () => this.#maySendRing,
@@ -196,7 +196,7 @@ export class LinkSet {
   /** Whether a peer has confirmed that this process is the one at this node's address. */
   get isConfirmed(): boolean {
     const isWelcomed = [...this.#links.values()].some((link) => link.welcome !== undefined);
-    return isWelcomed && this.#isSoleProcess;
+    return isWelcomed && this.#cloneCheck.isPassed;
   }
 
   /** Tells a running peer that another process has used its name and data. */
@@ -253,8 +253,8 @@ export class LinkSet {
 
   /** The refusals that keep this node from starting. Only that of a clone outweighs a welcome. */
   peerRefusals(): readonly Refusal[] {
-    const rivals = this.#isSoleProcess ? [] : this.#rivalRefusals();
-    if (rivals.length > 0 || this.isConfirmed) return rivals;
+    const duplicates = this.#cloneCheck.isPassed ? [] : this.#cloneCheck.duplicateRefusals();
+    if (duplicates.length > 0 || this.isConfirmed) return duplicates;
     // A peer that cannot call this node back yet may still accept it.
     return [...this.#links.values()]
       .flatMap(({ refusal }) => refusal ?? [])
@@ -268,16 +268,8 @@ export class LinkSet {
     return peer === node;
   }
 
-  /** The refusals by peers that are in contact with another process of this node. */
-  #rivalRefusals(): readonly Refusal[] {
-    return [...this.#links.values()]
-      .flatMap(({ refusal }) => refusal ?? [])
-      .filter(({ reason, addressFault }) => reason === 'duplicate-node' && !addressFault);
-  }
-
-  #checkSoleProcess(): void {
-    if (this.#isSoleProcess || this.#unknown.size > 0 || this.#rivalRefusals().length > 0) return;
-    this.#isSoleProcess = true;
+  #runCloneCheck(): void {
+    if (this.#unknown.size > 0 || !this.#cloneCheck.run()) return;
     for (const session of [...this.#sessions]) session.resume();
   }
 
