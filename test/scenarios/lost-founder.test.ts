@@ -175,6 +175,23 @@ describe('a restore of the founders', () => {
     );
   });
 
+  it('admits a node that restarts after one without a snapshot has finished', async () => {
+    const cluster = await founded(2);
+    const { time } = cluster;
+    const snapshots = await time.settle(takeSnapshots(cluster));
+    for (const node of cluster.names) cluster.kill(node);
+    cluster.restore('replica0', undefined);
+    cluster.restore('replica1', snapshots?.get('replica1'));
+    const founder = cluster.boot('replica0');
+    void cluster.boot('replica1');
+    await time.until(() => cluster.joined.includes('replica0'), 10_000, 0.1);
+    cluster.kill('replica1');
+    assert.equal(cluster.disk('replica1').clusterId, '');
+    await time.settle(founder);
+    await time.settle(cluster.boot('replica1'));
+    assert.deepEqual([cluster.joined.length, cluster.clusterIds.size], [2, 1]);
+  });
+
   it('completes while a node that joined after the snapshots is still running', async () => {
     const cluster = await founded(3);
     const { time } = cluster;

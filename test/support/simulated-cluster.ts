@@ -207,8 +207,13 @@ export class SimulatedCluster {
     const { disk, address = addressOf(node) } = opened;
     const incarnation = this.random.uint64();
     const own = { ...address, incarnation };
-    const zookeeper = this.zookeeper?.membershipOf({ ...context, ring: disk.ring }, disk, own);
-    const engine = new Engine(
+    const zookeeper = this.zookeeper?.membershipOf(
+      { ...context, ring: disk.ring },
+      disk,
+      own,
+      () => engine.parts.links,
+    );
+    const engine: Engine = new Engine(
       {
         ...context,
         dialerOf: (peer) => this.dialerOf(node, peer),

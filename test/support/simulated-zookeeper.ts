@@ -1,4 +1,7 @@
-import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
+import {
+  type PeerContacts,
+  ZookeeperMembership,
+} from '../../src/server/membership/zookeeper-membership.ts';
 import type { Disk } from '../../src/server/node/disk.ts';
 import {
   startupWindowMsDefault,
@@ -43,7 +46,12 @@ export class SimulatedZookeeper {
   }
 
   /** Creates the membership of a starting node. */
-  membershipOf(context: NodeContext, { ownData }: Disk, own: MemberRecord): ZookeeperMembership {
+  membershipOf(
+    context: NodeContext,
+    { ownData }: Disk,
+    own: MemberRecord,
+    links: () => PeerContacts,
+  ): ZookeeperMembership {
     const connect = clientConnections(this.serverOf(context.node).openSocket(context.clock));
     const servers = [{ host: 'zookeeper', port: 2181 }];
     const session = new ZookeeperSession(
@@ -55,6 +63,7 @@ export class SimulatedZookeeper {
       ...context,
       session,
       own,
+      links,
       clusterId: () => ownData.clusterId,
       startupWindowMs: startupWindowMsDefault,
     });

@@ -20,11 +20,28 @@ export interface ZookeeperMembershipContext extends NodeContext {
   readonly own: MemberRecord;
   /** This node's cluster ID; empty until it has joined. */
   readonly clusterId: () => string;
-  /** Whether a peer has reached this process at its address; assumed if omitted. */
-  readonly isConfirmed?: () => boolean;
+  /** If omitted, every peer counts as contacted, and this process as confirmed. */
+  readonly links?: () => PeerContacts;
   /** How long a new cluster waits for all its nodes before it starts without some, in ms. */
   readonly startupWindowMs: number;
 }
+
+/** The state of a node's first handshakes. */
+export interface PeerContacts {
+  /** Whether a peer has reached this process at its address. */
+  readonly isConfirmed: boolean;
+  /** Whether the first attempt to connect to a peer is still pending. */
+  isUnknown(node: string): boolean;
+}
+
+/** Whether this node may register under the root. */
+type RootVerdict =
+  | { readonly kind: 'own' }
+  /** The registered processes may yet turn out to be this node's peers. */
+  | { readonly kind: 'awaits-handshakes' }
+  /** Another cluster has replaced this one, and too few nodes are back to take the root over. */
+  | { readonly kind: 'awaits-majority' }
+  | { readonly kind: 'foreign'; readonly problem: string };
 
 const rereadMs = 10_000;
 const retryMs = 500;
@@ -50,9 +67,7 @@ export class ZookeeperMembership implements Membership {
   readonly #startTimers: Timer[] = [];
   #isStopped = false;
   #alarm: string | undefined;
-  #problem: string | undefined;
-  /** Set while another cluster has this one's former root, and too few nodes are back to reclaim it. */
-  #awaitsMajority = false;
+  #verdict: RootVerdict = { kind: 'own' };
   /** The czxid of the ring znode at the last read. */
   #ringCzxid: bigint | undefined;
   #onReady: (() => void) | undefined;
@@ -120,14 +135,14 @@ export class ZookeeperMembership implements Membership {
 
   /** An error message if the ring or cluster ID in ZooKeeper differs from this node's. */
   get problem(): string | undefined {
-    return this.#problem;
+    return this.#verdict.kind === 'foreign' ? this.#verdict.problem : undefined;
   }
 
   /** Why this node cannot register, and the remedy. */
   get warning(): string | undefined {
     const { node, session } = this.#context;
-    if (this.#problem !== undefined) return `${node}: ${this.#problem}`;
-    if (this.#awaitsMajority)
+    if (this.problem !== undefined) return `${node}: ${this.problem}`;
+    if (this.#verdict.kind === 'awaits-majority')
       return `another cluster has replaced that of ${node} in ZooKeeper: stop its nodes and start a majority with their own directories, or start ${node} with the directory of that cluster`;
     if (this.#isDenied)
       return `ZooKeeper denies ${node} access: check its credentials and the ACLs of the root`;
@@ -186,7 +201,7 @@ export class ZookeeperMembership implements Membership {
 
   /** Whether fast polling can stop. No watch reports cluster readiness or a second candidate. */
   #isSettled(): boolean {
-    if (this.#problem !== undefined) return true;
+    if (this.problem !== undefined) return true;
     const isAlone = this.#list.members.size < 2;
     const { standby } = this.#election.leadership;
     return this.#election.isClusterReady && (isAlone || standby !== undefined);
@@ -197,7 +212,7 @@ export class ZookeeperMembership implements Membership {
       await this.#read();
       this.#hasRead = true;
       this.#isDenied = false;
-      if (this.#problem !== undefined || this.#election.isClusterReady) this.#onReady?.();
+      if (this.#election.isClusterReady) this.#onReady?.();
       return true;
     } catch (error: unknown) {
       if (!(error instanceof ZookeeperError)) throw error;
@@ -214,12 +229,13 @@ export class ZookeeperMembership implements Membership {
   async #read(): Promise<void> {
     const { session } = this.#context;
     await session.ensure(membersPath);
-    const problem = (await this.#compareRing()) ?? (await this.#compareCluster());
-    if (problem !== undefined && problem !== this.#problem) this.#context.logger.error(problem);
-    this.#problem = problem;
-    if (problem !== undefined) return;
-    if (this.#awaitsMajority) return this.#onReady?.();
-    const isConfirmed = this.#context.isConfirmed?.() ?? true;
+    const verdict = (await this.#compareRing()) ?? (await this.#claimRoot());
+    if (verdict.kind === 'foreign' && verdict.problem !== this.problem)
+      this.#context.logger.error(verdict.problem);
+    this.#verdict = verdict;
+    if (verdict.kind === 'awaits-handshakes') return;
+    if (verdict.kind !== 'own') return this.#onReady?.();
+    const isConfirmed = this.#context.links?.().isConfirmed ?? true;
     const isRegistered = await this.#registration.ensure(this.#refresh, isConfirmed);
     this.#applyRegistrations(await this.#readMembers());
     // Entering the election would delete the candidate znode of the process that holds this name.
@@ -263,7 +279,7 @@ export class ZookeeperMembership implements Membership {
     }
   }
 
-  async #compareRing(): Promise<string | undefined> {
+  async #compareRing(): Promise<RootVerdict | undefined> {
     // ZooKeeper holds only the initial ring, to identify the cluster. The nodes store later rings.
     const own = this.#context.ring.current.origin;
     const { text, czxid, isNew } = await readOrPut(this.#context.session, ringPath, own);
@@ -276,36 +292,39 @@ export class ZookeeperMembership implements Membership {
     }
     this.#ringCzxid = czxid;
     if (text === own) return undefined;
-    return `the ring in ZooKeeper is ${text}, this node has ${own}: use the replicas file and flags of the cluster, or another root`;
+    const problem = `the ring in ZooKeeper is ${text}, this node has ${own}: use the replicas file and flags of the cluster, or another root`;
+    return { kind: 'foreign', problem };
   }
 
-  async #compareCluster(): Promise<string | undefined> {
+  /** Checks that the root belongs to this node's cluster, and takes the root over where that is safe. */
+  async #claimRoot(): Promise<RootVerdict> {
     const own = this.#context.clusterId();
-    if (own === '') return undefined;
+    if (own === '') return { kind: 'own' };
     const { versionBaseline } = this.#context.ring.current;
     const identity = { clusterId: own, versionBaseline };
-    const text = await this.register.ensure(identity);
-    this.#awaitsMajority &&= text !== own;
-    if (text === own) return undefined;
+    const stored = await this.register.ensure(identity);
+    if (stored === own) return { kind: 'own' };
     // The cluster was restored while ZooKeeper was unreachable, unless the original still runs.
     const isRestored =
-      lineageOf(text) === lineageOf(own) && versionBaseline > (await this.register.baseline());
+      lineageOf(stored) === lineageOf(own) && versionBaseline > (await this.register.baseline());
     // The nodes may also have run once without their data, and formed another cluster.
     const mayTakeOver = isRestored || (await this.register.wasReplaced(own));
-    if (mayTakeOver && !(await this.#hasForeignMember())) {
+    const strangers = mayTakeOver ? await this.#readStrangers() : undefined;
+    if (strangers?.length === 0) {
       // One stale directory must not lock out the nodes of the current cluster.
-      this.#awaitsMajority = !isRestored && !this.#hasMetMajority();
-      if (this.#awaitsMajority) return undefined;
-      this.#context.logger.warn('taking over the ZooKeeper root', { former: shortId(text) });
+      if (!isRestored && !this.#hasMetMajority()) return { kind: 'awaits-majority' };
+      this.#context.logger.warn('taking over the ZooKeeper root', { former: shortId(stored) });
       await (isRestored
         ? this.register.overwrite(identity)
-        : this.register.takeOver(text, identity));
-      return undefined;
+        : this.register.takeOver(stored, identity));
+      return { kind: 'own' };
     }
+    if (strangers?.every((node) => this.#context.links?.().isUnknown(node)))
+      return { kind: 'awaits-handshakes' };
     // A peer may have taken over the root, and registered, in the meantime.
-    this.#awaitsMajority = false;
-    if ((await this.register.ensure(identity)) === own) return undefined;
-    return `ZooKeeper has cluster ${shortId(text)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
+    if ((await this.register.ensure(identity)) === own) return { kind: 'own' };
+    const problem = `ZooKeeper has cluster ${shortId(stored)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
+    return { kind: 'foreign', problem };
   }
 
   #hasMetMajority(): boolean {
@@ -317,10 +336,12 @@ export class ZookeeperMembership implements Membership {
     return met.length > ring.current.nodes.length / 2;
   }
 
-  /** Whether a process that this node has not met as a peer is registered. */
-  async #hasForeignMember(): Promise<boolean> {
+  /** The names of the registered processes that this node has not met as peers. */
+  async #readStrangers(): Promise<readonly string[]> {
     const members = await this.#readMembers();
     const known = this.#incarnations.snapshot();
-    return members.some(({ node, incarnation }) => known.get(node) !== incarnation);
+    return members.flatMap(({ node, incarnation }) =>
+      known.get(node) === incarnation ? [] : node,
+    );
   }
 }

@@ -107,24 +107,44 @@ export function nextFoundingStep(view: FoundingView): FoundingStep {
 }
 
 function admissionStep(view: FoundingView, from: FoundingPeer): FoundingStep {
-  const { own, nodes, peers, evidence } = view;
+  const { evidence } = view;
   if (evidence === undefined) return { kind: 'take', from };
   const claim = evidence.claimIn?.(from.clusterId);
   if (claim === 'denied') return { kind: 'lost-directory' };
-  const members = [...peers].filter(([, { clusterId }]) => clusterId === from.clusterId);
-  // Older releases found a cluster in ZooKeeper without a record, so new nodes vouch for each other.
-  const isOlderCluster = members.every(([, peer]) => !keepsFoundingRecord(peer));
-  const hasVouched = (node: string) =>
-    evidence.welcomes.get(node) === from.clusterId || (isOlderCluster && peers.has(node));
-  const missing = nodes.filter((node) => node !== own && !hasVouched(node));
-  const isFounder = ([node, { data }]: readonly [string, FoundingPeer]) =>
-    isFoundedBy(from.clusterId, data.id) ||
-    // Without ZooKeeper only the first node founds, even if it is in-memory or an older release.
-    (claim === undefined && node === nodes[0] && !data.isRebuilding);
+  const missing = unvouchedNodes(view, evidence, from.clusterId);
   // The founder may not have met a node that joined later.
-  const isWelcomed = missing.length === 0 || (from.epoch === firstEpoch && members.some(isFounder));
+  const isWelcomedByFounder = from.epoch === firstEpoch && hasFounder(view, from.clusterId, claim);
+  const isWelcomed = missing.length === 0 || isWelcomedByFounder;
   const isProven = claim === 'granted' || (claim !== 'pending' && isWelcomed);
   return isProven ? { kind: 'take', from } : { kind: 'unproven', from, for: missing };
+}
+
+/** The other nodes that have not welcomed this one as a member of the cluster. */
+function unvouchedNodes(
+  { own, nodes, peers }: FoundingView,
+  { welcomes }: FirstDirectoryEvidence,
+  clusterId: string,
+): readonly string[] {
+  const members = [...peers.values()].filter((peer) => peer.clusterId === clusterId);
+  // Older releases found a cluster in ZooKeeper without a record, so new nodes vouch for each other.
+  const isOlderCluster = !members.some(keepsFoundingRecord);
+  const hasVouched = (node: string) =>
+    welcomes.get(node) === clusterId || (isOlderCluster && peers.has(node));
+  return nodes.filter((node) => node !== own && !hasVouched(node));
+}
+
+/** Whether the node that generated the cluster ID is among the peers, with its first directory. */
+function hasFounder(
+  { nodes, peers }: FoundingView,
+  clusterId: string,
+  claim: DirectoryClaim | 'pending' | undefined,
+): boolean {
+  return [...peers].some(([node, peer]) => {
+    if (peer.clusterId !== clusterId) return false;
+    // Without ZooKeeper only the first node founds, even if it is in-memory or an older release.
+    const isFirst = claim === undefined && node === nodes[0] && !peer.data.isRebuilding;
+    return isFirst || isFoundedBy(clusterId, peer.data.id);
+  });
 }
 
 function keepsFoundingRecord({ release }: FoundingPeer): boolean {

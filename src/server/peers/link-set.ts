@@ -1,58 +1,43 @@
 import { assert } from '../../base/assert.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { CapabilityGate, type Release } from '../../model/capabilities.ts';
+import { CapabilityGate } from '../../model/capabilities.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { ReplicaStatus } from '../protocol/replica-messages.ts';
 import { missingRingSupport } from '../ring/ring-capabilities.ts';
-import type { SnapshotTime } from '../storage/state/snapshot-time.ts';
 import { CloneCheck } from './clone-check.ts';
 import { ClusterJoining, type ClusterJoiningContext } from './cluster-joining.ts';
 import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
-import {
-  formerIds,
-  learnData,
-  type OwnData,
-  type PeerDataStore,
-  validatePeerData,
-} from './data-history.ts';
+import { formerIds, learnData, type PeerDataStore, validatePeerData } from './data-history.ts';
 import { notJoinedWarning } from './founding-advice.ts';
 import {
   isLaterMember,
   ownRelease,
-  protocolVersion,
   refuseData,
   refuseImpostor,
   refuseUnconfirmed,
   refuseUnrestored,
   validateHello,
 } from './handshake.ts';
+import { type HelloContext, ownHello } from './own-hello.ts';
 import { PeerLink, type PeerLinkContext } from './peer-link.ts';
-import { PeerSession, type ReplicaService } from './peer-session.ts';
+import { PeerSession } from './peer-session.ts';
 
 /** Dependencies of {@link LinkSet}. */
 export interface LinkSetContext
   extends PeerLinkContext,
-    Pick<ClusterJoiningContext, 'hybridClock' | 'register' | 'restoreMarker'> {
-  readonly clusterName: string;
-  /** A random 64-bit ID of this run of the process. */
-  readonly incarnation: bigint;
-  readonly hasUsers?: boolean | undefined;
+    Omit<HelloContext, 'ring'>,
+    Pick<ClusterJoiningContext, 'hybridClock' | 'register'> {
   readonly membership: Membership;
   readonly clockMonitor: ClockMonitor;
-  readonly service: ReplicaService;
   /** The stats that this node sends in heartbeats. */
   readonly heartbeatStats: () => HeartbeatStats;
   /** Called with each heartbeat of a live peer. */
   readonly onHeartbeatStats?: (heartbeatStats: HeartbeatStats) => void;
-  readonly ownData: OwnData;
   readonly peerData: PeerDataStore;
-  readonly snapshotTime?: Pick<SnapshotTime, 'ms' | 'learn'>;
   readonly dialerOf: (node: string) => FrameDialer;
-  /** Overrides the announced release, to simulate a mixed-version cluster. */
-  readonly release?: Release | undefined;
 }
 
 /** After this time, a peer that has never responded counts as down instead of unknown. */
@@ -68,7 +53,6 @@ const unavailableStatus: ReplicaStatus = { servesReads: false, takesWrites: fals
  */
 export class LinkSet {
   readonly capabilities: CapabilityGate;
-  readonly #release: Release;
   readonly #context: LinkSetContext;
   readonly #links = new Map<string, PeerLink>();
   readonly #cloneCheck = new CloneCheck(this.#links);
@@ -91,9 +75,8 @@ export class LinkSet {
 
   constructor(context: LinkSetContext) {
     this.#context = context;
-    this.#release = context.release ?? ownRelease;
     this.capabilities = new CapabilityGate(context.ring, context.peerData);
-    this.capabilities.record(context.node, this.#release);
+    this.capabilities.record(context.node, context.release ?? ownRelease);
     this.#syncLinks();
     for (const peer of this.#links.keys()) this.#unknown.add(peer);
     context.ring.onChange(() => {
@@ -304,7 +287,7 @@ export class LinkSet {
       dialer: this.#context.dialerOf(peer),
       // Staggers the pings of nodes that share a machine or start together.
       pingPhase: nodes.indexOf(this.#context.node) / nodes.length,
-      hello: () => this.#hello(),
+      hello: () => ownHello(this.#context),
       maySendRing: () => this.#maySendRing,
       judge: (welcome, replaced) => this.#validatePeer(welcome, replaced),
       isSameCluster: ({ clusterId }) => clusterId !== '' && clusterId === this.#clusterId,
@@ -342,38 +325,10 @@ export class LinkSet {
     return this.#context.ownData.clusterId;
   }
 
-  /** False for snapshots from before version 0.2.0, which have no lineage. */
-  get #hasSnapshotData(): boolean {
-    return this.#context.ownData.lineage !== undefined;
-  }
-
-  #hello(): Hello {
-    const snapshotTimeMs = this.#context.snapshotTime?.ms;
-    return {
-      protocolVersion,
-      clusterName: this.#context.clusterName,
-      clusterId: this.#clusterId,
-      node: this.#context.node,
-      incarnation: this.#context.incarnation,
-      ringOrigin: this.#context.ring.current.origin,
-      epoch: this.#context.ring.current.epoch,
-      clockMs: this.#context.clock.realtimeMs(),
-      data: this.#context.ownData.origin,
-      status: this.#context.service.status,
-      release: this.#release,
-      hasUsers: this.#context.hasUsers ?? false,
-      ...((this.#hasSnapshotData || this.#context.restoreMarker?.isSet) && { isRestored: true }),
-      ...(snapshotTimeMs !== undefined && { snapshotTimeMs }),
-      ...(this.#release.capabilities.includes('founding-baseline') && {
-        versionBaseline: this.#context.ring.current.versionBaseline,
-      }),
-    };
-  }
-
   /** Validates a peer whose address has been verified. */
   #validatePeer(other: Hello, replaced?: readonly string[]): Refusal | undefined {
     const ring = this.#context.ring.current;
-    const own = this.#hello();
+    const own = ownHello(this.#context);
     const refusal =
       validateHello(other, own, ring.nodes) ??
       (own.isRestored ? refuseUnrestored(other, own, replaced) : undefined);
@@ -389,7 +344,7 @@ export class LinkSet {
   /** Verifies the caller by asking the node at its address to confirm the stream. */
   #onHello(hello: Hello, stream: bigint, session: PeerSession): void {
     const { node } = this.#context;
-    const own = this.#hello();
+    const own = ownHello(this.#context);
     const { nodes } = this.#context.ring.current;
     if (isLaterMember(hello, own, nodes)) this.#onLaterMember(hello);
     const refusal = validateHello(hello, own, nodes);
@@ -432,7 +387,10 @@ export class LinkSet {
 
   #welcome({ node, data }: Hello, session: PeerSession): void {
     this.#refusals.delete(node);
-    session.welcome(this.#hello(), formerIds(data.id, this.#context.peerData.knownOf(node)));
+    session.welcome(
+      ownHello(this.#context),
+      formerIds(data.id, this.#context.peerData.knownOf(node)),
+    );
   }
 
   #refuse(session: PeerSession, node: string, refusal: Refusal): void {

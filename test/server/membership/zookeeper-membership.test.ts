@@ -133,7 +133,7 @@ describe('ZookeeperMembership', () => {
       session: fixture.create().session,
       own: { host: '127.0.0.1', port: 9_091, incarnation: 99n },
       clusterId: () => '',
-      isConfirmed: () => isConfirmed,
+      links: () => ({ isConfirmed, isUnknown: () => false }),
       startupWindowMs: 3_000,
     });
     const registered = () => members[0]?.membership.view().incarnations.get('replica1');
@@ -287,6 +287,29 @@ describe('ZookeeperMembership', () => {
     await fixture.time.advance(1_000);
     assert.equal(restored.problem, undefined);
     assert.match((await start('replica2', 1)).problem ?? '', /^ZooKeeper has cluster 22222222 /);
+  });
+
+  it('is taken over by a restored node that reads it before it has met its peers', async () => {
+    const fixture = new ZookeeperFixture();
+    const idOf = (digit: number) => `${digit}`.repeat(16) + 'a'.repeat(16);
+    await fixture.time.settle(join(fixture, 'replica0', 7n, 1, idOf(1), 1n).started);
+    let isUnknown = true;
+    const membership = new ZookeeperMembership({
+      ...contextOf(fixture.clock, new Ring({ ...ring, versionBaseline: 2n })),
+      node: 'replica1',
+      session: fixture.create().session,
+      own: { host: 'h', port: 2, incarnation: 8n },
+      clusterId: () => idOf(2),
+      links: () => ({ isConfirmed: true, isUnknown: () => isUnknown }),
+      startupWindowMs: 3_000,
+    });
+    void membership.start(2_000);
+    await fixture.time.advance(1_000);
+    assert.equal(membership.problem, undefined);
+    isUnknown = false;
+    membership.reportIncarnation('replica0', 7n);
+    await fixture.time.advance(1_000);
+    assert.ok(membership.view().registered?.has('replica1'));
   });
 
   it("limits a proposed baseline to the server's time", async () => {

@@ -2,10 +2,11 @@ import { encodeText } from '../../../base/bytes.ts';
 import type { TableChange, Tables } from '../tables/tables.ts';
 
 const row = { table: 'meta', key: encodeText('restoring') } as const;
+const joinedRow = { table: 'meta', key: encodeText('restored') } as const;
 
 /**
  * Marks a node that takes part in a snapshot restore until it has joined the restored cluster, so
- * that a restart resumes the restore. Only the presence of the row matters.
+ * that a restart resumes the restore. Only the presence of a row matters.
  */
 export class RestoreMarker {
   /** The change that sets the marker. */
@@ -18,6 +19,15 @@ export class RestoreMarker {
 
   get isSet(): boolean {
     return this.#tables.get(row.table, row.key) !== undefined;
+  }
+
+  /** Whether the node has joined a restored cluster, although it had no snapshot. */
+  get hasJoined(): boolean {
+    return this.#tables.get(joinedRow.table, joinedRow.key) !== undefined;
+  }
+
+  recordJoin(): Promise<void> {
+    return this.#tables.write([{ ...joinedRow, value: Uint8Array.of(1) }]);
   }
 
   set(): Promise<void> {
