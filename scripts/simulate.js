@@ -9,7 +9,7 @@
  *              liveness: a healthy majority serves every operation while the other nodes stay broken
  *              aged: no call fails in 30 days with default settings
  *              procedures: imports, backups, restores, rebuilds and ring changes under load and faults
- *              startup: late first starts, boots without the data volume, and wiped clusters
+ *              startup: late first starts, boots without the data volume, clones, and wiped clusters
  *   --paths    lists how often the seeds took each rare path of the server
  *   --zones    with safety or liveness: the nodes run in three zones, and whole zones fail
  *   --jobs N   how many at a time; one a core by default

@@ -71,6 +71,7 @@ export const rarePaths = [
   'ring: proposer inherits a ring',
   'ring: remaining replica streams',
   'ring: stale request is fenced off',
+  'startup: clone is refused',
   'startup: empty node meets a member',
   'startup: empty nodes run without a member',
   'startup: late node misses a peer',
@@ -85,6 +86,7 @@ export const rarePaths = [
   'zookeeper: data is lost',
   'zookeeper: node registers',
   'zookeeper: node starts without it',
+  'zookeeper: root is taken over',
   'zookeeper: server ends a session',
   'zookeeper: stale registration is replaced',
 ] as const;

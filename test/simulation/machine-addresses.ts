@@ -1,7 +1,7 @@
-import type { NodeAddress } from '../../src/model/node-address.ts';
+import { isSameAddress, type NodeAddress } from '../../src/model/node-address.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import type { ReplicasView } from '../../src/server/handlers/follow-replicas.ts';
-import { addressOf } from '../support/simulated-cluster.ts';
+import { addressOf, cloneOf, nodeOn } from '../support/simulated-cluster.ts';
 
 /** As in `FollowedFile`. */
 const reloadEveryMs = 1_000;
@@ -10,6 +10,8 @@ const reloadEveryMs = 1_000;
 export class MachineAddresses {
   /** The nodes of the replicas file, including those that have left. */
   readonly founders: readonly string[];
+  /** The machines whose replicas file lists the clone of a node instead of the original, and that node. */
+  readonly misled = new Map<string, string>();
   readonly #changed = new Map<string, NodeAddress>();
 
   constructor(founders: readonly string[]) {
@@ -20,15 +22,23 @@ export class MachineAddresses {
     return this.#changed.get(node) ?? addressOf(node);
   }
 
+  /** The machine that has an address, if any. */
+  at(address: NodeAddress): string | undefined {
+    if (address.host === cloneOf(address.name)) return address.host;
+    return isSameAddress(this.of(address.name), address) ? address.name : undefined;
+  }
+
   /** Changes the address of a machine, and its line in every copy of the replicas file. */
   set(address: NodeAddress): void {
     this.#changed.set(address.name, address);
   }
 
   /** The replicas file as a process sees it, which is up to a second late. Only founders have one. */
-  fileOf(node: string, clock: Clock): ReplicasView {
-    const read = () => this.founders.map((name) => this.of(name));
-    if (!this.founders.includes(node)) return { current: [] };
+  fileOf(machine: string, clock: Clock): ReplicasView {
+    const lineOf = (name: string) =>
+      this.misled.get(machine) === name ? { ...this.of(name), host: cloneOf(name) } : this.of(name);
+    const read = () => this.founders.map(lineOf);
+    if (!this.founders.includes(nodeOn(machine))) return { current: [] };
     let loaded = { lines: read(), atMs: clock.monotonicMs() };
     return {
       get current() {

@@ -1,5 +1,5 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { formatHostPort, isSameAddress, type NodeAddress } from '../../src/model/node-address.ts';
+import { formatHostPort } from '../../src/model/node-address.ts';
 import type { Logger } from '../../src/runtime/logger.ts';
 import { clusterHandlers } from '../../src/server/handlers/cluster-handlers.ts';
 import { AddressPublisher } from '../../src/server/node/address-publisher.ts';
@@ -116,14 +116,15 @@ export class OperatedCluster extends SimulatedCluster {
   protected override async open(
     context: Omit<NodeContext, 'ring'>,
     onDiskFailure: () => void,
+    machine: string,
   ): Promise<OpenedNode> {
     const { node } = context;
     const { hintLimits = {}, mode = 'BOTH', partitioner, replicationFactor = 3 } = this.#options;
     const isFounder = this.founders.includes(node);
-    const disk = this.disk(node);
+    const disk = this.disk(machine);
     const isTold = this.#toldToJoin.delete(node);
     const isAnnouncing = this.announcing.has(node);
-    const replicasFile = this.machines.fileOf(node, context.clock);
+    const replicasFile = this.machines.fileOf(machine, context.clock);
     const joinCluster = (params: JoinParams) => this.#join(params);
     this.#seeds.delete(node);
     const resources = await disk
@@ -148,8 +149,8 @@ export class OperatedCluster extends SimulatedCluster {
         if (isTold || /add --join/.test(String(error))) this.#toldToJoin.add(node);
         throw error;
       });
-    this.#resources.set(node, resources);
-    const onRefused = (message: string) => this.onRefused(node, message);
+    this.#resources.set(machine, resources);
+    const onRefused = (message: string) => this.onRefused(machine, message);
     const { addresses } = resources;
     return {
       disk: resources.disk,
@@ -157,7 +158,7 @@ export class OperatedCluster extends SimulatedCluster {
       entryOf: (engine) => {
         const { ringChanges } = engine.parts;
         this.#publishers.set(
-          node,
+          machine,
           new AddressPublisher({ ...engine.context, addresses, ringChanges }),
         );
         return new ClusterEntry(engine, resources.restore, onRefused);
@@ -169,7 +170,7 @@ export class OperatedCluster extends SimulatedCluster {
     const { addresses } = this.#resourcesOf(node);
     return new FollowingDialer(addresses, peer, (address) => ({
       dial: (handlers) =>
-        super.dialerOf(node, this.#isAt(address()) ? peer : 'vacated').dial(handlers),
+        super.dialerOf(node, this.machines.at(address()) ?? 'vacated').dial(handlers),
     }));
   }
 
@@ -204,7 +205,7 @@ export class OperatedCluster extends SimulatedCluster {
         isDurable: true,
         isRestoring: () => disk.restoreMarker.isSet,
         ownData: disk.ownData,
-        probeNonce: async (probed) => (this.#isAt(probed) ? undefined : 'connection refused'),
+        probeNonce: async (probed) => (this.machines.at(probed) ? undefined : 'connection refused'),
         publisher: { publish: (node) => this.#publishers.get(seed)?.publish(node) },
       });
       return admission.admit(joinRequestOf(params, address, ''), undefined);
@@ -212,10 +213,6 @@ export class OperatedCluster extends SimulatedCluster {
     const joined = joinedClusterOf(response);
     this.#seeds.set(params.node, seedHost);
     return { ...joined, address };
-  }
-
-  #isAt(address: NodeAddress): boolean {
-    return isSameAddress(this.machines.of(address.name), address);
   }
 
   #isSeed(node: string): boolean {

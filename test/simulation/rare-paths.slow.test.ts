@@ -5,7 +5,7 @@ import { checkSeeds } from './check-seeds.ts';
 
 const seedGroups = [
   ['safety', [113, 252, 260, 280, 370, 436, 600, 643, 967, 37_653, 200_800]],
-  ['startup', [5, 26]],
+  ['startup', [4, 26]],
   ['liveness', [37]],
   ['procedures', [13, 26, 46, 53, 93]],
   // These groups run only while a path is missing, since a change to the server can alter any run.

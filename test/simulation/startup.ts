@@ -2,10 +2,15 @@
  * The `startup` mode: machines start late, fail, and boot without their data volume, while clients
  * use the cluster. A node with an empty directory must never stand in for one that had data. When
  * all volumes are back the cluster must recover, and after a wipe of all disks its fencing tokens
- * must still grow.
+ * must still grow. A clone of a running machine must be refused, and a cluster must get its
+ * ZooKeeper root back after all its nodes have run without their volumes.
  */
+
 import { reached } from '../../src/base/rare-paths.ts';
+import { zookeeperSessionMsDefault } from '../../src/server/node/node-options.ts';
 import { problemsOf } from '../checkers/check-history.ts';
+import { cloneOf } from '../support/simulated-cluster.ts';
+import { dataPath } from '../support/simulated-disk.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { Clients, keysOf } from './clients.ts';
 import { type Fault, Faults, planFaults } from './faults.ts';
@@ -14,6 +19,7 @@ import { type Profile, profileOf } from './profile.ts';
 import { fencingToken } from './restores.ts';
 import { clusterOptionsOf, quieten, type RunOptions, type RunOutcome } from './run-seed.ts';
 import { TraceHash } from './trace-hash.ts';
+import { membershipProblems } from './zookeeper-faults.ts';
 
 type MachineState = 'up' | 'down' | 'empty';
 
@@ -79,6 +85,7 @@ class StartupRun {
     const cluster = this.#cluster;
     const choices = this.#choices;
     const { names, time, zookeeper } = cluster;
+    const extras = new SeededRandom(this.#options.seed * 2 + 83);
     // Only ZooKeeper lets a cluster start without one of its nodes.
     this.#late = zookeeper && choices.fraction() < 0.5 ? choices.pick(names) : undefined;
     await this.#found(names.filter((node) => node !== this.#late));
@@ -89,6 +96,8 @@ class StartupRun {
     for (const node of names) this.#set(node, 'up');
     this.#report(await quieten(cluster, this.#faults, keysOf(this.#profile), this.#profile));
     await this.#untilJoined(names);
+    if (this.problems.size === 0 && extras.fraction() < 0.4) await this.#startClone(extras);
+    if (zookeeper?.hasCluster && extras.fraction() < 0.3) await this.#runWithoutVolumes();
     await time.settle(this.#clients.readAll('QUORUM'), 600_000);
     this.#report([...problemsOf(this.#clients.recorder.calls), ...cluster.audit.problems()]);
     if (this.problems.size === 0 && choices.fraction() < 0.4) await this.#wipeCluster();
@@ -134,6 +143,56 @@ class StartupRun {
     if (this.#late === undefined || !joined.includes(this.#late)) return;
     this.#late = undefined;
     if (joined.length < names.length) reached('startup: late node misses a peer');
+  }
+
+  /** Starts a copy of a running machine under load. Some replicas files already list the copy. */
+  async #startClone(random: SeededRandom): Promise<void> {
+    const cluster = this.#cluster;
+    const { machines, names, time } = cluster;
+    const node = random.pick(names);
+    const clone = cloneOf(node);
+    const misled = [clone, ...names.filter((name) => name !== node && random.fraction() < 0.5)];
+    this.#log.push(`at ${Math.round(time.nowMs)} ms ${misled.join(', ')} list ${clone}`);
+    const load = this.#clients.run();
+    for (const machine of misled) machines.misled.set(machine, node);
+    cluster.disk(clone).omitFlag();
+    cluster.disk(clone).putBack(cluster.disk(node).copyFolder(dataPath));
+    await time.advance(random.below(2_000));
+    let outcome = '';
+    void cluster
+      .boot(clone)
+      .then(() => 'it serves', String)
+      .then((text) => {
+        outcome = text;
+      });
+    const isDisplaced = () => names.some((name) => !cluster.engine(name).parts.links.isLive(node));
+    await time.until(() => outcome !== '' || isDisplaced(), joinMsMax, 10);
+    if (isDisplaced()) this.problems.add(`a peer has lost ${node} because of its clone`);
+    if (/stop one of the two/.test(outcome)) reached('startup: clone is refused');
+    else this.problems.add(`${clone} was not refused as a duplicate: ${outcome}`);
+    cluster.kill(clone);
+    machines.misled.clear();
+    await time.settle(load);
+  }
+
+  /** Lets all nodes form another cluster in empty directories, and then puts the volumes back. */
+  async #runWithoutVolumes(): Promise<void> {
+    const cluster = this.#cluster;
+    const { names, time } = cluster;
+    const ids = [...cluster.clusterIds].join();
+    this.#log.push(`at ${Math.round(time.nowMs)} ms all volumes are unmounted`);
+    for (const node of names) {
+      cluster.kill(node);
+      cluster.disk(node).unmount();
+    }
+    for (const node of names) this.#setSoon(node, 'empty');
+    await this.#untilJoined(names);
+    for (const node of names) cluster.kill(node);
+    // Until their sessions expire, the killed processes look like a running cluster.
+    await time.advance(2 * zookeeperSessionMsDefault);
+    await this.#found(names);
+    this.#report(await membershipProblems(cluster));
+    if ([...cluster.clusterIds].join() !== ids) this.problems.add('the cluster did not return');
   }
 
   async #wipeCluster(): Promise<void> {

@@ -110,26 +110,26 @@ export class SimulatedCluster {
   }
 
   /** Starts a node; settles when it is ready. Time must advance for that. */
-  boot(node: string, skewMs = 0): Promise<void> {
+  boot(machine: string, skewMs = 0): Promise<void> {
     const host = new SimulatedHost(this.time);
     host.skewMs = skewMs;
-    const context = this.#context(node, host);
-    this.#running.set(node, { host, engine: undefined });
+    const context = this.#context(nodeOn(machine), host);
+    this.#running.set(machine, { host, engine: undefined });
     // Crash immediately, like a real process: nothing may be acknowledged after a failure.
-    return this.open(context, () => this.kill(node)).then((opened) =>
-      host.isDead ? new Promise(() => undefined) : this.#enter(context, host, opened),
+    return this.open(context, () => this.kill(machine), machine).then((opened) =>
+      host.isDead ? new Promise(() => undefined) : this.#enter(context, machine, opened),
     );
   }
 
   /** Follows `QuorateNode.start`. */
-  async #enter(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, opened: OpenedNode) {
-    const { engine, zookeeper } = this.#attach(context, host, opened);
+  async #enter(context: Omit<NodeContext, 'ring'>, machine: string, opened: OpenedNode) {
+    const { engine, zookeeper } = this.#attach(context, machine, opened);
     const entry = opened.entryOf?.(engine);
     await Promise.all([engine.start(), zookeeper?.start(zookeeperWaitMsMax)]);
     const rejection = await entry?.complete(() => zookeeper?.problem !== undefined);
     const refusal = zookeeper?.problem ?? rejection;
     if (refusal === undefined) return engine.open();
-    this.onRefused(context.node, refusal);
+    this.onRefused(machine, refusal);
     await zookeeper?.stop();
     await engine.stop();
     throw new QuorateError('CONFIGURATION', {}, refusal);
@@ -145,11 +145,12 @@ export class SimulatedCluster {
   protected async open(
     context: Omit<NodeContext, 'ring'>,
     onFailure: () => void,
+    machine: string,
   ): Promise<OpenedNode> {
     const { clock, node } = context;
     const limits = { ...defaultHintLimits, ...this.#options.hintLimits };
     const directory = this.#options.isDurable
-      ? await this.disk(node).open(context)
+      ? await this.disk(machine).open(context)
       : new MemoryDirectory(this.#clusterId).open(clock);
     const disk = await openDisk(context, directory, {
       limits,
@@ -202,8 +203,9 @@ export class SimulatedCluster {
     await Promise.all(newcomers.map((node) => this.boot(node)));
   }
 
-  #attach(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, opened: OpenedNode) {
+  #attach(context: Omit<NodeContext, 'ring'>, machine: string, opened: OpenedNode) {
     const { node } = context;
+    const host = this.host(machine);
     const { disk, address = addressOf(node) } = opened;
     const incarnation = this.random.uint64();
     const own = { ...address, incarnation };
@@ -216,7 +218,7 @@ export class SimulatedCluster {
     const engine: Engine = new Engine(
       {
         ...context,
-        dialerOf: (peer) => this.dialerOf(node, peer),
+        dialerOf: (peer) => this.dialerOf(machine, peer),
         membership:
           zookeeper ?? this.#options.membershipOf?.(disk.ring) ?? new StaticMembership(disk.ring),
         register: zookeeper?.register,
@@ -225,8 +227,8 @@ export class SimulatedCluster {
       { ...engineOptionsOf(this.#options, node), incarnation },
     );
     if (this.#options.isAudited) this.audit.observe(engine, host);
-    this.#running.set(node, { host, engine, zookeeper });
-    this.network.attach(node, { host, accept: (channel) => engine.parts.links.accept(channel) });
+    this.#running.set(machine, { host, engine, zookeeper });
+    this.network.attach(machine, { host, accept: (channel) => engine.parts.links.accept(channel) });
     return { engine, zookeeper };
   }
 
@@ -489,6 +491,15 @@ export class SimulatedCluster {
     if (running === undefined) throw new Error(`no node ${node}`);
     return running;
   }
+}
+
+/** A machine has the name of its node, except for a second machine with a copy of the node's disk. */
+export function cloneOf(node: string): string {
+  return `clone-of-${node}`;
+}
+
+export function nodeOn(machine: string): string {
+  return machine.replace(cloneOf(''), '');
 }
 
 export function addressOf(name: string): NodeAddress {

@@ -313,6 +313,7 @@ export class ZookeeperMembership implements Membership {
     if (strangers?.length === 0) {
       // One stale directory must not lock out the nodes of the current cluster.
       if (!isRestored && !this.#hasMetMajority()) return { kind: 'awaits-majority' };
+      reached('zookeeper: root is taken over');
       this.#context.logger.warn('taking over the ZooKeeper root', { former: shortId(stored) });
       await (isRestored
         ? this.register.overwrite(identity)
