@@ -1,3 +1,25 @@
+/**
+ * Accepts the connections of one port, and hands each to the server for its protocol.
+ *
+ *     first bytes       served by
+ *     HTTP/2 preface    the gRPC server; `http2-router.ts` diverts the streams that are not gRPC
+ *     HTTP/1.1          the HTTP server in ListeningSockets
+ *     peer preface      `servePeer`: a link from another node, which does not use HTTP
+ *     TLS handshake     TlsSockets, and then one of the above, as negotiated by ALPN
+ *
+ * The class has three uses, which differ in their optional components:
+ *
+ * - **The client port** of a node. If the node has worker processes, `passToWorker` gives them the new
+ *   connections.
+ * - **A worker process.** It does not listen, and receives its connections through `take`. It decodes
+ *   TLS and HTTP/2, but the node's main process executes every request. Streaming calls and HTTP
+ *   requests get there through a **tunnel**, a loopback connection that stands for one client. The
+ *   worker opens it with `tunnels`, and the main process serves it with `acceptTunnel`.
+ * - **The peer port** of a node, which sets `servePeer` and `admits` to require a node's certificate.
+ *
+ * A `Proof` is the result of verifying the certificate of a TLS connection: the name of a user or node,
+ * or the reason why there is none. A `peer` string is the remote `address:port` of any connection.
+ */
 import type { RequestListener } from 'node:http';
 import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
@@ -22,6 +44,7 @@ export interface ClientListenerComponents extends Http2RouterComponents {
   readonly logger: Logger;
   /** Limit on concurrent connections; unlimited by default. */
   readonly connectionsMax?: number;
+  /** Called for each connection that is refused at that limit. */
   readonly onOverload?: OverloadListener;
   /** Decides whether to serve a TLS connection after its handshake; all are served by default. */
   readonly admits?: (proof: Proof, peer: string) => boolean;
@@ -36,8 +59,8 @@ export interface ClientListenerComponents extends Http2RouterComponents {
 const idleCheckMs = 50;
 
 /**
- * Serves gRPC, HTTP/1.1, HTTP/2, TLS and peer links on one port. The first bytes of a connection
- * select the server, which then reads the socket directly.
+ * Owns the sockets of one port. Once a connection's protocol is known, its server reads the socket
+ * directly.
  *
  * The listener tracks every socket in order to close it: gRPC's `forceShutdown` closes none while
  * channelz is disabled.
@@ -48,42 +71,47 @@ export class ClientListener {
   readonly #connectionsMax: number;
   readonly #onOverload: OverloadListener | undefined;
   readonly #grpc: Server;
-  readonly #tunnels: Tunnels | undefined;
+  /** Set only in a worker process. */
+  readonly #tunnelsToMain: Tunnels | undefined;
+  /** Gives the gRPC server a socket that it did not accept itself. */
   readonly #injector: ConnectionInjector;
   readonly #tls: TlsSockets | undefined;
   readonly #servePeer: ClientListenerComponents['servePeer'];
   readonly #isTlsRequired: boolean;
   readonly #listening: ListeningSockets;
+  /** Every open connection, including tunnels. */
   readonly #sockets = new Set<Socket>();
-  /** The sockets that are tunnels from worker processes. */
-  readonly #tunneled = new Set<Socket>();
-  /** The HTTP/2 session of each TLS connection. Tunnels have no entry. */
+  readonly #tunnelsFromWorkers = new Set<Socket>();
+  /** The HTTP/2 session of each TLS connection, for {@link drain}. Tunnels have no entry. */
   readonly #sessions = new WeakMap<Proof, Http2Session>();
+  /** Set while connections are being refused, so that the warning is logged only once. */
   #isFull = false;
   /** The sockets whose protocol is not yet known. */
   readonly #detecting = new Set<Socket>();
 
   constructor(given: ClientListenerComponents) {
     const { tls, admits = () => true } = given;
-    const components = { ...given, onRequest: secureOnly(given) };
+    const components = { ...given, onRequest: redirectingPlaintext(given) };
     const { clock, logger, server, onRequest } = components;
     this.#clock = clock;
     this.#logger = logger;
     this.#connectionsMax = components.connectionsMax ?? Number.POSITIVE_INFINITY;
     this.#onOverload = given.onOverload;
     this.#grpc = server;
-    this.#tunnels = given.tunnels;
+    this.#tunnelsToMain = given.tunnels;
     this.#servePeer = given.servePeer;
     this.#isTlsRequired = tls?.isRequired === true;
     this.#listening = new ListeningSockets({
       clock,
       logger,
       onRequest,
+      // Bytes that this process has read would be lost to the worker.
       pauseOnConnect: given.passToWorker !== undefined,
       onConnection: (socket) => {
         if (given.passToWorker?.(socket) !== true) this.take(socket);
       },
     });
+    // This class terminates TLS, so the gRPC server sees only decrypted streams.
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     routeHttp2Streams(components, (session) => {
       const proof = this.proofOf(peerOf(session.socket));
@@ -91,20 +119,20 @@ export class ClientListener {
     });
     const onSecure = (socket: TLSSocket, proof: Proof): void => {
       if (!admits(proof, peerOf(socket))) socket.destroy();
-      else if (socket.alpnProtocol === peerAlpn) this.#takeSecurePeer(socket, proof);
-      else this.#serve(socket.alpnProtocol === 'h2' ? 'http2' : 'http1', socket);
+      else if (socket.alpnProtocol === peerAlpn) this.#serveTlsPeerLink(socket, proof);
+      else this.#serveHttp(socket.alpnProtocol === 'h2' ? 'http2' : 'http1', socket);
     };
     this.#tls = tls && new TlsSockets(tls, onSecure, given.servePeer ? [peerAlpn] : []);
   }
 
-  /** The certificate verification result of the TLS connection from `address:port`. */
+  /** The certificate verification result of a connection; `undefined` unless it uses TLS. */
   proofOf(peer: string): Proof | undefined {
     return this.#tls?.proofOf(peer);
   }
 
   /** Number of client connections, excluding those served by workers. */
   get connections(): number {
-    return this.#sockets.size - this.#tunneled.size;
+    return this.#sockets.size - this.#tunnelsFromWorkers.size;
   }
 
   /**
@@ -118,15 +146,16 @@ export class ClientListener {
     return this.#listening.listen(host, port, advice);
   }
 
-  /** Serves a new connection. */
+  /** Detects the protocol of a new connection, and serves it. */
   take(socket: Socket): void {
-    if (!this.#admit(socket)) return;
+    if (!this.#track(socket)) return;
     this.#detecting.add(socket);
     detectProtocol(this.#clock, socket, (protocol) => {
       this.#detecting.delete(socket);
       if (protocol === undefined) return;
       if (protocol === 'tls' && this.#tls !== undefined) this.#tls.take(socket);
-      else if (protocol !== 'peer') this.#serve(protocol, socket);
+      else if (protocol !== 'peer') this.#serveHttp(protocol, socket);
+      // A plaintext peer link is refused on a port that serves no peers or requires TLS.
       else if (this.#servePeer === undefined || this.#isTlsRequired) socket.destroy();
       else this.#servePeer(socket, undefined);
     });
@@ -134,16 +163,17 @@ export class ClientListener {
 
   /** Serves a worker's tunnel as if the client had connected directly. */
   acceptTunnel(socket: Socket, client: TunnelClient): void {
-    if (!this.#admit(socket)) return;
-    this.#tunneled.add(socket);
-    socket.once('close', () => this.#tunneled.delete(socket));
+    if (!this.#track(socket)) return;
+    this.#tunnelsFromWorkers.add(socket);
+    socket.once('close', () => this.#tunnelsFromWorkers.delete(socket));
+    // Handlers identify a caller by its socket, so the tunnel takes on the client's address and TLS state.
     const [, host, port] = /^(.*):(\d+)$/.exec(client.peer) ?? [];
     Object.defineProperties(socket, {
       remoteAddress: { value: host },
       remotePort: { value: Number(port) },
       encrypted: { value: client.proof !== undefined },
     });
-    this.#serve(client.protocol, socket);
+    this.#serveHttp(client.protocol, socket);
   }
 
   /** Stops accepting connections and waits for open calls, aborting them after `graceMs`. */
@@ -168,7 +198,8 @@ export class ClientListener {
   }
 
   /**
-   * Sends GOAWAY to a TLS client, so that it makes further calls on a new connection.
+   * Sends GOAWAY to a TLS client, so that it makes further calls on a new connection. The authorizer
+   * does this before the client's certificate expires.
    *
    * `session.goaway()` is unsafe here. It fixes the last stream ID at once, but Node.js keeps serving
    * new streams until the frame is written. The client would resend those calls as refused.
@@ -186,9 +217,9 @@ export class ClientListener {
   }
 
   /** Tracks the socket, or destroys it and returns false at the connection limit. */
-  #admit(socket: Socket): boolean {
+  #track(socket: Socket): boolean {
     if (this.#sockets.size >= this.#connectionsMax) {
-      this.#reject(socket);
+      this.#rejectOverLimit(socket);
       return false;
     }
     this.#isFull = false;
@@ -197,7 +228,8 @@ export class ClientListener {
     return true;
   }
 
-  #takeSecurePeer(socket: TLSSocket, proof: Proof): void {
+  /** A peer link starts with its preface inside TLS too. Detection consumes that preface. */
+  #serveTlsPeerLink(socket: TLSSocket, proof: Proof): void {
     detectProtocol(this.#clock, socket, (protocol) => {
       if (protocol === 'peer') this.#servePeer?.(socket, proof);
       else socket.destroy();
@@ -208,16 +240,19 @@ export class ClientListener {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #serve(protocol: Protocol, socket: Socket): void {
+  /** Anything but HTTP/2 counts as HTTP/1.1, whose parser rejects TLS on a port without it. */
+  #serveHttp(protocol: Protocol, socket: Socket): void {
     if (protocol !== 'http2') {
-      return this.#tunnels ? this.#tunnels.proxySocket(socket) : this.#listening.serveHttp1(socket);
+      return this.#tunnelsToMain
+        ? this.#tunnelsToMain.proxySocket(socket)
+        : this.#listening.serveHttp1(socket);
     }
     // The HTTP server allows half-open sockets, which would outlive a disconnected HTTP/2 client.
     socket.allowHalfOpen = false;
     this.#injector.injectConnection(socket);
   }
 
-  #reject(socket: Socket): void {
+  #rejectOverLimit(socket: Socket): void {
     socket.destroy();
     this.#onOverload?.('connections');
     if (this.#isFull) return;
@@ -228,8 +263,8 @@ export class ClientListener {
   }
 }
 
-/** Redirects plaintext requests if the port requires TLS. */
-function secureOnly({ onRequest, tls }: ClientListenerComponents): RequestListener {
+/** The HTTP request handler, wrapped to redirect plaintext requests if the port requires TLS. */
+function redirectingPlaintext({ onRequest, tls }: ClientListenerComponents): RequestListener {
   if (tls?.isRequired !== true) return onRequest;
   return (request, response) => {
     if ('encrypted' in request.socket && request.socket.encrypted) onRequest(request, response);
