@@ -81,13 +81,14 @@ export class QuorateClient implements AsyncDisposable {
     this.#values = this.#view(anyKind, {});
     const openWork = new OpenWork();
     const quorum = { ...this.#options, codec: anyKind, prefix: '', consistency: 'QUORUM' } as const;
-    this.#recipes = withLimiter({
+    const context = {
       clock: calls.clock,
       random: calls.random,
       keys: new ClientKeyView(withCreateFailover(calls, this.#creates), quorum),
       openWork,
       process: `${hostname()}:${process.pid}`,
-    });
+    };
+    this.#recipes = withLimiter(context, this.#options.timeoutMs);
   }
 
   /**
@@ -296,6 +297,7 @@ export class QuorateClient implements AsyncDisposable {
    * @returns the number of entries.
    * @throws BulkWriteError with each key that failed. The call stops after about 1,000 failures,
    * or once every write has failed for a whole timeout.
+   * @throws any error that `entries` throws, with the number of stored entries as `written`.
    */
   putMany(entries: Items<readonly [Key, AnyValue]>, options: PutManyOptions = {}): Promise<number> {
     return putMany(this.#calls, this.#options, entries, options);
@@ -452,8 +454,9 @@ export class QuorateClient implements AsyncDisposable {
    *
    * Running callbacks of {@link lock}, {@link lead}, {@link claim} and {@link runOnce} first get up
    * to 5 s to finish and release their leases. Their signals, if any, are aborted at once, and they
-   * can use the client during that time. Calls of these methods and of {@link update} that are still
-   * queued are cancelled. The keys of {@link register} are deleted.
+   * can use the client during that time. Queued calls of `runOnce` and `claim` still start within
+   * those 5 s. Waiting locks, candidates and updates are cancelled. The keys of {@link register} are
+   * deleted.
    */
   close(): Promise<void> {
     this.#closed ??= this.#shutDown();

@@ -31,17 +31,16 @@ const resolveTimeoutMs = 10_000;
  * Creates a key, if absent, with a unique holder ID. A put whose response is lost may have been
  * applied. A retry resolves this, because only the earlier put can have stored that holder ID.
  *
- * @throws QuorateError CANCELLED if the client is closing, or the put's error. If `mayHaveApplied`
- * is set, the key may exist without a holder until a background cleanup deletes it or it expires.
+ * @throws QuorateError the put's error. If `mayHaveApplied` is set, the key may exist
+ * without a holder until a background cleanup deletes it or it expires.
  */
 export async function create(
   context: RecipeContext,
   key: string,
   options: CreateOptions,
 ): Promise<Creation> {
-  const { clock, openWork, random } = context;
+  const { clock, random } = context;
   const { label = context.process, retryForMs = 0 } = options;
-  openWork.signal.throwIfAborted();
   const holder = `${label}:${drawId(random)}`;
   options.onAttempt?.(holder);
   let lost: { readonly error: QuorateError; readonly sentAt: ClockReading } | undefined;

@@ -43,8 +43,10 @@ describe('a client whose key has a first replica with congested peer links', () 
     await time.advance(5_000);
     await time.settle(Promise.allSettled([client.increment(7)]));
     for (const key of [8, 9, 10]) {
+      const startMs = time.nowMs;
       const { explanation } = await time.settle(client.increment(key, 1, { explain: true }));
       assert.equal(explanation?.coordinator, 'replica1');
+      assert.ok(time.nowMs - startMs < 100, 'the write tried the first replica again');
     }
   });
 });

@@ -6,7 +6,7 @@ import { cancelled } from '../../runtime/cancelled.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { abortWith, onAbort } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
-import { BulkWindow } from './bulk-window.ts';
+import { AdaptiveLimit, writesInFlightMax } from './adaptive-limit.ts';
 import { BulkWriteError, type KeyFailure } from './bulk-write-error.ts';
 import type { Key } from './key-view.ts';
 
@@ -32,10 +32,14 @@ export interface BulkWriteInit<Item> {
   readonly writeOf: (key: Key, item: Item) => KeyWrite;
 }
 
-/** Above the largest window, so that the loss of one machine does not stop the job. */
+/** Above `writesInFlightMax`, so that the loss of one machine does not stop the job. */
 const failuresMax = 1_000;
 /** This many failures in a row mean an outage, if they span a whole timeout. */
 const outageFailuresMin = 8;
+const bytesInFlightMin = 64 * 1024;
+const bytesInFlightMax = 8 * 1024 * 1024;
+/** A small write counts as this size, so the smallest limit holds 32. */
+const writeBytesMin = 2 * 1024;
 
 /**
  * Runs one `putMany` or `deleteMany`. It reads the next item only when there is room for its write,
@@ -46,7 +50,8 @@ export class BulkWrite<Item> {
   readonly #init: BulkWriteInit<Item>;
   readonly #inFlight = new ChurnMap<string, KeyWrite>();
   readonly #failures: KeyFailure[] = [];
-  readonly #window = new BulkWindow();
+  readonly #limit: AdaptiveLimit;
+  #bytesInFlight = 0;
   #written = 0;
   #isStopped = false;
   /** The retryable or slow failures since the latest success. */
@@ -61,12 +66,13 @@ export class BulkWrite<Item> {
   ) {
     this.#machine = machine;
     this.#init = init;
+    this.#limit = new AdaptiveLimit(bytesInFlightMin, bytesInFlightMax, init.timeoutMs);
   }
 
   /**
    * Settles only after every write has ended. @returns the number of writes.
    *
-   * @throws BulkWriteError, or the input's own error if no write failed.
+   * @throws BulkWriteError, or the input's own error with `written` if no write failed.
    */
   async run(items: Iterable<Item> | AsyncIterable<Item>): Promise<number> {
     const ending = new AbortController();
@@ -102,11 +108,7 @@ export class BulkWrite<Item> {
       throw new BulkWriteError(outcome, stop?.cause);
     }
     if (stop === undefined) return outcome.written;
-    const { cause } = stop;
-    // Callers recognize the error of their input by its identity or class, so it is not copied.
-    if (cause instanceof QuorateError && outcome.written > 0)
-      Reflect.set(cause, 'details', withOutcome(cause, true).details);
-    throw cause;
+    throw withProgress(stop.cause, outcome.written);
   }
 
   async #feed(items: Iterable<Item> | AsyncIterable<Item>): Promise<void> {
@@ -140,21 +142,24 @@ export class BulkWrite<Item> {
   }
 
   #hasRoomFor({ id }: KeyWrite): boolean {
-    return !this.#window.isFull && !this.#inFlight.has(id);
+    if (!this.#limit.hasRoom(this.#bytesInFlight)) return false;
+    return this.#inFlight.size < writesInFlightMax && !this.#inFlight.has(id);
   }
 
   async #write(key: Key, write: KeyWrite): Promise<void> {
     this.#inFlight.set(write.id, write);
     const { clock } = this.#machine;
     const startMs = clock.monotonicMs();
-    this.#window.noteSent(write.bytes);
+    const bytes = Math.max(write.bytes, writeBytesMin);
+    this.#bytesInFlight += bytes;
     const error = await this.#sendWithRetries(write);
     if (error === undefined) {
       this.#written++;
       this.#outage = undefined;
+      this.#limit.noteLatency(clock.monotonicMs() - startMs, bytes);
     } else this.#noteFailure({ key, error }, startMs);
     this.#inFlight.delete(write.id);
-    this.#window.noteEnded(write.bytes, error ? undefined : clock.monotonicMs() - startMs);
+    this.#bytesInFlight -= bytes;
     this.#wake();
     if (this.#inFlight.size === 0) this.#onIdle();
   }
@@ -189,4 +194,17 @@ export class BulkWrite<Item> {
       }
     }
   }
+}
+
+/** Annotates the input's error in place, because callers recognize it by its identity or class. */
+function withProgress(error: unknown, written: number): unknown {
+  if (typeof error !== 'object' || error === null) return error;
+  if (error instanceof QuorateError && written > 0) {
+    Reflect.set(error, 'details', withOutcome(error, true).details);
+  }
+  // An enumerable `written` is the error's own field, and not the count of an earlier job.
+  if (!Object.keys(error).includes('written')) {
+    Reflect.defineProperty(error, 'written', { value: written, writable: true });
+  }
+  return error;
 }

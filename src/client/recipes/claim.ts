@@ -29,6 +29,7 @@ export async function claim<T>(
   { ttlMs = ttlMsDefault, keepMs = keepMsDefault }: ClaimOptions,
   work: (claim: HeldLock) => Promise<T> | T,
 ): Promise<Claimed<T>> {
+  context.openWork.signal.throwIfAborted();
   const key = `claim:${name}`;
   const creation = await context.limiter.admit(() => create(context, key, { ttlMs }));
   if (!creation.isCreated) return parseClaim<T>(creation.current.value ?? {});

@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { leaderTtlMsDefault } from '../../locks/grant.ts';
-import { pause } from '../../runtime/backoff.ts';
+import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { checkOnRead } from './check-on-read.ts';
 import { Lease } from './lease.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
@@ -21,8 +21,6 @@ export interface LeadOptions {
 /** The leader's callback. `token` is the fencing token of its term. */
 export type LeaderWork = (signal: AbortSignal, token: string) => Promise<void> | void;
 
-const refusedBackoffMs = 100;
-
 /** Implements `QuorateClient.lead`: campaigns for a lease, and campaigns again after losing it. */
 export async function lead(
   context: LimitedContext,
@@ -34,7 +32,7 @@ export async function lead(
   // not queue: a dead one would delay failover.
   const options = { ttlMs, signal, label, retryForMs: Number.POSITIVE_INFINITY, isFair: false };
   const isStopped = () => signal?.aborted || context.openWork.signal.aborted;
-  while (!isStopped()) {
+  for (let tries = 0; !isStopped(); tries++) {
     let termSignal: AbortSignal | undefined;
     try {
       const lease = await Lease.acquire(context, `lead:${name}`, options);
@@ -45,7 +43,7 @@ export async function lead(
     } catch (thrown: unknown) {
       if (termSignal === undefined && QuorateError.from(thrown).retryable) {
         // The limiter refused the campaign.
-        await pause(context, refusedBackoffMs, context.openWork.signal);
+        await pause(context, jitteredBackoffMs(context, tries), context.openWork.signal);
       } else if (!termSignal?.aborted && !isStopped()) {
         // Errors from a callback that was asked to stop are ignored.
         throw thrown;

@@ -77,7 +77,7 @@ export class Lease implements HeldLock {
     const execution = new Execution();
     const wait = () => acquire(context, key, { execution, ...options });
     try {
-      const grant = await context.limiter.admit(wait, options.signal);
+      const grant = await context.limiter.admit(wait, options.signal, context.openWork.signal);
       return new Lease(context, key, options.ttlMs, grant);
     } catch (thrown: unknown) {
       // A cancelled caller never gets the lock: this client releases a lease that arrives later.

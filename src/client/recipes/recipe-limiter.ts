@@ -1,23 +1,27 @@
 import { AsyncResource } from 'node:async_hooks';
+import { timeoutMsDefault } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConditionalKeys, ConditionalOutcome, RecipeContext } from '../../locks/context.ts';
 import { cancelled } from '../../runtime/cancelled.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
-import { onAbort } from '../../runtime/on-abort.ts';
-import { clientClosed } from '../../runtime/open-work.ts';
+import { abortWith, onAbort } from '../../runtime/on-abort.ts';
+import { AdaptiveLimit, writesInFlightMax } from '../keys/adaptive-limit.ts';
 
 /** The context of a client's recipes. Every request through `keys` counts towards the limit. */
 export interface LimitedContext extends RecipeContext {
   readonly limiter: RecipeLimiter;
 }
 
-/** Adds a limiter to a context. */
+/** Adds a limiter to a context whose requests time out after `timeoutMs`. */
 export function withLimiter<Context extends RecipeContext>(
   context: Context,
+  timeoutMs = timeoutMsDefault,
 ): Context & LimitedContext {
-  const limiter = new RecipeLimiter(context);
+  const limiter = new RecipeLimiter(context, timeoutMs);
   return { ...context, keys: limiter.keys, limiter };
 }
+
+type Signals = readonly (AbortSignal | undefined)[];
 
 /** Queued work. */
 interface Task {
@@ -26,10 +30,6 @@ interface Task {
 }
 
 const limitMin = 16;
-const limitInitial = 32;
-const limitMax = 512;
-/** Tolerated queueing delay. A renewal of the shortest lease times out after 325 ms. */
-const delayMsMax = 100;
 /** How long queued work waits while no request succeeds. */
 const stallMsMax = 10_000;
 const queuedCallsMax = 65_536;
@@ -42,8 +42,6 @@ const queuedCallsMax = 65_536;
  * only behind other releases, and renewals never queue, so holders displace new work. Other writes
  * need no queue, because each follows an admitted call or read. A running callback occupies no
  * capacity, so nested recipes cannot deadlock.
- *
- * The limit follows the write latency, so that clients share a busy cluster and fill a slow link.
  */
 class RecipeLimiter {
   readonly keys: ConditionalKeys;
@@ -51,12 +49,11 @@ class RecipeLimiter {
   readonly #calls: Task[] = [];
   readonly #reads: Task[] = [];
   readonly #releases: (() => void)[] = [];
-  #limit = limitInitial;
+  readonly #limit: AdaptiveLimit;
   #requestsInFlight = 0;
   /** Calls started since the last drain, whose first requests may not have been sent yet. */
   #startedCalls = 0;
   #releasesInFlight = 0;
-  #latencyMsMin = Number.POSITIVE_INFINITY;
   /** When a request last succeeded, or work began to queue. */
   #progressAtMs = 0;
   #isDrainScheduled = false;
@@ -64,24 +61,24 @@ class RecipeLimiter {
   #isStarting = false;
   #wasCallCancelled = false;
 
-  constructor({ clock, keys, openWork }: RecipeContext) {
+  constructor({ clock, keys }: RecipeContext, timeoutMs: number) {
     this.#clock = clock;
+    this.#limit = new AdaptiveLimit(limitMin, writesInFlightMax, timeoutMs);
     this.keys = {
       getEntry: (key) => this.#admit(this.#reads, () => this.#count(keys.getEntry(key))),
       put: (key, value, options) => this.#write(keys.put(key, value, options)),
       delete: (key, options) => this.#write(keys.delete(key, options)),
       watch: (range, options) => keys.watch(range, options),
     };
-    onAbort(openWork.signal, () => this.#refuseQueued(clientClosed()));
   }
 
   /**
-   * Starts an acquisition once there is capacity.
+   * Starts an acquisition once there is capacity, unless one of the signals is aborted first.
    *
    * @throws QuorateError CANCELLED or OVERLOADED if `acquire` was not called.
    */
-  async admit<T>(acquire: () => Promise<T>, signal?: AbortSignal): Promise<T> {
-    if (signal?.aborted) throw cancelled(signal);
+  async admit<T>(acquire: () => Promise<T>, ...signals: Signals): Promise<T> {
+    for (const signal of signals) if (signal?.aborted) throw cancelled(signal);
     const start = (): Promise<T> => {
       this.#scheduleDrain();
       this.#startedCalls++;
@@ -90,7 +87,7 @@ class RecipeLimiter {
       this.#isStarting = false;
       return acquisition;
     };
-    if (this.#calls.length < queuedCallsMax) return this.#admit(this.#calls, start, signal);
+    if (this.#calls.length < queuedCallsMax) return this.#admit(this.#calls, start, signals);
     // Callers that retry in a tight loop must not starve I/O.
     await sleep(this.#clock, 0);
     const message = `this client already has ${queuedCallsMax} queued recipe calls`;
@@ -99,13 +96,13 @@ class RecipeLimiter {
 
   /** Makes the final write of a lease, ahead of all new work. */
   async release<T>(write: () => Promise<T>): Promise<T> {
-    if (this.#releasesInFlight < this.#limit) this.#releasesInFlight++;
+    if (this.#limit.hasRoom(this.#releasesInFlight)) this.#releasesInFlight++;
     else await new Promise<void>((resolve) => this.#releases.push(resolve));
     try {
       return await write();
     } finally {
       this.#releasesInFlight--;
-      while (this.#releases.length > 0 && this.#releasesInFlight < this.#limit) {
+      while (this.#releases.length > 0 && this.#limit.hasRoom(this.#releasesInFlight)) {
         this.#releasesInFlight++;
         this.#releases.shift()?.();
       }
@@ -117,10 +114,10 @@ class RecipeLimiter {
   }
 
   get #hasCapacity(): boolean {
-    return this.#requestsInFlight + this.#startedCalls < this.#limit;
+    return this.#limit.hasRoom(this.#requestsInFlight + this.#startedCalls);
   }
 
-  #admit<T>(queue: Task[], work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  #admit<T>(queue: Task[], work: () => Promise<T>, signals: Signals = []): Promise<T> {
     if (this.#isStarting || (this.#hasCapacity && !this.#hasQueued)) return work();
     if (!this.#hasQueued) this.#progressAtMs = this.#clock.monotonicMs();
     // Trace events are published in the caller's async context.
@@ -128,44 +125,36 @@ class RecipeLimiter {
     return new Promise((resolve, reject) => {
       const task: Task = {
         start: () => {
-          stopListening?.();
+          stopListening();
           resolve(scope.runInAsyncScope(work));
         },
         refuse: (error) => {
-          stopListening?.();
+          stopListening();
           reject(error);
         },
       };
-      const cancel = (): void => {
+      const ending = new AbortController();
+      const stopListening = abortWith(ending, signals);
+      onAbort(ending.signal, () => {
         queue.splice(queue.indexOf(task), 1);
         this.#wasCallCancelled = true;
-        task.refuse(cancelled(signal));
-      };
-      const stopListening = signal && onAbort(signal, cancel);
+        task.refuse(cancelled(ending.signal));
+      });
       queue.push(task);
     });
   }
 
   async #write(request: Promise<ConditionalOutcome>): Promise<ConditionalOutcome> {
     const sentAtMs = this.#clock.monotonicMs();
-    let isApplied = false;
+    const noteLatency = (): void => this.#limit.noteLatency(this.#clock.monotonicMs() - sentAtMs);
     try {
       const outcome = await this.#count(request);
-      isApplied = outcome.applied;
+      // A rejected write needs no fsync, so its latency would lower the minimum.
+      if (outcome.applied) noteLatency();
       return outcome;
-    } finally {
-      this.#adjustLimit(this.#clock.monotonicMs() - sentAtMs, isApplied);
-    }
-  }
-
-  /** A round of late writes halves the limit, and a round of prompt ones adds a quarter. */
-  #adjustLimit(latencyMs: number, isApplied: boolean): void {
-    // A rejected write needs no fsync, so its latency is no baseline.
-    if (isApplied) this.#latencyMsMin = Math.min(this.#latencyMsMin, latencyMs);
-    if (latencyMs > 2 * this.#latencyMsMin + delayMsMax) {
-      this.#limit = Math.max(this.#limit - 1 / 2, limitMin);
-    } else if (isApplied && (this.#hasQueued || this.#releases.length > 0)) {
-      this.#limit = Math.min(this.#limit + 1 / 4, limitMax);
+    } catch (thrown: unknown) {
+      if (QuorateError.from(thrown).code === 'WRITE_TIMEOUT') noteLatency();
+      throw thrown;
     }
   }
 
@@ -194,7 +183,8 @@ class RecipeLimiter {
     if (!this.#hasQueued) return;
     if (this.#clock.monotonicMs() - this.#progressAtMs >= stallMsMax) {
       const message = `no request of this client's recipes has succeeded for ${stallMsMax} ms`;
-      return this.#refuseQueued(QuorateError.overloaded({ stalledMs: stallMsMax }, message));
+      const error = QuorateError.overloaded({ stalledMs: stallMsMax }, message);
+      for (const task of [...this.#calls.splice(0), ...this.#reads.splice(0)]) task.refuse(error);
     }
     if (!this.#hasCapacity) return;
     // While callers time out in the queue, the oldest would time out before its grant arrives.
@@ -204,9 +194,5 @@ class RecipeLimiter {
       this.#reads.shift()?.start();
       (isNewestFirst ? this.#calls.pop() : this.#calls.shift())?.start();
     }
-  }
-
-  #refuseQueued(error: QuorateError): void {
-    for (const task of [...this.#calls.splice(0), ...this.#reads.splice(0)]) task.refuse(error);
   }
 }

@@ -65,7 +65,7 @@ export async function register(
       undefined,
       firstTimeoutMs,
     );
-  });
+  }, openWork.signal);
   let mayHaveLaterWrite = false;
 
   const renewUntilClosed = async (): Promise<void> => {

@@ -23,6 +23,7 @@ export async function runOnce<T>(
   { ttlMs = ttlMsDefault }: RunOnceOptions,
   job: () => Promise<T> | T,
 ): Promise<Run<T>> {
+  context.openWork.signal.throwIfAborted();
   const { isCreated } = await context.limiter.admit(() =>
     create(context, `once:${name}`, { ttlMs, retryForMs }),
   );

@@ -28,10 +28,12 @@ export interface CallAttempt {
   id: number;
   /** When the link queued the attempt, by the monotonic clock. */
   queuedAtMs: number;
+  /** When its lane let the attempt go. */
+  admittedAtMs: number;
   sentAtMs: number;
-  /** The pacer that holds this write back or counts it as in flight. */
-  pacer?: { release(attempt: CallAttempt, respondedAtMs?: number): void } | undefined;
-  /** The pacer's response count when it let the write go; `undefined` until then. */
+  /** The lane that holds the attempt back or counts it as in flight. */
+  lane?: { release(attempt: CallAttempt, respondedAtMs?: number): void } | undefined;
+  /** The lane's response count when it let the attempt go; `undefined` until then. */
   responsesBefore?: number | undefined;
   /** The response is valid only during this callback. */
   onResponse(response: CallResponse): void;

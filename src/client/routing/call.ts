@@ -1,5 +1,6 @@
 import { isRefusal, withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { jitteredBackoffMs } from '../../runtime/backoff.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { Deadline, Deadlines } from '../../runtime/deadlines.ts';
 import { onAbort } from '../../runtime/on-abort.ts';
@@ -10,9 +11,8 @@ import type { CallAttempt, CallResponse, Failure, OpenCall } from './call-attemp
 import type { CallTrace } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { NodeLink } from './node-link.ts';
-import type { RecentLatencies } from './recent-latencies.ts';
 import { idempotentRetry, withRequestId } from './repeatable-write.ts';
-import { backoffMs, type RetryBudget, shouldPenalizeNode, verdictOf } from './retry-policy.ts';
+import { type RetryBudget, shouldPenalizeNode, verdictOf } from './retry-policy.ts';
 import type { SlowReads } from './slow-reads.ts';
 
 /** State shared by all calls of a client. */
@@ -23,7 +23,6 @@ export interface SharedCallState {
   readonly deadlines: Deadlines<OpenCall>;
   /** Hedging timers; `undefined` if hedging is disabled. */
   readonly slowReads: SlowReads | undefined;
-  readonly latencies: RecentLatencies;
   readonly budget: RetryBudget;
   /** Calls waiting for a node to become available. */
   readonly waiting: Set<OpenCall>;
@@ -68,8 +67,9 @@ export class Call<Result> implements CallAttempt, OpenCall {
   state: CallAttempt['state'] = 'queued';
   id = 0;
   queuedAtMs = 0;
+  admittedAtMs = 0;
   sentAtMs = 0;
-  pacer: CallAttempt['pacer'];
+  lane: CallAttempt['lane'];
   responsesBefore: number | undefined;
   readonly #init: CallInit<Result>;
   readonly #context: SharedCallState;
@@ -127,13 +127,16 @@ export class Call<Result> implements CallAttempt, OpenCall {
       state: 'queued',
       id: 0,
       queuedAtMs: 0,
+      admittedAtMs: 0,
       sentAtMs: 0,
       onResponse: (response) => {
+        hedge.lane?.release(hedge, response.atMs);
         this.#init.trace?.setAddress(link.address);
         this.#succeed(response, hedge.sentAtMs);
       },
       onFailure: (failure) => {
         this.#hedge = undefined;
+        hedge.lane?.release(hedge);
         this.#onFailure(link, failure);
       },
       onFrozen: () => {
@@ -152,7 +155,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
   }
 
   onResponse(response: CallResponse): void {
-    this.pacer?.release(this, response.atMs);
+    this.lane?.release(this, response.atMs);
     if (this.#isOver) this.#init.recovery?.onLateResponse(response);
     else this.#succeed(response, this.sentAtMs);
   }
@@ -160,7 +163,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
   onFailure(failure: Failure): void {
     const link = this.#link;
     this.#link = undefined;
-    this.pacer?.release(this);
+    this.lane?.release(this);
     if (link !== undefined) this.#onFailure(link, failure);
   }
 
@@ -219,9 +222,9 @@ export class Call<Result> implements CallAttempt, OpenCall {
 
   #succeed(response: CallResponse, sentAtMs: number): void {
     if (this.#isOver) return;
-    const { budget, latencies } = this.#context;
+    const { budget, slowReads } = this.#context;
     budget.deposit(this.#tries > 0);
-    if (!this.#isWrite) latencies.add(response.atMs - sentAtMs);
+    if (!this.#isWrite) slowReads?.noteLatency(response.atMs - sentAtMs);
     this.#end();
     try {
       this.#init.resolve(this.#init.take(response));
@@ -266,8 +269,9 @@ export class Call<Result> implements CallAttempt, OpenCall {
   }
 
   #retryAfterBackoff(failure: Failure, nowMs: number): void {
-    const { budget, clock, random, links } = this.#context;
-    const delayMs = backoffMs(failure, this.#tries++, random);
+    const { budget, clock, links } = this.#context;
+    const requestedMs = Number(failure.error.details['retryDelayMs'] ?? 0);
+    const delayMs = requestedMs + jitteredBackoffMs(this.#context, this.#tries++);
     if (nowMs + delayMs >= this.deadlineMs || !budget.withdraw(nowMs)) {
       return this.#fail(failure.error);
     }

@@ -9,7 +9,6 @@ import { Call, type SharedCallState, type WriteRecovery } from './call.ts';
 import type { CallResponse } from './call-attempt.ts';
 import { CallTrace } from './call-trace.ts';
 import { ClusterLinks, type ClusterLinksComponents } from './cluster-links.ts';
-import { RecentLatencies } from './recent-latencies.ts';
 import { RetryBudget } from './retry-policy.ts';
 import { SlowReads } from './slow-reads.ts';
 import { follow, type StreamingCall, type StreamingCallComponents } from './streaming-call.ts';
@@ -51,7 +50,6 @@ export class Calls {
     this.#openMax = clientCallsMax;
     this.clock = clock;
     this.random = random;
-    const latencies = new RecentLatencies();
     const onUp = () => this.#onUp();
     this.#links = new ClusterLinks(components, { clusterId, coordinator, isPipelining, onUp });
     this.#context = {
@@ -59,9 +57,7 @@ export class Calls {
       random,
       links: this.#links,
       deadlines: new Deadlines(clock, deadlineStepMs, (call) => call.onDeadline()),
-      slowReads:
-        isHedging && coordinator === undefined ? new SlowReads(clock, latencies) : undefined,
-      latencies,
+      slowReads: isHedging && coordinator === undefined ? new SlowReads(clock) : undefined,
       budget: new RetryBudget(clock.monotonicMs(), retryReserve),
       waiting: new Set(),
       refuse: (reject, error) => this.#refuse(reject, error),

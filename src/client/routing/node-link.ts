@@ -1,20 +1,20 @@
 import type { CapacityLimits } from '../../base/capacity-limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort } from '../../model/node-address.ts';
+import { jitteredBackoffMs } from '../../runtime/backoff.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { DescribedCluster } from '../transport/responses.ts';
 import { connectionFailed, failUnsent, stoppedResponding } from './attempt-failures.ts';
-import { Backlog } from './backlog.ts';
 import type { CallAttempt, Connection, Sender } from './call-attempt.ts';
 import { FailureDetector } from './failure-detector.ts';
+import { NodeGate } from './node-gate.ts';
 import { NodeScore } from './node-score.ts';
 import type { PauseDetector } from './pause-detector.ts';
 import { PipelineSender } from './pipeline-sender.ts';
 import { StreamPool, type Streams } from './stream-pool.ts';
 import { UnarySender } from './unary-sender.ts';
 import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
-import { pacersByClass, type WritePacer, writeClassOf } from './write-pacer.ts';
 
 /** Dependencies of a `NodeLink`. */
 export interface NodeLinkComponents extends ConnectionComponents {
@@ -41,8 +41,6 @@ export interface NodeLinkInit {
 const rebalanceMs = 1_000;
 /** After a pause, how long an idle connection may take to respond before it is replaced. */
 const revalidateMsMax = 500;
-const retryMsMin = 50;
-const retryMsMax = 1_000;
 
 /**
  * The link to one node. It connects, verifies the node's identity and readiness, and reconnects
@@ -52,17 +50,15 @@ const retryMsMax = 1_000;
 export class NodeLink {
   readonly address: string;
   readonly score = new NodeScore();
+  readonly #gate: NodeGate;
   readonly #components: NodeLinkComponents;
   readonly #init: NodeLinkInit;
   #name: string | undefined;
   #connection: Connection | undefined;
   #sender: Sender | undefined;
-  /** By class of write. */
-  readonly #pacers: readonly WritePacer[];
   #streams: StreamPool | undefined;
   /** Infinite if the address is the node's own, so that reconnecting cannot reach another. */
   #rebalanceAtMs = Number.POSITIVE_INFINITY;
-  #backlog = new Backlog(0);
   #timer: Timer | undefined;
   #failureDetector: FailureDetector | undefined;
   /** Set while calls are held back by {@link revalidate}. */
@@ -76,9 +72,10 @@ export class NodeLink {
     this.#init = init;
     this.address = init.address;
     this.#name = init.name;
-    this.#pacers = pacersByClass({
+    this.#gate = new NodeGate({
       clock: components.clock,
       roundTripMs: () => this.score.roundTripMs,
+      passed: () => (this.#sender?.pending ?? 0) + (this.#sender?.givenUp ?? 0),
       send: (attempt) => this.#sender?.send(attempt),
     });
   }
@@ -110,18 +107,18 @@ export class NodeLink {
 
   /** Estimated cost of sending the next call to this node. See `NodeScore`. */
   costMs(nowMs: number): number {
-    return this.score.costMs(this.#outstanding, nowMs);
+    return this.score.costMs(this.#gate.outstanding, nowMs);
   }
 
   /** Whether the backlog would put a call with `withinMs` left at risk of timing out. */
   isTooBusyFor(withinMs: number): boolean {
-    return this.#backlog.isTooLongFor(withinMs, this.#outstanding);
+    return this.#gate.isTooBusyFor(withinMs);
   }
 
   /** Builds the OVERLOADED error for a call that {@link isTooBusyFor} rejects. */
   tooBusy(withinMs: number): QuorateError {
-    const inFlight = this.#outstanding;
-    const waitMs = Math.round(this.#backlog.waitMs(inFlight));
+    const inFlight = this.#gate.outstanding;
+    const waitMs = Math.round(this.#gate.waitMs);
     const node = this.#name ?? this.address;
     const message = `this client has ${inFlight} calls pending on ${node}, which will take about ${waitMs} ms: another is unlikely to finish within ${Math.round(withinMs)} ms`;
     return QuorateError.overloaded({ inFlight, waitMs }, message);
@@ -134,23 +131,18 @@ export class NodeLink {
   /** Sends a call; only while {@link isUp}. */
   send(attempt: CallAttempt, nowMs: number): void {
     // Abandoned calls count here, or a frozen node would look idle once its callers time out.
-    if (this.#outstanding === 0) {
-      this.score.heard(nowMs);
-      this.#backlog.clear();
-    }
+    if (this.#gate.outstanding === 0) this.score.heard(nowMs);
     this.#failureDetector?.start();
     attempt.queuedAtMs = nowMs;
-    const writeClass = writeClassOf(attempt.outgoing);
-    if (writeClass === undefined) this.#sender?.send(attempt);
-    else this.#pacers[writeClass]?.add(attempt);
+    this.#gate.add(attempt);
   }
 
   /** Abandons an attempt. */
   forget(attempt: CallAttempt): void {
     this.#sender?.forget(attempt);
     attempt.state = 'over';
-    attempt.pacer?.release(attempt);
-    this.#backlog.givenUp(this.#components.clock.monotonicMs() - attempt.queuedAtMs);
+    attempt.lane?.release(attempt);
+    this.#gate.noteWait(1, this.#components.clock.monotonicMs() - attempt.queuedAtMs);
   }
 
   /** Reports a failure that another node behind the same address might not have. */
@@ -212,17 +204,6 @@ export class NodeLink {
     throw new QuorateError('CONNECTION_FAILED', { target: this.address, reason: 'no connection' });
   }
 
-  /** Number of calls without a response, including abandoned ones. */
-  get #outstanding(): number {
-    let count = (this.#sender?.pending ?? 0) + (this.#sender?.givenUp ?? 0);
-    for (const { held } of this.#pacers) count += held;
-    return count;
-  }
-
-  #takeHeld(): readonly CallAttempt[] {
-    return this.#pacers.flatMap((pacer) => pacer.takeHeld());
-  }
-
   #endRevalidation(): void {
     this.#revalidation?.cancel();
     this.#revalidation = undefined;
@@ -248,8 +229,6 @@ export class NodeLink {
     this.#problem = undefined;
     this.#name = cluster.node;
     this.score.connected(roundTripMs, nowMs);
-    const backlog = new Backlog(roundTripMs);
-    this.#backlog = backlog;
     const init = {
       clock,
       capacity: this.#components.capacity,
@@ -262,7 +241,8 @@ export class NodeLink {
       onResponses: (count: number, waitedMs: number | undefined) => {
         this.#failureDetector?.heard();
         this.score.heard(clock.monotonicMs());
-        backlog.noteResponse(count, waitedMs, this.#outstanding, clock.monotonicMs());
+        if (waitedMs !== undefined) this.#gate.noteWait(count, waitedMs);
+        this.#gate.noteResponses(count, clock.monotonicMs());
       },
       onEnd: (error: QuorateError) => {
         // Dropping a connection ends its sender too, which must not start a second reconnection.
@@ -273,7 +253,7 @@ export class NodeLink {
     this.#failureDetector = new FailureDetector({
       clock,
       silenceMsMax: () => this.score.silenceMsMax,
-      silentSinceMs: () => (this.#outstanding === 0 ? undefined : this.score.silentSinceMs),
+      silentSinceMs: () => (this.#gate.outstanding === 0 ? undefined : this.score.silentSinceMs),
       receivedBytes: () => connection.receivedBytes ?? 0,
       probe: () => this.#probe(),
       onFrozen: () => this.#onFrozen(),
@@ -297,21 +277,19 @@ export class NodeLink {
     const sender = this.#sender;
     this.suspect();
     if (sender === undefined || !this.#init.hasAlternative(this)) return;
-    const unsent = [...sender.takeQueued(), ...this.#takeHeld()];
+    const unsent = [...sender.takeQueued(), ...this.#gate.takeHeld()];
     for (const attempt of [...sender.pendingAttempts]) attempt.onFrozen();
     failUnsent(unsent, stoppedResponding(false));
   }
 
   #onFailed(error: QuorateError): void {
     if (this.#isClosed) return;
-    const { clock, random } = this.#components;
+    const { clock } = this.#components;
     const wasUp = this.isUp;
     this.#problem = error;
     this.score.failed(clock.monotonicMs());
     this.#drop(error);
-    const longestMs = Math.min(retryMsMin * 2 ** this.#failures, retryMsMax);
-    this.#failures = Math.min(this.#failures + 1, 10);
-    const delayMs = longestMs * (0.5 + random.fraction() / 2);
+    const delayMs = jitteredBackoffMs(this.#components, ++this.#failures);
     this.#timer = clock.schedule(delayMs, () => this.start());
     if (wasUp) this.#init.onDown(this);
   }
@@ -327,7 +305,7 @@ export class NodeLink {
     this.#connection = undefined;
     this.#streams?.close();
     this.#streams = undefined;
-    const held = this.#takeHeld();
+    const held = this.#gate.takeHeld();
     sender?.close(error);
     connection?.close();
     failUnsent(held, connectionFailed(error, false));

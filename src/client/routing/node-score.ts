@@ -1,3 +1,5 @@
+import { MinLatency } from './min-latency.ts';
+
 /**
  * Scores a node for load balancing, as a cost in milliseconds. The cheapest node gets the next
  * call.
@@ -13,21 +15,21 @@ export class NodeScore {
   #averageMs = 0;
   #sampledAtMs = 0;
   /** The lowest latency since the latest probe, which approximates the network round trip. */
-  #roundTripMs = 0;
+  readonly #roundTrip = new MinLatency();
   /** When the node last responded, or received a call while idle. */
   #silentSinceMs = 0;
 
   /** Resets the average to the latency of a new connection's first call. */
   connected(latencyMs: number, nowMs: number): void {
     this.#averageMs = latencyMs;
-    this.#roundTripMs = latencyMs;
+    this.noteProbe(latencyMs);
     this.#sampledAtMs = nowMs;
   }
 
   /** Records a latency sample. */
   noteResponse(latencyMs: number, nowMs: number): void {
     const averageMs = this.#decayedMs(nowMs);
-    this.#roundTripMs = Math.min(this.#roundTripMs, latencyMs);
+    this.#roundTrip.add(latencyMs);
     this.#averageMs = averageMs + weight * (latencyMs - averageMs);
     this.#sampledAtMs = nowMs;
     this.#silentSinceMs = nowMs;
@@ -35,7 +37,8 @@ export class NodeScore {
 
   /** Records the latency of a probe, so that a link that has become slow is not taken for frozen. */
   noteProbe(latencyMs: number): void {
-    this.#roundTripMs = latencyMs;
+    this.#roundTrip.expire();
+    this.#roundTrip.add(latencyMs);
   }
 
   /** Penalizes a connection failure or a node-specific error. */
@@ -51,7 +54,7 @@ export class NodeScore {
   }
 
   get roundTripMs(): number {
-    return this.#roundTripMs;
+    return this.#roundTrip.ms;
   }
 
   get silentSinceMs(): number {
@@ -60,13 +63,13 @@ export class NodeScore {
 
   /** How long a silence must last to be unusual for this node. */
   get silenceMsMax(): number {
-    const usualMs = Math.max(silenceMsMin, 2 * this.#roundTripMs, this.#averageMs * silenceFactor);
+    const usualMs = Math.max(silenceMsMin, 2 * this.roundTripMs, this.#averageMs * silenceFactor);
     return Math.min(usualMs, this.probeMsMax);
   }
 
   /** How long a probe may take, however slow the node's calls are. */
   get probeMsMax(): number {
-    return probeDelayMsMax + this.#roundTripMs;
+    return probeDelayMsMax + this.roundTripMs;
   }
 
   /** @param outstanding number of calls without a response, including abandoned ones. */

@@ -1,3 +1,4 @@
+import { capacityOf } from '../../base/capacity-limits.ts';
 import { ChurnMap } from '../../base/churn-map.ts';
 import { Queue } from '../../base/queue.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
@@ -15,7 +16,6 @@ import {
 } from '../transport/responses.ts';
 import { connectionFailed, failUnsent } from './attempt-failures.ts';
 import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attempt.ts';
-import { InFlightWindow } from './in-flight-window.ts';
 import { UnarySender } from './unary-sender.ts';
 
 /** A message is sent once it has this many bytes. */
@@ -24,7 +24,7 @@ const messageBytes = 256 * 1024;
 /**
  * Multiplexes calls over one Pipeline stream, batching those made in one event loop iteration.
  *
- * Calls beyond the in-flight window stay queued here, where they can still be rerouted. If the
+ * Calls beyond the in-flight limit stay queued here, where they can still be rerouted. If the
  * stream ends with OK, as on a graceful shutdown, the node never processed the calls that have no
  * response. If it ends with an error, their outcome is unknown.
  */
@@ -34,20 +34,19 @@ export class PipelineSender implements Sender {
   /** Takes over the expire calls that an older node rejects, because `NodeClient` has a fallback. */
   readonly #fallback: UnarySender;
   readonly #writer = new PipelineMessageWriter();
-  readonly #window: InFlightWindow;
+  readonly #inFlightMax: number;
   readonly #queue = new Queue<CallAttempt>();
   readonly #open = new ChurnMap<number, CallAttempt>();
   #abandoned = 0;
   #lastId = 0;
   #isFlushing = false;
   #isBlocked = false;
-  /** Whether calls are queued behind the ones in flight. */
-  #isBacklogged = false;
   #isOver = false;
 
   constructor(init: SenderInit) {
     this.#init = init;
-    this.#window = new InFlightWindow(init.capacity);
+    // Half of what a node accepts on one stream, and a quarter of what it coordinates at once.
+    this.#inFlightMax = Math.ceil(capacityOf(init).pipelineCallsMax / 2);
     this.#fallback = new UnarySender(init);
     this.#stream = init.connection.openPipeline({
       onMessage: (message) => this.#onMessage(message),
@@ -87,7 +86,7 @@ export class PipelineSender implements Sender {
   }
 
   forget(attempt: CallAttempt): void {
-    // An abandoned call counts against the window until the node responds.
+    // An abandoned call counts against the limit until the node responds.
     if (attempt.state === 'sent' && this.#open.delete(attempt.id)) this.#abandoned++;
     this.#fallback.forget(attempt);
     attempt.state = 'over';
@@ -109,27 +108,15 @@ export class PipelineSender implements Sender {
     while (!this.#queue.isEmpty && !this.#isBlocked && !this.#isOver) {
       while (
         this.#writer.bytes < messageBytes &&
-        this.#open.size + this.#abandoned < this.#window.size
+        this.#open.size + this.#abandoned < this.#inFlightMax
       ) {
         const attempt = this.#queue.shift();
         if (attempt === undefined) break;
-        if (attempt.state !== 'queued' || this.#isTooLate(attempt, nowMs)) continue;
-        this.#write(attempt, nowMs);
+        if (attempt.state === 'queued' && attempt.deadlineMs > nowMs) this.#write(attempt, nowMs);
       }
       if (this.#writer.bytes === 0) break;
       this.#isBlocked = !this.#stream.write(this.#writer.finish());
     }
-    // With no calls in flight the client could not learn that the node is fast again.
-    this.#isBacklogged = !this.#queue.isEmpty && this.#open.size + this.#abandoned > 0;
-  }
-
-  /**
-   * Whether the response would arrive after the deadline. After a large burst or a slowdown, calls
-   * can stay queued until just before their deadlines, and sending them would waste the node's
-   * capacity. `backlog.ts` rejects later calls before they are queued.
-   */
-  #isTooLate(attempt: CallAttempt, nowMs: number): boolean {
-    return attempt.deadlineMs <= nowMs + (this.#isBacklogged ? this.#window.latencyMs : 0);
   }
 
   #write(attempt: CallAttempt, nowMs: number): void {
@@ -160,7 +147,7 @@ export class PipelineSender implements Sender {
         attempt.state = 'over';
         if (waitedMs === undefined) {
           waitedMs = response.atMs - attempt.queuedAtMs;
-          this.#onLatency(response.atMs - attempt.sentAtMs, response.atMs);
+          this.#init.onLatency(response.atMs - attempt.sentAtMs);
         }
         if (reader.kind !== 'error') attempt.onResponse(response);
         else this.#onRefused(attempt, reader.error(attempt.outgoing.kind !== 'get'));
@@ -169,7 +156,7 @@ export class PipelineSender implements Sender {
       this.close(QuorateError.from(error));
     }
     this.#init.onResponses(count, waitedMs);
-    this.#flushQueued();
+    if (!this.#queue.isEmpty && !this.#isFlushing) this.flush();
   }
 
   #onRefused(attempt: CallAttempt, error: QuorateError): void {
@@ -177,16 +164,6 @@ export class PipelineSender implements Sender {
     if (!isUnknown) return attempt.onFailure({ fate: 'refused', error });
     attempt.state = 'queued';
     this.#fallback.send(attempt);
-  }
-
-  #onLatency(ms: number, nowMs: number): void {
-    this.#window.noteResponse(ms, nowMs);
-    this.#init.onLatency(ms);
-  }
-
-  /** Sends queued calls after responses have freed space in the window. */
-  #flushQueued(): void {
-    if (!this.#queue.isEmpty && !this.#isFlushing) this.flush();
   }
 
   #onEnd(error: QuorateError | undefined): void {

@@ -1,7 +1,6 @@
 import { defaultCapacity } from '../../base/capacity-limits.ts';
 import type { QuorateErrorCode } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
-import type { Random } from '../../runtime/random.ts';
 import type { Failure } from './call-attempt.ts';
 
 /**
@@ -40,21 +39,6 @@ export function needsAllReplicas(level: ConsistencyLevel): boolean {
 export function shouldPenalizeNode({ fate, error }: Failure, level: ConsistencyLevel): boolean {
   if (fate !== 'refused' || !error.retryable) return false;
   return nodeSpecificCodes.includes(error.code) || !needsAllReplicas(level);
-}
-
-const backoffMsMin = 20;
-const backoffMsMax = 1_000;
-
-/**
- * Exponential backoff, added to any delay that the node requested. Jitter keeps callers that failed
- * together from retrying together.
- *
- * @param tries number of earlier backoffs of this call.
- */
-export function backoffMs({ error }: Failure, tries: number, random: Random): number {
-  const requestedMs = Number(error.details['retryDelayMs'] ?? 0);
-  const longestMs = Math.min(backoffMsMin * 2 ** tries, backoffMsMax);
-  return requestedMs + longestMs * (0.5 + random.fraction() / 2);
 }
 
 /**

@@ -1,27 +1,37 @@
+import { Latencies, percentileMs, sum } from '../../base/latencies.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { OpenCall } from './call-attempt.ts';
-import type { RecentLatencies } from './recent-latencies.ts';
 
 /**
- * Triggers hedging for reads that exceed the p95 latency. Most reads finish before then, so to keep
- * their cost low, reads that start close together share one timer and an append-only batch.
+ * Triggers hedging for reads that exceed the recent p95 latency. Most reads finish before then, so to
+ * keep their cost low, reads that start close together share one timer and an append-only batch.
  */
 export class SlowReads {
   readonly #clock: Clock;
-  readonly #latencies: RecentLatencies;
+  readonly #latencies = new Latencies();
+  #samples = 0;
+  /** `undefined` until enough reads were measured. */
+  #slowMs: number | undefined;
   #batch: OpenCall[] = [];
   #untilMs = 0;
 
-  constructor(clock: Clock, latencies: RecentLatencies) {
+  constructor(clock: Clock) {
     this.#clock = clock;
-    this.#latencies = latencies;
+  }
+
+  /** Records the latency of a successful read. */
+  noteLatency(ms: number): void {
+    this.#latencies.add(ms);
+    if (++this.#samples % samplesPerUpdate !== 0) return;
+    const { counts } = this.#latencies;
+    this.#slowMs = percentileMs(counts, 0.95);
+    if (sum(counts) >= decayThreshold) counts.set(counts.map((count) => count / 2));
   }
 
   /** Starts the hedging delay of a read that is about to be sent. */
   watch(call: OpenCall, nowMs: number): void {
-    const { slowMs } = this.#latencies;
-    if (slowMs === undefined) return;
-    if (nowMs > this.#untilMs) this.#startBatch(nowMs, Math.max(slowMs, slowMsMin));
+    if (this.#slowMs === undefined) return;
+    if (nowMs > this.#untilMs) this.#startBatch(nowMs, Math.max(this.#slowMs, batchMs));
     this.#batch.push(call);
   }
 
@@ -35,7 +45,7 @@ export class SlowReads {
   }
 }
 
-/** Hedging sooner would cost more than it gains. */
-const slowMsMin = 2;
-/** How long one batch collects reads. */
+/** How long one batch collects reads. Hedging sooner would also cost more than it gains. */
 const batchMs = 2;
+const samplesPerUpdate = 100;
+const decayThreshold = 4_000;

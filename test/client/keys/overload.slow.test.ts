@@ -187,6 +187,17 @@ describe('a burst that cannot finish before the deadline', () => {
     assert.ok(sent - tally.doneAtMs.length < 0.1 * 8_000, `${sent} sent`);
   });
 
+  it('keeps the node busy with reads until the deadline, and no longer', async () => {
+    const { cluster, client } = await oneNode();
+    cluster.node('a').workMs = 0.5;
+    const gets = Array.from({ length: 8_000 }, (_, key) => client.get(key));
+    const outcomes = await cluster.time.settle(Promise.allSettled(gets));
+    const done = outcomes.filter(({ status }) => status === 'fulfilled').length;
+    assert.ok(done > 0.95 * 4_000, `${done} of 4,000 in 2 s`);
+    const sent = cluster.node('a').calls.length;
+    assert.ok(sent < 1.1 * 4_000, `${sent} sent`);
+  });
+
   for (const isPipelining of [true, false]) {
     it(`leaves few outcomes unknown on a node that has become slow, pipelining ${isPipelining}`, async () => {
       for (const workMs of [1, 2, 5]) {

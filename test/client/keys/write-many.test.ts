@@ -221,6 +221,25 @@ describe('putMany', () => {
     assert.deepEqual(cluster.writes, ['a k=x']);
   });
 
+  it('adds the number of stored entries to the error of its input', async () => {
+    const { time, client } = await start();
+    function* broken(count: number, error: unknown): Generator<[string, string]> {
+      yield* source(count).entries;
+      throw error;
+    }
+    const thrownAfter = (count: number, error: unknown) =>
+      time.settle(client.putMany(broken(count, error)).catch((thrown: unknown) => thrown));
+    const error = new RangeError('unreadable');
+    for (const count of [100, 0]) {
+      assert.equal(await thrownAfter(count, error), error);
+      assert.deepEqual([Reflect.get(error, 'written'), Object.keys(error)], [count, []]);
+    }
+    for (const other of ['text', null, Object.freeze(new Error('frozen'))]) {
+      assert.equal(await thrownAfter(1, other), other);
+    }
+    assert.deepEqual(await thrownAfter(1, { written: 'own' }), { written: 'own' });
+  });
+
   it('marks a QuorateError of its input as following a write, without replacing it', async () => {
     const { time, client } = await start();
     const error = new QuorateError('READ_TIMEOUT');

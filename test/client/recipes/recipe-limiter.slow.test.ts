@@ -58,6 +58,14 @@ describe('a burst of recipe calls', () => {
     assert.ok(time.nowMs - startMs < (2 * 1_500 * keys.workMs) / 0.9);
   });
 
+  it('from twenty clients leaves no outcome unknown', async () => {
+    const { keys, time } = start();
+    const processes = names(20).map((name) => keys.process(name));
+    const processOf = (name: string) => processes[Number(name) % 20] as LimitedContext;
+    const outcomes = burst(2_000, (name) => lock(processOf(name), name, {}, () => 1));
+    assert.deepEqual(await time.settle(outcomes), { ok: 2_000 });
+  });
+
   it('does not starve the renewals and the release of a short lease', async () => {
     const { keys, time, process } = start();
     const held = lock(process, 'short', { ttlMs: 2_000 }, () => pause(process, 4_000));

@@ -7,7 +7,6 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { Call } from '../../../src/client/routing/call.ts';
 import type { Failure, OpenCall } from '../../../src/client/routing/call-attempt.ts';
 import type { NodeLink } from '../../../src/client/routing/node-link.ts';
-import { RecentLatencies } from '../../../src/client/routing/recent-latencies.ts';
 import { idempotentRetry } from '../../../src/client/routing/repeatable-write.ts';
 import { RetryBudget } from '../../../src/client/routing/retry-policy.ts';
 import { StalledNodes } from '../../../src/client/routing/stalled-nodes.ts';
@@ -155,7 +154,7 @@ describe('a write that may have been applied', () => {
           },
           deadlines: new Deadlines<OpenCall>(clock, 1, (call) => call.onDeadline()),
           slowReads: undefined,
-          latencies: new RecentLatencies(),
+
           budget: new RetryBudget(nowMs),
           waiting: new Set<OpenCall>(),
           refuse: (refused: (error: QuorateError) => void, why: QuorateError) => refused(why),

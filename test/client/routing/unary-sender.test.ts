@@ -28,6 +28,7 @@ describe('UnarySender', () => {
       state: 'queued',
       id: 0,
       queuedAtMs: 0,
+      admittedAtMs: 0,
       sentAtMs: 0,
       onResponse: (response) => versions.push(response.written().version),
       onFailure: ({ error }) => assert.fail(error),

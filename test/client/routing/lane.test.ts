@@ -108,6 +108,16 @@ describe('a node whose writes are slow but do not queue', () => {
     assert.ok(outcomes.slice(1_400).every(({ status }) => status === 'fulfilled'));
   });
 
+  for (const latencyMs of [700, 1_100, 1_900]) {
+    it(`gets a whole burst at once after a write took ${latencyMs} ms`, async () => {
+      const { time, client } = await start(latencyMs);
+      await time.settle(client.put(1, 'x'));
+      await time.advance(5_000);
+      const puts = Promise.all(times(2_000, (key) => client.put(key, 'x')));
+      await time.settle(puts, latencyMs + 10);
+    });
+  }
+
   it('is sent no write that has less time left than its latency, except for one', async () => {
     const { time, client } = await start(1_100);
     const puts = await time.settle(Promise.allSettled(times(1_000, (key) => client.put(key, 'x'))));
