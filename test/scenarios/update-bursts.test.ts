@@ -82,6 +82,59 @@ describe('concurrent updates of one key', () => {
     assert.equal(await time.settle(client.get('sum')), applied);
   });
 
+  it('take turns between clients', async () => {
+    const { time, connect } = await start(5);
+    const clients = [await connect(), await connect(), await connect(), await connect()];
+    const slowAdd = (sum?: number) => time.sleep(20).then(() => add(sum));
+    let applied = 0;
+    let waitMax = 0;
+    const callers = clients.flatMap((client) =>
+      Array.from({ length: 5 }, async () => {
+        while (applied < 200) {
+          const before = applied;
+          await client.update('sum', slowAdd, { timeoutMs: 30_000 });
+          waitMax = Math.max(waitMax, applied++ - before);
+        }
+      }),
+    );
+    await time.settle(Promise.all(callers));
+    assert.ok(waitMax < 60, `an update of 20 callers waited for ${waitMax} others`);
+  });
+
+  for (const [lookupMs, withinMs] of [
+    [50, 300],
+    [100, 500],
+    [900, 3_000],
+  ] as const) {
+    it(`get the error of a callback that throws after ${lookupMs} ms`, async () => {
+      const { time, client } = await start();
+      await time.settle(client.put('stock', 1));
+      const sell = async (left = 0) => {
+        await time.sleep(lookupMs);
+        if (left === 0) throw new RangeError('sold out');
+        return left - 1;
+      };
+      const buy = () => client.update('stock', sell).then(() => 'bought', String);
+      const outcomes = await time.settle(Promise.all(Array.from({ length: 100 }, buy)), withinMs);
+      assert.deepEqual(outcomes, ['bought', ...Array(99).fill('RangeError: sold out')]);
+    });
+  }
+
+  it('still write one at a time when some callbacks throw', async () => {
+    const { time, client } = await start();
+    let runs = 0;
+    const calls = Array.from({ length: 100 }, (_, index) =>
+      client.update<number>('sum', (sum) => {
+        runs++;
+        if (index % 2 === 0) throw new RangeError('invalid');
+        return add(sum);
+      }),
+    );
+    await time.settle(Promise.allSettled(calls));
+    assert.equal(await time.settle(client.get('sum')), 50);
+    assert.ok(runs <= 150, `${runs} runs`);
+  });
+
   it('pass a callback that hangs or throws', async () => {
     const { time, client } = await start();
     void client.update('sum', () => new Promise<number>(() => undefined));

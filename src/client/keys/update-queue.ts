@@ -1,4 +1,3 @@
-import { QuorateError } from '../../base/quorate-error.ts';
 import { cancelled } from '../../runtime/cancelled.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import { onAbort } from '../../runtime/on-abort.ts';
@@ -11,11 +10,11 @@ export interface QueueHead {
   leave(): void;
 }
 
-/** The updates that wait behind the head of a queue. */
-interface Waiting {
-  readonly starts: Set<() => void>;
-  /** Whether one was refused or cancelled since the head started. */
-  hasDropped: boolean;
+/** An update that waits behind the head of a queue. */
+interface Waiter {
+  /** Whether its callback has run, so that only its write is left. */
+  readonly hasValue: boolean;
+  readonly end: (isHead: boolean) => void;
 }
 
 /**
@@ -28,29 +27,39 @@ interface Waiting {
 export class UpdateQueue {
   readonly #clock: Clock;
   /** Has an entry for each key whose queue has a head. */
-  readonly #keys = new Map<string, Waiting>();
+  readonly #keys = new Map<string, Set<Waiter>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Waits for the earlier updates with this ID. @throws QuorateError OVERLOADED or CANCELLED */
-  async enter(id: string, waitMsMax: number, signal: AbortSignal | undefined): Promise<QueueHead> {
-    const earlier = this.#keys.get(id);
-    const waiting = earlier ?? { starts: new Set(), hasDropped: false };
-    if (earlier === undefined) this.#keys.set(id, waiting);
-    else await this.#wait(waiting, waitMsMax, signal);
+  /**
+   * Waits for the earlier updates with this ID.
+   *
+   * @returns `undefined` at `endMs`, or if the update is dismissed.
+   * @throws QuorateError CANCELLED
+   */
+  async enter(
+    id: string,
+    endMs: number,
+    hasValue: boolean,
+    signal: AbortSignal | undefined,
+  ): Promise<QueueHead | undefined> {
+    const waiters = this.#keys.get(id) ?? new Set();
+    if (!this.#keys.has(id)) this.#keys.set(id, waiters);
+    else if (!(await this.#wait(waiters, endMs, hasValue, signal))) {
+      if (signal?.aborted) throw cancelled(signal);
+      return undefined;
+    }
     let timer: Timer | undefined;
     let hasLeft = false;
     const leave = (): void => {
       if (hasLeft) return;
       hasLeft = true;
       timer?.cancel();
-      // While updates time out in the queue, the oldest has the least time left to succeed.
-      const [startNext] = waiting.hasDropped ? [...waiting.starts].slice(-1) : waiting.starts;
-      waiting.hasDropped = false;
-      if (startNext === undefined) this.#keys.delete(id);
-      else startNext();
+      const [next] = waiters;
+      if (next === undefined) this.#keys.delete(id);
+      else next.end(true);
     };
     const leaveAfter = (ms: number): void => {
       timer?.cancel();
@@ -59,26 +68,30 @@ export class UpdateQueue {
     return { leave, leaveAfter };
   }
 
-  #wait(waiting: Waiting, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const end = (error?: QuorateError): void => {
-        waiting.starts.delete(end);
-        waiting.hasDropped ||= error !== undefined;
+  /** Ends the wait of the updates whose callbacks have not run. */
+  dismiss(id: string): void {
+    for (const { hasValue, end } of this.#keys.get(id) ?? []) if (!hasValue) end(false);
+  }
+
+  #wait(
+    waiters: Set<Waiter>,
+    endMs: number,
+    hasValue: boolean,
+    signal: AbortSignal | undefined,
+  ): Promise<boolean> {
+    const waitMs = endMs - this.#clock.monotonicMs();
+    return new Promise((resolve) => {
+      if (waitMs <= 0 || signal?.aborted) return resolve(false);
+      const end = (isHead: boolean): void => {
+        waiters.delete(waiter);
         timer.cancel();
         stopListening?.();
-        if (error === undefined) resolve();
-        else reject(error);
+        resolve(isHead);
       };
-      const cancel = () => end(cancelled(signal));
-      const timer = this.#clock.schedule(waitMs, () => end(overloaded()));
-      const stopListening = signal && onAbort(signal, cancel);
-      waiting.starts.add(end);
-      if (signal?.aborted) cancel();
+      const waiter = { hasValue, end };
+      const timer = this.#clock.schedule(waitMs, () => end(false));
+      const stopListening = signal && onAbort(signal, () => end(false));
+      waiters.add(waiter);
     });
   }
-}
-
-function overloaded(): QuorateError {
-  const message = "this client's earlier updates of the key left too little of the timeout";
-  return QuorateError.overloaded({}, message);
 }

@@ -1,18 +1,11 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { pause } from '../../runtime/backoff.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { Random } from '../../runtime/random.ts';
 import type { KeyEntry, Written } from '../transport/responses.ts';
 import type { Key, KeyView, UpdateOptions } from './key-view.ts';
 import { UpdateQueue } from './update-queue.ts';
 
 /** The queue of each client, which all its views share. */
-const queues = new WeakMap<Machine, UpdateQueue>();
-
-interface Machine {
-  readonly clock: Clock;
-  readonly random: Random;
-}
+const queues = new WeakMap<object, UpdateQueue>();
 
 /** The rest of the timeout is kept for the write, whose outcome is unknown if it times out. */
 const waitFractionMax = 3 / 4;
@@ -23,13 +16,17 @@ const requestMsMax = 1_000;
 
 /**
  * Implements `KeyView.update` as a compare-and-set loop, after the client's earlier updates with the
- * same `queueId`.
+ * same `queueId`. The loser of a conflict retries at once with the value that it was shown. That puts
+ * it ahead of the winner, whose next update must read first, so processes take turns.
+ *
+ * A callback that throws writes nothing, so it needs no turn. When a callback throws, or the wait
+ * ends, queued updates therefore run theirs out of turn, and queue again if they have a value.
  *
  * @throws QuorateError with `mayHaveApplied: false`: OVERLOADED if the queue is too long, or
  * WRITE_TIMEOUT if conflicts use up the timeout.
  */
 export async function update<T>(
-  machine: Machine,
+  machine: { readonly clock: Clock },
   view: Pick<KeyView<T>, 'getEntry' | 'put'>,
   { key, queueId }: { readonly key: Key; readonly queueId: string },
   change: (value: T | undefined) => T | Promise<T>,
@@ -40,18 +37,33 @@ export async function update<T>(
   const deadlineMs = clock.monotonicMs() + options.timeoutMs;
   const queue = queues.get(machine) ?? new UpdateQueue(clock);
   queues.set(machine, queue);
-  const head = await queue.enter(queueId, options.timeoutMs * waitFractionMax, options.signal);
+  const waitEndMs = clock.monotonicMs() + options.timeoutMs * waitFractionMax;
+  const enter = (hasValue: boolean) => queue.enter(queueId, waitEndMs, hasValue, options.signal);
+  let head = await enter(false);
   const startRequest = (tries: number) => {
     const timeoutMs = deadlineMs - clock.monotonicMs();
     if (timeoutMs <= 0) throw contentionTimeout(tries);
-    head.leaveAfter(requestMsMax);
+    head?.leaveAfter(requestMsMax);
     return { ...callOptions, timeoutMs };
   };
   try {
-    let current: KeyEntry<T> = await view.getEntry(key, startRequest(0));
+    let current: KeyEntry<T> = await view
+      .getEntry(key, startRequest(0))
+      .catch((thrown: unknown) => {
+        const isLate = head === undefined && QuorateError.from(thrown).code === 'READ_TIMEOUT';
+        throw isLate ? overloaded() : thrown;
+      });
     for (let tries = 0; ; tries++) {
-      head.leaveAfter(callbackMsMax);
-      const value = await change(current.value);
+      head?.leaveAfter(callbackMsMax);
+      let value: T;
+      try {
+        value = await change(current.value);
+      } catch (thrown: unknown) {
+        queue.dismiss(queueId);
+        throw thrown;
+      }
+      head ??= await enter(true);
+      if (head === undefined) throw overloaded();
       // The version of an absent key may change without a write.
       const condition =
         current.value === undefined
@@ -64,20 +76,16 @@ export async function update<T>(
       const outcome = await view.put(key, value, putOptions);
       if (outcome.applied) return { ...outcome, value };
       current = outcome.current;
-      if (tries === 0) continue;
-      // One concurrent writer wins each round. The others back off with jitter.
-      const delayMs = machine.random.fraction() * backoffStepMs * Math.min(tries, backoffStepsMax);
-      await pause(machine, delayMs, options.signal);
-      // A value from before the backoff would always lose to a client with a queue of updates.
-      current = await view.getEntry(key, startRequest(tries + 1)).catch(() => outcome.current);
     }
   } finally {
-    head.leave();
+    head?.leave();
   }
 }
 
-const backoffStepMs = 5;
-const backoffStepsMax = 10;
+function overloaded(): QuorateError {
+  const message = "this client's earlier updates of the key left too little of the timeout";
+  return QuorateError.overloaded({}, message);
+}
 
 function contentionTimeout(tries: number): QuorateError {
   const details = { mayHaveApplied: false, tries };
