@@ -128,7 +128,7 @@ export class ImportSource {
       case 'env':
         return [readEnv(await input.readAll(envMebibytesMax), !options.format, context)];
       case 'properties':
-        return [readProperties(await input.readAll(envMebibytesMax), context)];
+        return [readProperties(await input.readAll(envMebibytesMax), !options.format, context)];
       case 'list':
         return readListOutput(input.chunks(), context);
       case 'csv':

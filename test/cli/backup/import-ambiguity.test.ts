@@ -53,7 +53,24 @@ const samples: readonly Sample[] = [
     { a: 'true', b: '1234' },
     silent,
   ],
-  ['in.properties', 'url=http\\://db\\:80\n', { url: 'http://db:80' }, silent],
+  ['in.properties', 'url=http\\://db\\:80\n', { url: 'http://db:80' }, /"url" on line 1/],
+  ['in.properties', 'port=8080 #default\n', { port: '8080 #default' }, /"port" on line 1/],
+  ['in.properties', 'a=1\nb="Shop" #shown\n', { a: '1', b: '"Shop" #shown' }, /"b" on line 2/],
+  ['in.properties', 'login=CORP\\tom\n', { login: 'CORP\tom' }, /differ from .env/],
+  ['in.properties', 'login=CORP\\tom\n', { login: 'CORP\tom' }, silent, { format: 'properties' }],
+  [
+    'in.properties',
+    '# note\r\na = Zürich\r\nb=1,2\r\nc=\r\n',
+    { a: 'Zürich', b: '1,2', c: '' },
+    silent,
+  ],
+  ['in.properties', 'user:1\tAda\n', { user: '1\tAda' }, /--format tsv/],
+  [
+    'in',
+    '// a, b\n{"a":1,"b":2}\n',
+    { '// a': ' b', '{"a":1': '"b":2}' },
+    /may be JSON with a comment/,
+  ],
   ['in', 'url=http\\://db\\:80\n', { url: 'http\\://db\\:80' }, /--format properties/],
   ['in', 'name=Z\\u00FCrich\n', { name: 'Zürich' }, silent, { format: 'properties' }],
   [
@@ -63,12 +80,12 @@ const samples: readonly Sample[] = [
     silent,
   ],
   ['in.properties', 'a=\\\\host\\share\n', { a: '\\\\host\\share' }, /read as .env/],
-  ['in.properties', 'a=\\\\host\\\\share\n', { a: '\\host\\share' }, silent],
+  ['in.properties', 'a=\\\\host\\\\share\n', { a: '\\host\\share' }, /differ from .env/],
   ['in.properties', 'user:1=Ada\n', { 'user:1': 'Ada' }, /read as .env/],
   ['in.properties', 'a="x\ny"\nb=1\n', { a: 'x\ny', b: '1' }, /read as .env/],
   ['in.properties', 'a=.\\temp\\new\n', { a: '.\\temp\\new' }, /read as .env/],
   ['in.properties', 'key,value\na,1\n', { a: '1' }, silent],
-  ['in.properties', 'a: 1,2\n', { a: '1,2' }, silent],
+  ['in.properties', 'a: 1,2\n', { a: '1,2' }, /--format csv/],
   ['in.properties', 'a=1 \n', { a: '1' }, /read as .env/],
   ['in', '{"a":{"flags":1,"value":"aGk="}}', { a: '{"flags":1,"value":"aGk="}' }, /base64/],
   ['in.properties', 'a=1\na=2\n', { a: '2' }, /line 2 repeats a name/],
@@ -90,6 +107,28 @@ describe('an import with two readings', () => {
     const lines = Array.from({ length: 3_000 }, (_, index) => `${'name'.repeat(9)}${index}="v"\n`);
     const { values } = await readImport(join(folder.path, 'in.properties'), lines.join(''));
     assert.deepEqual(Object.values(values), Array(3_000).fill('v'));
+  });
+
+  it('names the comment, code fence or line end that makes JSON invalid', async () => {
+    const record = '{"key":"a","value":"http://b"}';
+    for (const [text, message] of [
+      ['// note\n{"a":1,"b":2}\n', /line 1: .*comments are not allowed/],
+      [`/* note */\n[${record}]`, /line 1: .*comments are not allowed/],
+      ['{\n "a": 1, // note\n "b": 2\n}\n', /line 2: .*comments are not allowed/],
+      ['{\n "a": [1 // note\n ]\n}\n', /line 2 is invalid: .*comments are not allowed/],
+      [`${record} // note\n${record}\n`, /line 1 is invalid: .*comments are not allowed/],
+      ['```json\n{"a":1}\n```\n', /line 1: .*Markdown code fence/],
+      ['```\n[\n ["a", 1]\n]\n```\n', /line 1: .*Markdown code fence/],
+      [`~~~\n${record}\n~~~\n`, /line 3 is invalid: a Markdown code fence/],
+      [`${record}\r${record}\r`, /end lines with a line feed/],
+      [`${record}\r`.repeat(300_000), /end lines with a line feed/],
+      ['["a",1]\r["b",2]\r', /end lines with a line feed/],
+      [`${record}\n${record.slice(0, -2)}\n`, /line 2 is invalid: it is not a JSON object/],
+    ] as const) {
+      const { code, messages } = await readImport(join(folder.path, 'in'), text);
+      assert.match(messages, message, text.slice(0, 80));
+      assert.equal(code, 4);
+    }
   });
 
   it('names the line of a properties file that it cannot read', async () => {

@@ -50,9 +50,13 @@ export function detectFormat(
   const json = detectJson(head.trimStart(), lines, warn);
   if (json === 'json' || json === 'jsonl') checkEncodedValues(head, name, warn);
   const format = json ?? detectText(head, lines, name, columns, warn);
+  const isWrapped = /^\s*(\/[/*]|```|~~~)/.test(head) && /(^|\*\/)[ \t]*[[{]/m.test(head);
+  if (isWrapped && json === undefined && format !== undefined) {
+    warn(`it is read as ${format}, but may be JSON with a comment or code fence (remove those)`);
+  }
   if (format !== undefined) return format;
   // JSON below a comment or a title: its reader names the line.
-  if (/^[[{]\s*$/m.test(head)) return 'json';
+  if (isWrapped || /^[[{]\s*$/m.test(head)) return 'json';
   throw new UnreadableInput(
     'its format is not recognized; expected an export, JSON, .env, or CSV with key and value columns (see --format, --key-column and --value-column)',
   );
@@ -116,6 +120,7 @@ function detectText(
   if (/\.env(\.gz)?$|(^|[\\/])\.env\.[\w.]+$/i.test(name)) return 'env';
   const isProperties = /\.properties(\.gz)?$/i.test(name) && !columns.delimiter;
   const named = isProperties ? propertiesFormat(head, warn) : undefined;
+  if (named === 'properties') warnOfTable(head, lines, columns, warn);
   if (named !== undefined) return named;
   const [layout] = findLayouts(head, columns);
   const csv = layout?.delimiter === '\t' ? 'tsv' : 'csv';
@@ -133,6 +138,22 @@ function detectText(
   }
   warn(`its format is ambiguous, and is read as ${format} (${advice})`);
   return format;
+}
+
+/** Warns of a .properties file that is also a table. `readProperties` compares it with .env. */
+function warnOfTable(
+  head: string,
+  lines: readonly string[],
+  columns: ColumnOptions,
+  warn: Warn,
+): void {
+  const [layout] = findLayouts(head, columns);
+  const csv = layout?.delimiter === '\t' ? 'tsv' : 'csv';
+  const formats = textFormats(head, lines, layout?.isExact ? csv : undefined, !!layout?.header);
+  if (formats.length !== 1 || formats[0] === 'env') return;
+  warn(
+    `it is read as in Java, unlike in releases up to 0.3.0 (choose --format properties or --format ${formats[0]})`,
+  );
 }
 
 /** The text formats that fit, the preferred one first. */

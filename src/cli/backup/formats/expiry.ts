@@ -23,6 +23,8 @@ export function normalizeName(name: string): string {
 
 /** How databases print an expiry that is not set. */
 const unset = /^(|null|\\N|infinity)$/i;
+/** The zero time of Go, .NET and MySQL in any zone, and Go's as Unix time. */
+const zeroTime = /^((0001-01-01|0000-12-31|0000-00-00)([T ].*)?|-62135596800(000){0,2})$/i;
 /** Digits in groups of three, where the separator cannot be a decimal mark. */
 const groupedNumber = /^[1-9]\d{0,2}(([\s'’]\d{3})+|(,\d{3}){2,}|(\.\d{3}){2,})$/;
 /** A number whose only separator may be a decimal mark or group thousands. */
@@ -33,12 +35,12 @@ export function readExpiry(
   fieldOf: (name: string) => string | undefined,
   { nowMs, warn }: ReadContext,
 ): number | undefined | string {
-  const [name, other] = expiryFields.filter((each) => !unset.test(fieldOf(each)?.trim() ?? ''));
+  const [name, other] = expiryFields.filter((each) => isSet(each, fieldOf(each)?.trim() ?? ''));
   if (name === undefined) return undefined;
   if (other !== undefined) warn(`${other} is ignored in records that also have ${name}`);
   const text = fieldOf(name)?.trim() ?? '';
   const unit = ttlUnits[name];
-  if (unit === undefined) return readTime(text);
+  if (unit === undefined) return readTime(text, warn);
   if (ambiguousNumber.test(text)) {
     const advice = 'write thousands without a separator, and fractions with a point';
     if (text.includes(',')) return `the comma in its TTL ${quote(text)} is ambiguous (${advice})`;
@@ -52,6 +54,10 @@ export function readExpiry(
   return readTtl(/\d$/.test(amount) ? `${amount}${unit}` : amount, nowMs);
 }
 
+function isSet(name: string, text: string): boolean {
+  return !unset.test(text) && (name in ttlUnits || !zeroTime.test(text));
+}
+
 function readTtl(text: string, nowMs: number): number | string {
   try {
     const ttlMs = parseDuration(text);
@@ -62,8 +68,8 @@ function readTtl(text: string, nowMs: number): number | string {
   }
 }
 
-function readTime(text: string): number | string {
-  const timeMs = parseInstant(text);
+function readTime(text: string, warn: ReadContext['warn']): number | string {
+  const timeMs = parseInstant(text, warn);
   if (typeof timeMs === 'number') return timeMs;
   return `its expiry ${quote(text)} ${timeMs} (write a time such as 2030-01-31T12:00:00Z)`;
 }

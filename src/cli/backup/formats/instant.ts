@@ -15,6 +15,12 @@ const zoneHours: ReadonlyMap<string, number> = new Map(
   }),
 );
 
+/** The tz database also uses these abbreviations for places outside North America. */
+const rivalRegions: Readonly<Record<string, string>> = {
+  PST: 'Asia/Manila',
+  CDT: 'America/Havana',
+};
+
 const weekday = '(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?';
 const year = String.raw`(?<year>\d{4})`;
 const month = '(?<month>[a-z]{3})[a-z]*';
@@ -45,13 +51,19 @@ const hourMs = 3_600_000;
 const textLengthMax = 128;
 
 /** Milliseconds since 1970, or the reason why the text names no instant. */
-export function parseInstant(text: string): number | string {
+export function parseInstant(text: string, warn: (message: string) => void): number | string {
   const [, seconds, milliseconds, decimals] = unixTime.exec(text) ?? [];
   if (seconds !== undefined) return Number(seconds + threeDigits(milliseconds ?? decimals));
   const spaced = text.length > textLengthMax ? '' : text.replace(/\s+/g, ' ');
   const fields = layouts.find((layout) => layout.test(spaced))?.exec(spaced)?.groups;
   if (fields === undefined) return 'is not in a known format';
   if (!fields['zone']) return 'has no time zone';
+  const name = fields['zone'].toUpperCase();
+  if (name in rivalRegions) {
+    warn(
+      `the time zone ${name} is read as UTC${zoneHours.get(name)}, but ${rivalRegions[name]} also uses that name (write an offset or a region)`,
+    );
+  }
   const localMs = parseZonedTime(isoText(fields));
   return localMs === undefined ? 'is not a valid time' : inZone(localMs, fields['zone']);
 }

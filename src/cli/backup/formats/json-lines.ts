@@ -2,6 +2,7 @@ import { type Chunked, mapChunks } from './chunked.ts';
 import type { ImportInput } from './import-input.ts';
 import { type ImportItem, itemOf, type ReadContext, tooLong } from './import-item.ts';
 import { isJsonArray, parseRecord, readRecord, readTuple } from './json-record.ts';
+import { invalidJsonCause } from './json-syntax.ts';
 import { type LegacyOptions, legacyMapperFor } from './legacy-export.ts';
 import { isBlank, recordsOf } from './lines.ts';
 
@@ -23,7 +24,8 @@ export async function* readJsonLines(
   };
   yield* mapChunks(recordsOf(input.chunks()), function* (records) {
     for (const { bytes, number: line } of records) {
-      if (bytes === undefined) yield { line, problem: tooLong };
+      if (bytes === undefined)
+        yield { line, problem: (line === 1 && invalidJsonCause(input.head)) || tooLong };
       else if (!isBlank(bytes)) for (const item of read(bytes, line)) yield item;
     }
   });

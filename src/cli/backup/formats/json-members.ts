@@ -4,6 +4,7 @@
  */
 import { decodeText } from '../../../base/bytes.ts';
 import { notUtf8, UnreadableInput } from './import-item.ts';
+import { foreignSyntaxAt } from './json-syntax.ts';
 import { isWhitespace, lineFeed, recordBytesMax } from './lines.ts';
 
 /** The text of a JSON value, and the line on which it starts. */
@@ -103,8 +104,11 @@ class Scanner {
   }
 
   error(expected: string): UnreadableInput {
+    const foreign = foreignSyntaxAt(this.#bytes.toString('latin1', this.#at, this.#at + 3));
     const cause = this.#at < this.#bytes.length ? 'invalid' : 'truncated';
-    return new UnreadableInput(`line ${this.#line}: ${cause} JSON, expected ${expected}`);
+    return new UnreadableInput(
+      `line ${this.#line}: ${cause} JSON, ${foreign ?? `expected ${expected}`}`,
+    );
   }
 
   #skipString(): void {

@@ -22,6 +22,7 @@ import {
   UnreadableInput,
 } from './import-item.ts';
 import { firstCharacter, type JsonText, membersOf } from './json-members.ts';
+import { invalidJsonCause } from './json-syntax.ts';
 import { recordBytesMax } from './lines.ts';
 
 const valueTooLong = `its value exceeds the limit of ${valueBytesMax} bytes`;
@@ -91,7 +92,7 @@ function parseBounded(bytes: Buffer | undefined): { json: unknown; text: string 
   try {
     return { json: JSON.parse(text), text };
   } catch {
-    return notJson;
+    return invalidJsonCause(text) ?? notJson;
   }
 }
 

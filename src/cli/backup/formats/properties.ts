@@ -1,7 +1,9 @@
 /** Reads a Java .properties file. The last assignment of a name wins, so the file is not streamed. */
+import { isDeepStrictEqual } from 'node:util';
 import { Properties } from 'properties-file/parser';
 import { decodeText } from '../../../base/bytes.ts';
-import { assignment, statement } from './env.ts';
+import { quote } from '../../../base/quote.ts';
+import { assignment, readEnv, statement } from './env.ts';
 import {
   type ImportItem,
   itemOf,
@@ -52,8 +54,16 @@ export function propertiesFormat(
   return 'env';
 }
 
-/** @throws UnreadableInput naming the line, if the file is not UTF-8 or has a malformed `\u`. */
-export function readProperties(bytes: Buffer, { warn }: ReadContext): Iterable<ImportItem> {
+/**
+ * @param isDetected whether to warn if the file has other values as .env.
+ * @throws UnreadableInput naming the line, if the file is not UTF-8 or has a malformed `\u`.
+ */
+export function readProperties(
+  bytes: Buffer,
+  isDetected: boolean,
+  context: ReadContext,
+): Iterable<ImportItem> {
+  const { warn } = context;
   const lines = bytes
     .toString('latin1')
     .split(/\r\n|\r|\n/)
@@ -77,7 +87,26 @@ export function readProperties(bytes: Buffer, { warn }: ReadContext): Iterable<I
     const entry = key === '' ? 'it has no key' : newEntry(key, { kind: 'text', text: value });
     records.set(key, itemOf(line, entry));
   }
+  if (isDetected) compareWithEnv(bytes, records, context);
   return records.values();
+}
+
+/** Releases up to 0.3.0 read such a file as .env. The warning omits values, which may be secret. */
+function compareWithEnv(
+  bytes: Buffer,
+  records: ReadonlyMap<string, ImportItem>,
+  context: ReadContext,
+): void {
+  for (const item of readEnv(bytes, false, { ...context, warn: () => undefined })) {
+    if ('problem' in item) continue;
+    const name = String(item.entry.key);
+    const java = records.get(name);
+    if (java && 'entry' in java && isDeepStrictEqual(java.entry.value, item.entry.value)) continue;
+    context.warn(
+      `some values are read as in Java and differ from .env and releases up to 0.3.0, first ${quote(name)} on line ${item.line} (choose --format properties or --format env)`,
+    );
+    return;
+  }
 }
 
 /** Comments need no decoding. A line that follows a backslash may continue a value instead. */

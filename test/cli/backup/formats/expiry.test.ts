@@ -67,6 +67,31 @@ describe('an expiry time', () => {
     }
   });
 
+  it('is absent if it is the zero time of a language or database', () => {
+    for (const text of [
+      '0001-01-01T00:00:00Z',
+      '0001-01-01 00:00:00 +0000 UTC',
+      '0000-12-31T16:07:02-07:52',
+      '0001-01-01T00:00:00',
+      '0000-00-00 00:00:00',
+      '-62135596800',
+    ]) {
+      assert.deepEqual(read('expiresat', text), { result: undefined, warnings: [] }, text);
+    }
+  });
+
+  it('draws a warning if its zone also has a meaning outside North America', () => {
+    for (const [text, warning] of [
+      ['2030-01-31 04:00 PST', /PST is read as UTC-8, but Asia\/Manila/],
+      ['Thu Jan 31 07:00:00 cdt 2030', /CDT is read as UTC-5, but America\/Havana/],
+      ['2030-01-31 20:00:00 +0800 PST', /^$/],
+    ] as const) {
+      const { result, warnings } = read('expiresat', text);
+      assert.equal(result, noonMs);
+      assert.match(warnings.join(), warning);
+    }
+  });
+
   it('is rejected with the cause unless it names one instant', () => {
     for (const [cause, ...texts] of [
       ['no time zone', '2030-01-31', '2030-01-31 12:00:00', 'Thu Jan 31 12:00:00 2030'],
