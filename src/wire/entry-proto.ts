@@ -49,7 +49,12 @@ function keyedBytes({
   return recordBytes(key, record) * (record?.value?.kind === 'json' ? jsonGrowth : 1);
 }
 
-export function entryToWire({ key, record }: KeyedRecord, ring: Ring, clusterId?: string): Entry {
+export function entryToWire(
+  { key, record }: KeyedRecord,
+  ring: Ring,
+  clusterId?: string,
+  afterSnapshotMs?: number,
+): Entry {
   const isTombstone = record.value === undefined || record.value.isDropped === true;
   return {
     keyForm: keyToWire(key),
@@ -60,6 +65,7 @@ export function entryToWire({ key, record }: KeyedRecord, ring: Ring, clusterId?
     expireTime: timestampToWire(record.value?.expireTimeMs),
     token: ring.partitioner.tokenOf(key),
     clusterId,
+    afterSnapshotMs,
   };
 }
 

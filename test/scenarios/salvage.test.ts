@@ -1,10 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ImportEntriesResponse_Outcome as Outcome } from '../../generated/quorate/v1/cluster.ts';
+import { newEntry } from '../../src/cli/backup/formats/import-item.ts';
 import { Salvage } from '../../src/cli/backup/salvage.ts';
-import { type EntryResult, importedEntry } from '../../src/client/transport/responses.ts';
+import {
+  type EntryResult,
+  type ImportedEntry,
+  importedEntry,
+} from '../../src/client/transport/responses.ts';
 import { keyBytes } from '../../src/model/key-bytes.ts';
 import { byteOrderedPartitioner } from '../../src/model/partitioner.ts';
+import { clockAtMs, formatVersion } from '../../src/model/version.ts';
 import { takeSnapshots } from '../simulation/backups.ts';
 import { OperatedCluster } from '../simulation/operated-cluster.ts';
 import { collect, exportOf, salvageFrom, survivorOf } from '../simulation/salvages.ts';
@@ -258,6 +264,36 @@ describe('a cluster that was restored from snapshots', () => {
       valuesOf((await salvageFrom(cluster, ['replica2'], exported)).entries);
     assert.deepEqual(await merged(older), { 2: 'old' });
     assert.deepEqual(await merged(newer), { 2: 'old', 3: 'new' });
+  });
+
+  it('imports old records that arrived after the snapshots, unless later ones lack them', async () => {
+    const cluster = await start(3, []);
+    const load = async (exported: readonly ImportedEntry[]) => {
+      const entries = exported.map(importedEntry);
+      const request = { entries, asNew: false, overwrite: false, dryRun: false };
+      const { outcomes } = await cluster.time.settle(
+        cluster.ask('replica1', (handlers) =>
+          handlers.importEntries(request, { timeoutMs: 9_000 }),
+        ),
+      );
+      return outcomes;
+    };
+    const early = await cluster.time.settle(takeSnapshots(cluster));
+    const dayOld = clockAtMs(cluster.host('replica0').realtimeMs() - 86_400_000);
+    const version = formatVersion({ clock: dayOld, node: 'other' });
+    await load([{ ...newEntry(Uint8Array.of(1), { kind: 'text', text: 'old' }), version }]);
+    await keepOnly(cluster, ...cluster.names);
+    const exported = await exportOf(cluster, 'replica2');
+    await purge(cluster, Uint8Array.of(1));
+    const late = await cluster.time.settle(takeSnapshots(cluster));
+    for (const [snapshots, outcome] of [
+      [late, Outcome.BELOW_FLOOR],
+      [early, Outcome.STORED],
+    ] as const) {
+      await keepOnly(cluster);
+      await restoreAll(cluster, (node) => snapshots?.get(node));
+      assert.deepEqual(await load(exported), [outcome]);
+    }
   });
 
   it('imports a newer export whole, and an older one without undoing a delete', async () => {

@@ -640,7 +640,15 @@ export interface Entry {
    * In an export, the ID of the exporting cluster. An import stores another cluster's record even if
    * it is older than the tombstone GC threshold, and then raises its version to that threshold.
    */
-  clusterId?: string | undefined;
+  clusterId?:
+    | string
+    | undefined;
+  /**
+   * In an export, when the exporting node completed its latest snapshot before the export, in Unix
+   * milliseconds. A cluster that was restored from snapshots up to that time imports the record even
+   * if it was written before them.
+   */
+  afterSnapshotMs?: number | undefined;
 }
 
 /** Takes no parameters. */
@@ -729,7 +737,7 @@ export interface ExportEntriesResponse {
 export interface ImportEntriesRequest {
   /**
    * The records, up to about 4 MiB in total. The import uses each record's key, version, expiry
-   * time, cluster ID, and value or tombstone flag, and derives the other fields.
+   * time, cluster ID, snapshot time, and value or tombstone flag, and derives the other fields.
    */
   entries: Entry[];
   /**
@@ -3249,6 +3257,7 @@ function createBaseEntry(): Entry {
     token: undefined,
     expireTime: undefined,
     clusterId: undefined,
+    afterSnapshotMs: undefined,
   };
 }
 
@@ -3296,6 +3305,9 @@ export const Entry: MessageFns<Entry> = {
     }
     if (message.clusterId !== undefined) {
       writer.uint32(106).string(message.clusterId);
+    }
+    if (message.afterSnapshotMs !== undefined) {
+      writer.uint32(113).double(message.afterSnapshotMs);
     }
     return writer;
   },
@@ -3417,6 +3429,14 @@ export const Entry: MessageFns<Entry> = {
             message.clusterId = reader.string();
             continue;
           }
+          case 14: {
+            if (tag !== 113) {
+              break;
+            }
+
+            message.afterSnapshotMs = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3490,6 +3510,7 @@ export const Entry: MessageFns<Entry> = {
       ? Timestamp.fromPartial(object.expireTime)
       : undefined;
     message.clusterId = object.clusterId ?? undefined;
+    message.afterSnapshotMs = object.afterSnapshotMs ?? undefined;
     return message;
   },
 };

@@ -1,7 +1,7 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { checkEntry } from '../../client/transport/check-entry.ts';
 import { keyBytes } from '../../model/key-bytes.ts';
-import type { Chunked } from './formats/chunked.ts';
+import { type Chunked, elementsOf } from './formats/chunked.ts';
 import { readCsv } from './formats/csv.ts';
 import { type CsvDialect, detectDialect } from './formats/csv-dialect.ts';
 import { type ColumnOptions, chooseLayout } from './formats/csv-layout.ts';
@@ -21,7 +21,7 @@ import { readJsonLines } from './formats/json-lines.ts';
 import type { LegacyOptions } from './formats/legacy-export.ts';
 import { readListOutput } from './formats/list-output.ts';
 import { readProperties } from './formats/properties.ts';
-import type { ImportReport } from './import-report.ts';
+import { ImportReport } from './import-report.ts';
 
 /** How to read an input; see `import-flags.ts`. */
 export interface SourceOptions extends ColumnOptions, LegacyOptions {
@@ -56,6 +56,7 @@ export class ImportSource {
   readonly #context: ReadContext;
   /** The error that ended a chunk early. */
   #unreadable: UnreadableInput | undefined;
+  #afterSnapshotMs: Promise<number | undefined> | undefined;
 
   /** @throws QuorateError CONFIGURATION if there is no such file. */
   constructor(path: string, options: SourceOptions, report: ImportReport) {
@@ -99,6 +100,26 @@ export class ImportSource {
     } finally {
       await input.close();
     }
+  }
+
+  /**
+   * The time of a snapshot that precedes the export, if it names one. The time is on the last line,
+   * so the first call reads the whole file separately. A pipe has no result.
+   */
+  afterSnapshotMs(): Promise<number | undefined> {
+    this.#afterSnapshotMs ??= this.#readAfterSnapshotMs();
+    return this.#afterSnapshotMs;
+  }
+
+  async #readAfterSnapshotMs(): Promise<number | undefined> {
+    if (!this.#input.isFile) return undefined;
+    const copy = new ImportSource(
+      this.#input.name,
+      this.#options,
+      new ImportReport(() => undefined),
+    );
+    for await (const _ of elementsOf(copy.items()));
+    return copy.#context.totals.afterSnapshotMs;
   }
 
   /** Runs in the consumer's loop, so it leaves an unreadable input for {@link items} to report. */

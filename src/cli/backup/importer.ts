@@ -10,6 +10,7 @@ import { BatchSize } from './batch-size.ts';
 import type { Chunked } from './formats/chunked.ts';
 import { type ImportItem, type ImportRecord, noVersion } from './formats/import-item.ts';
 import type { ImportReport } from './import-report.ts';
+import type { ImportSource } from './import-source.ts';
 
 interface ImporterComponents {
   readonly clock: Clock;
@@ -17,6 +18,7 @@ interface ImporterComponents {
   readonly execution: Execution;
   readonly report: ImportReport;
   readonly say: (line: string) => void;
+  readonly source?: Pick<ImportSource, 'afterSnapshotMs'>;
 }
 
 interface Batch {
@@ -165,17 +167,14 @@ export class Importer {
   }
 
   async #store(records: readonly ImportRecord[], asNew: boolean): Promise<void> {
-    const { clock, report } = this.#components;
+    const { clock } = this.#components;
     const endMs = clock.monotonicMs() + retryMsMax;
     for (;;) {
       const startMs = clock.monotonicMs();
       try {
         const outcomes = await this.#request(records, asNew);
         this.#batchSize.addSuccess(records.length, clock.monotonicMs() - startMs);
-        for (const [index, record] of records.entries()) {
-          report.count(record, outcomes[index] ?? 'ahead-of-clock');
-        }
-        return;
+        return this.#count(records, outcomes);
       } catch (thrown: unknown) {
         const error = QuorateError.from(thrown);
         this.#batchSize.addFailure(error);
@@ -184,6 +183,25 @@ export class Importer {
         await sleep(clock, retryDelayMs);
       }
     }
+  }
+
+  /** Sends possibly deleted records again if the export can show that it is newer than a snapshot. */
+  async #count(
+    records: readonly ImportRecord[],
+    outcomes: readonly ImportOutcome[],
+  ): Promise<void> {
+    const { report, source } = this.#components;
+    const mayResend =
+      outcomes.includes('older-than-deletes') && records[0]?.entry.afterSnapshotMs === undefined;
+    const afterSnapshotMs = mayResend ? await source?.afterSnapshotMs() : undefined;
+    const resent: ImportRecord[] = [];
+    for (const [index, record] of records.entries()) {
+      const outcome = outcomes[index] ?? 'ahead-of-clock';
+      if (outcome === 'older-than-deletes' && afterSnapshotMs !== undefined)
+        resent.push({ ...record, entry: { ...record.entry, afterSnapshotMs } });
+      else report.count(record, outcome);
+    }
+    if (resent.length > 0) await this.#store(resent, false);
   }
 
   #request(records: readonly ImportRecord[], asNew: boolean): Promise<readonly ImportOutcome[]> {

@@ -68,7 +68,7 @@ export const importCommand = defineCommand({
         { clock, first, open },
         session.isConsole ? [] : otherAddresses,
       );
-      const importer = new Importer({ clock, client, execution, report, say }, args);
+      const importer = new Importer({ clock, client, execution, report, say, source }, args);
       await store(job, importer).finally(() => client.close());
       const isNew = args.asNew || report.isUnversioned;
       printRows(

@@ -146,11 +146,18 @@ export interface EntryResult extends ListedResult {
   readonly token: number;
   /** In an export, the ID of the exporting cluster. */
   readonly clusterId?: string | undefined;
+  /** In an export, the time of the exporting node's latest snapshot, in Unix milliseconds. */
+  readonly afterSnapshotMs?: number | undefined;
 }
 
 export function toEntryResult(entry: Entry): EntryResult {
-  const { token = 0, clusterId } = entry;
-  return { ...toListedResult(entry), token, ...(clusterId && { clusterId }) };
+  const { token = 0, clusterId, afterSnapshotMs } = entry;
+  return {
+    ...toListedResult(entry),
+    token,
+    ...(clusterId && { clusterId }),
+    ...(afterSnapshotMs && { afterSnapshotMs }),
+  };
 }
 
 /** One batch of a node's local records. */
@@ -161,7 +168,7 @@ export interface EntryPage extends Omit<ListEntriesResponse, 'entries'> {
 /** A record to import. A tombstone has no value. */
 export type ImportedEntry = Pick<
   EntryResult,
-  'key' | 'value' | 'version' | 'writeTimeMs' | 'expireTimeMs' | 'clusterId'
+  'key' | 'value' | 'version' | 'writeTimeMs' | 'expireTimeMs' | 'clusterId' | 'afterSnapshotMs'
 >;
 
 export function importedEntry(entry: ImportedEntry): Entry {
@@ -175,6 +182,7 @@ export function importedEntry(entry: ImportedEntry): Entry {
     expireTime: timestampToWire(expireTimeMs),
     token: undefined,
     clusterId: entry.clusterId,
+    afterSnapshotMs: entry.afterSnapshotMs,
   };
 }
 

@@ -36,6 +36,7 @@ import { isRollback, tokensLeft, tokensMoving } from '../ring/ring-change.ts';
 import { blockedProcedures } from '../status/blocked-procedures.ts';
 import { distinctWarnings, printable, type Warning, warningsOf } from '../status/warning.ts';
 import type { Storage } from '../storage/records/storage.ts';
+import type { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
 import type { Watches } from '../watch/watches.ts';
 import type { AddressBook } from './address-book.ts';
 import { knownBacklog } from './backlogs.ts';
@@ -58,6 +59,7 @@ export interface ClusterComponents
   readonly healthMonitor: HealthMonitor;
   readonly hybridClock: ImportComponents['hybridClock'];
   readonly backlog: RepairBacklog;
+  readonly lastSnapshots: StoredTimestamps;
   readonly membership: Membership;
   readonly rebuild: Pick<Rebuild, 'status'> | undefined;
   readonly scrubber: Pick<Scrubber, 'lastPassMs'>;
@@ -101,8 +103,12 @@ export function clusterHandlers(
       scans.run(listEntries(components, request, options.snapshotClusterId, context)),
     listHints: () => listHints(components),
     dropHints: (request) => dropHints(components, request),
-    exportEntries: (request, context) =>
-      scans.run(exportEntries(components, request, options.clusterId(), context)),
+    exportEntries: (request, context) => {
+      const snapshotMs = components.lastSnapshots.of(components.node);
+      return scans.run(
+        exportEntries(components, request, options.clusterId(), context, snapshotMs),
+      );
+    },
     importEntries: (request, context) =>
       imports.run(request, () => importEntries(components, request, context, options.clusterId())),
     snapshot: (request) => snapshot(components, request),

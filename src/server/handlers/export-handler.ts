@@ -22,12 +22,13 @@ export async function* exportEntries(
   { keyForm }: ExportEntriesRequest,
   clusterId?: string,
   context: StreamContext = {},
+  afterSnapshotMs?: number,
 ): AsyncIterable<ExportEntriesResponse> {
   const start = keyForm === undefined ? new Uint8Array() : keyAfter(keyFromWire(keyForm));
   for await (const records of coordinator.records({ start, end: undefined })) {
     for (const sent of splitPage(records, context)) {
       yield withLazyEntries({}, () =>
-        sent.map((keyed) => entryToWire(keyed, ring.current, clusterId)),
+        sent.map((keyed) => entryToWire(keyed, ring.current, clusterId, afterSnapshotMs)),
       );
     }
   }

@@ -55,7 +55,8 @@ async function importBatch(batch: Batch, clusterId: string): Promise<ImportEntri
     return named === clusterId ? 'own' : 'foreign';
   };
   const sourced = records.map(({ key, record }, index) => {
-    return { key, record, source: sourceOf(request.entries[index]?.clusterId) };
+    const { clusterId: named, afterSnapshotMs = 0 } = request.entries[index] ?? {};
+    return { key, record, source: sourceOf(named), afterSnapshotMs };
   });
   return restoreRecords({ raisedPrefix: raisedPrefixOf(clusterId), ...batch }, sourced, hasRepeats);
 }

@@ -55,6 +55,8 @@ export type RecordSource = 'own' | 'foreign' | 'unknown';
 
 interface ExportedRecord extends KeyedRecord {
   readonly source: RecordSource;
+  /** The export began after this time; 0 if unknown. */
+  readonly afterSnapshotMs: number;
 }
 
 interface RestoreBatch extends Batch {
@@ -160,7 +162,7 @@ async function plan(
 
 function decideBySource(
   { raisedPrefix, snapshotTime }: RestoreBatch,
-  { record, source }: ExportedRecord,
+  { record, source, afterSnapshotMs }: ExportedRecord,
   current: VersionedValue | undefined,
 ): ImportDecision {
   if (source === 'foreign') {
@@ -170,7 +172,9 @@ function decideBySource(
   // A write that began just before the snapshots may be missing from them. GC purges nothing so recent.
   const completeUntilMs = (snapshotTime?.ms ?? 0) - requestLifeMsMax;
   const isAbsent = current === undefined || isThresholdVersion(current.version);
-  const isPurged = source === 'own' && isAbsent && clockToMs(madeAt(record)) < completeUntilMs;
+  // An import can add an old record after the snapshots. A later export proves that it was not deleted.
+  const existedAtMs = Math.max(clockToMs(madeAt(record)), afterSnapshotMs);
+  const isPurged = source === 'own' && isAbsent && existedAtMs < completeUntilMs;
   return isPurged ? 'collected' : decideImport(record, current);
 }
 

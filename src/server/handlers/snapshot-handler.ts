@@ -3,6 +3,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { RingView } from '../../model/ring.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import type { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
 
 /** Writes a snapshot of the node's data into a directory. */
 export interface SnapshotWriter {
@@ -13,7 +14,9 @@ export interface SnapshotWriter {
 
 interface SnapshotComponents {
   readonly clock: Clock;
+  readonly lastSnapshots: Pick<StoredTimestamps, 'set'>;
   readonly logger: Logger;
+  readonly node: string;
   readonly ring: RingView;
   /** `undefined` for an in-memory node. */
   readonly snapshots: SnapshotWriter | undefined;
@@ -23,7 +26,7 @@ const progressEveryMs = 500;
 
 /** Writes a snapshot and reports progress. */
 export async function* snapshot(
-  { clock, logger, ring, snapshots }: SnapshotComponents,
+  { clock, lastSnapshots, logger, node, ring, snapshots }: SnapshotComponents,
   { directory }: SnapshotRequest,
 ): AsyncIterable<SnapshotResponse> {
   if (snapshots === undefined) {
@@ -37,7 +40,10 @@ export async function* snapshot(
   }
   const writing = snapshots.write(directory);
   const done = writing.then(
-    () => logger.info('snapshot written', { directory }),
+    () => {
+      lastSnapshots.set(node, Math.floor(clock.realtimeMs()));
+      logger.info('snapshot written', { directory });
+    },
     (error: unknown) =>
       logger.error('writing a snapshot failed', { directory, reason: String(error) }),
   );

@@ -56,6 +56,8 @@ export interface Disk {
   readonly scrubProgress: ScrubProgress;
   readonly restoreMarker: RestoreMarker;
   readonly snapshotTime: SnapshotTime;
+  /** When this node last completed a snapshot. */
+  readonly lastSnapshots: StoredTimestamps;
   readonly ownData: OwnData;
   readonly peerData: PeerDataStore;
   readonly writeGuard: WriteGuard;
@@ -174,6 +176,7 @@ export async function openDisk(
     scrubProgress: new ScrubProgress(tables),
     restoreMarker: new RestoreMarker(tables),
     snapshotTime: new SnapshotTime(tables),
+    lastSnapshots: new StoredTimestamps(tables, 'last-snapshot'),
     ownData: new DurableOwnData(
       state,
       dataId,

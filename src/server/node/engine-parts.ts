@@ -39,7 +39,10 @@ import { StorageWatchdog } from './storage-watchdog.ts';
 
 /** The components of an engine, constructed but not started. */
 export interface EngineParts
-  extends Pick<Disk, 'ring' | 'storage' | 'gcThresholds' | 'backlog' | 'snapshotTime'>,
+  extends Pick<
+      Disk,
+      'ring' | 'storage' | 'gcThresholds' | 'backlog' | 'snapshotTime' | 'lastSnapshots'
+    >,
     Pick<EngineContext, 'membership'>,
     ReplicaParts,
     ClusterParts,
@@ -122,9 +125,9 @@ export function createEngineParts(wiring: Wiring): EngineParts {
   const streaming = createStreamingParts(wiring, local, cluster, lazy);
   const repair = createRepairParts(wiring, local, cluster, streaming);
   const requests = createRequestParts(wiring, local, cluster);
-  const { ring, storage, gcThresholds, backlog, snapshotTime } = wiring.disk;
+  const { ring, storage, gcThresholds, backlog, snapshotTime, lastSnapshots } = wiring.disk;
   const { membership } = wiring.network;
-  const given = { ring, storage, gcThresholds, backlog, snapshotTime, membership };
+  const given = { ring, storage, gcThresholds, backlog, snapshotTime, lastSnapshots, membership };
   const parts: EngineParts = {
     ...given,
     ...local,

@@ -12,6 +12,7 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import { Execution } from '../../../src/base/execution.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { ExportFile, partialOf } from '../../../src/cli/backup/export-file.ts';
+import { exportLines } from '../../../src/cli/backup/formats/export-format.ts';
 import { ImportReport } from '../../../src/cli/backup/import-report.ts';
 import { ImportSource, type SourceOptions } from '../../../src/cli/backup/import-source.ts';
 import { Importer } from '../../../src/cli/backup/importer.ts';
@@ -153,7 +154,7 @@ describe('an import', () => {
     const all = { ...asTheyWere, ...options, fromLine, nowMs: 0 };
     const source = new ImportSource(path, all, report);
     const importer = new Importer(
-      { clock, client: { importEntries }, execution: new Execution(), report, say },
+      { clock, client: { importEntries }, execution: new Execution(), report, say, source },
       all,
     );
     // Reading a file takes real time.
@@ -178,6 +179,32 @@ describe('an import', () => {
     file.close();
     return keys;
   }
+
+  it('resends skipped records with a snapshot time that holds for the whole file', async () => {
+    const exportAfter = async (afterSnapshotMs?: number) => {
+      const entries = ['a', 'b'].map((key) => ({ ...entryOf(key), afterSnapshotMs }));
+      let text = '';
+      for await (const line of exportLines([entries])) text += `${line}\n`;
+      return text;
+    };
+    const [newer, older] = [await exportAfter(7_000), await exportAfter(3_000)];
+    answer = async (entries) =>
+      entries.map(({ afterSnapshotMs = 0 }) =>
+        afterSnapshotMs > 5_000 ? 'stored' : 'older-than-deletes',
+      );
+    for (const [text, stored, skipped] of [
+      [newer, 2, 0],
+      [older, 0, 2],
+      [older.replace('"3000.', '"8000.'), 0, 2],
+      [older + newer, 0, 4],
+      [newer + (await exportAfter()), 0, 4],
+      [`${older.split('\n')[0]}\n${newer}`, 0, 3],
+    ] as const) {
+      writeFileSync(path, text);
+      const { counts } = await run();
+      assert.deepEqual([counts.stored, counts['older-than-deletes']], [stored, skipped], text);
+    }
+  });
 
   it('sends every line once, in batches', async () => {
     const keys = await exported(3_000);

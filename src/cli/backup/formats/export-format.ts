@@ -8,6 +8,10 @@
  *
  * `cluster` is the exporting cluster's ID, a dot and a hash of that ID. It has its own hash because
  * releases up to 0.3.0 verify `checksum` without it.
+ *
+ * `total.afterSnapshot` is the time of the exporting node's latest snapshot, hashed in the same way.
+ * It shows that the export is newer than that snapshot. Unlike the time of the export itself, it
+ * leaves repeated exports of the same data identical.
  */
 import { hash } from 'node:crypto';
 import type { EntryResult } from '../../../client/transport/responses.ts';
@@ -51,13 +55,17 @@ export function isEdited(fields: Fields): boolean {
 
 /** The ID of the cluster that exported a record; `undefined` if it is missing or corrupt. */
 export function clusterIdOf({ cluster }: Fields): string | undefined {
-  if (typeof cluster !== 'string') return undefined;
-  const [clusterId = ''] = cluster.split('.');
-  return formatCluster(clusterId) === cluster ? clusterId : undefined;
+  return parseHashed(cluster);
 }
 
-function formatCluster(clusterId: string): string {
-  return `${clusterId}.${(murmur3(Buffer.from(clusterId)) >>> 0).toString(16)}`;
+function formatHashed(text: string): string {
+  return `${text}.${(murmur3(Buffer.from(text)) >>> 0).toString(16)}`;
+}
+
+function parseHashed(field: unknown): string | undefined {
+  if (typeof field !== 'string') return undefined;
+  const [text = ''] = field.split('.');
+  return formatHashed(text) === field ? text : undefined;
 }
 
 function checksumOf(fields: Fields): string {
@@ -69,6 +77,7 @@ function checksumOf(fields: Fields): string {
 export class ExportTotals {
   readonly #found = { records: 0, sum: 0n };
   #declared: { records: number; sum: bigint } | undefined;
+  #afterSnapshotMs: number | undefined;
 
   /** Whether any line of format 2 has been seen. */
   get isVerifiable(): boolean {
@@ -88,6 +97,11 @@ export class ExportTotals {
     return isSame ? undefined : 'some of its records were replaced';
   }
 
+  /** A time before every export in the lines so far; `undefined` if unknown or one is incomplete. */
+  get afterSnapshotMs(): number | undefined {
+    return (this.problem === undefined && this.#afterSnapshotMs) || undefined;
+  }
+
   /** Counts a line that was read. */
   add(fields: Fields): void {
     if (!hasChecksum(fields)) return;
@@ -100,11 +114,15 @@ export class ExportTotals {
     this.#declared ??= { records: 0, sum: 0n };
     this.#declared.records += typeof total['records'] === 'number' ? total['records'] : 0;
     this.#declared.sum += parseChecksum(total['checksum']);
+    const afterSnapshotMs = Number(parseHashed(total['afterSnapshot'])) || 0;
+    this.#afterSnapshotMs = Math.min(afterSnapshotMs, this.#afterSnapshotMs ?? afterSnapshotMs);
   }
 
   /** Formats and counts a record. */
   formatLine(entry: EntryResult): string {
-    const cluster = entry.clusterId ? formatCluster(entry.clusterId) : undefined;
+    // A resumed export may have begun before the snapshot that its later entries name.
+    if (this.#found.records === 0) this.#afterSnapshotMs = entry.afterSnapshotMs;
+    const cluster = entry.clusterId ? formatHashed(entry.clusterId) : undefined;
     const unsigned = { ...entryFields(entry), cluster, format: exportFormat };
     const fields = { ...unsigned, checksum: checksumOf(unsigned) };
     this.add(fields);
@@ -116,7 +134,8 @@ export class ExportTotals {
     const { records, sum } = this.#found;
     const checksum = BigInt.asUintN(64, sum).toString(16).padStart(checksumDigits, '0');
     const fields: Fields = line === undefined ? { format: exportFormat } : JSON.parse(line);
-    return JSON.stringify({ ...fields, total: { records, checksum } });
+    const afterSnapshot = this.#afterSnapshotMs && formatHashed(String(this.#afterSnapshotMs));
+    return JSON.stringify({ ...fields, total: { records, checksum, afterSnapshot } });
   }
 }
 

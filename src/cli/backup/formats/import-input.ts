@@ -48,6 +48,11 @@ export class ImportInput {
     return this.#fileBytes && Math.min(1, this.#readBytes / this.#fileBytes);
   }
 
+  /** Whether the input is a regular file, which can be opened again. */
+  get isFile(): boolean {
+    return this.#fileBytes !== undefined;
+  }
+
   /** Whether the whole input is whitespace. */
   get isBlank(): boolean {
     return this.head.length < headBytes && this.head.trim() === '';
@@ -69,7 +74,7 @@ export class ImportInput {
 
   /** Copies a pipe to memory or, if it is large, to an unlinked temporary file. */
   async allowRereading(): Promise<void> {
-    if (this.#fileBytes !== undefined) return;
+    if (this.isFile) return;
     const buffered: Buffer[] = [];
     let bytes = 0;
     for await (const chunk of this.chunks()) {
