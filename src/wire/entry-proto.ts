@@ -16,12 +16,12 @@ import { keyFromWire, keyToWire } from './key-proto.ts';
 import { requestShapes } from './message-shapes.ts';
 import { decodeStrictly } from './protobuf.ts';
 import { exactFromWire, exactToWire } from './value-proto.ts';
-import { timestampToMs, timestampToWire, writeTimeToWire } from './version-proto.ts';
+import { clampTime, timestampToMs, timestampToWire, writeTimeToWire } from './version-proto.ts';
 
 /** Converts keyed records to and from the protobuf Entry. */
 
 /** The latest time that a JavaScript Date can represent. */
-const expireTimeMsMax = 8_640_000_000_000_000;
+const dateMsMax = 8_640_000_000_000_000;
 
 /** Size limit of a batch of entries. A single entry may exceed it. */
 const messageBytes = 512 * 1024;
@@ -118,15 +118,15 @@ export function decodeImport(message: Buffer): ImportEntriesRequest {
 }
 
 function recordValue({ tombstone, valueForm, expireTime }: Entry): Value | undefined {
-  const expireTimeMs = timestampToMs(expireTime);
-  checkExpiry(expireTimeMs);
+  const expireTimeMs = checkedExpiry(timestampToMs(expireTime));
   if (!tombstone) return expiringValue(exactFromWire(valueForm), expireTimeMs);
   if (valueForm !== undefined) throw QuorateError.invalid('tombstone', 'a tombstone has no value');
   return expireTimeMs === undefined ? undefined : droppedValue(expireTimeMs);
 }
 
-function checkExpiry(ms: number | undefined): void {
-  if (ms === undefined || (Number.isInteger(ms) && ms > 0 && ms <= expireTimeMsMax)) return;
+function checkedExpiry(ms: number | undefined): number | undefined {
+  if (ms === undefined) return undefined;
+  if (Number.isInteger(ms) && ms > 0 && ms <= dateMsMax) return clampTime(ms);
   throw QuorateError.invalid(
     'expire_time',
     'expire_time must be a valid date after 1970, in whole milliseconds',

@@ -1,5 +1,6 @@
 import type { Duration } from '../../generated/google/protobuf/duration.ts';
 import type { Timestamp } from '../../generated/google/protobuf/timestamp.ts';
+import { expireTimeMsMax } from '../base/limits.ts';
 import { clockToMs } from '../model/version.ts';
 import { madeAt, type VersionedValue } from '../model/versioned-value.ts';
 
@@ -8,11 +9,19 @@ export function writeTimeToWire(record: VersionedValue | undefined): Timestamp |
   return record && splitMs(clockToMs(madeAt(record)));
 }
 
-/** Converts Unix milliseconds to a Timestamp. */
+/**
+ * Limits a time to the end of year 9999, beyond which protobuf libraries reject a Timestamp. Imports
+ * up to release 0.4.0 stored later expiry times.
+ */
+export function clampTime(ms: number): number {
+  return Math.min(ms, expireTimeMsMax);
+}
+
+/** Converts Unix milliseconds to a Timestamp, clamped to its range. */
 export function timestampToWire(ms: number): Timestamp;
 export function timestampToWire(ms: number | undefined): Timestamp | undefined;
 export function timestampToWire(ms: number | undefined): Timestamp | undefined {
-  return ms === undefined ? undefined : splitMs(ms);
+  return ms === undefined ? undefined : splitMs(clampTime(ms));
 }
 
 /** Converts a Timestamp to Unix milliseconds. */

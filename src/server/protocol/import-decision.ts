@@ -1,5 +1,6 @@
 /** Decides what an import does with an exported record, given the record that the cluster holds. */
 import { compareBytes } from '../../base/bytes.ts';
+import { expireTimeMsMax } from '../../base/limits.ts';
 import { murmur3 } from '../../model/murmur3.ts';
 import { importedPrefix } from '../../model/node-names.ts';
 import {
@@ -113,9 +114,14 @@ function hexHash(text: string): string {
 /** Whether two values are equal. An expired value whose bytes were dropped matches any bytes. */
 export function isSameValue(left: Value | undefined, right: Value | undefined): boolean {
   if (left === undefined || right === undefined) return left === right;
-  if (left.expireTimeMs !== right.expireTimeMs) return false;
+  if (exportedExpiry(left) !== exportedExpiry(right)) return false;
   if (left.isDropped || right.isDropped) return true;
   return left.kind === right.kind && compareBytes(left.bytes, right.bytes) === 0;
+}
+
+/** Exports and imports clamp an expiry time, but earlier releases stored later ones. */
+function exportedExpiry({ expireTimeMs }: Value): number | undefined {
+  return expireTimeMs && Math.min(expireTimeMs, expireTimeMsMax);
 }
 
 /** Separate clusters issue the same conditional versions, so the write times must match too. */

@@ -14,6 +14,7 @@ import { formatTime } from '../../../../runtime/format-time.ts';
 import { checkLevel } from '../../../../wire/conditional-proto.ts';
 import { keyFromPath } from '../../../../wire/key-proto.ts';
 import { valueFromJsonText } from '../../../../wire/value-proto.ts';
+import { clampTime } from '../../../../wire/version-proto.ts';
 import type { Handlers } from '../../request/engine.ts';
 import { refusal } from '../core/errors.ts';
 import { expireTimeIn, keyIn, levelIn, ttlIn } from '../core/query.ts';
@@ -126,7 +127,9 @@ async function expire(handlers: KeyHandlers, request: HttpRequest): Promise<Http
 function metadataHeaders(version: Version, expireTimeMs: number | undefined) {
   return {
     etag: etagOf(version),
-    ...(expireTimeMs !== undefined && { 'quorate-expire-time': formatTime(expireTimeMs) }),
+    ...(expireTimeMs !== undefined && {
+      'quorate-expire-time': formatTime(clampTime(expireTimeMs)),
+    }),
   };
 }
 
