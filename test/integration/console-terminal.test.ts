@@ -70,6 +70,42 @@ describe('the console on a terminal', { skip }, () => {
     assert.equal(await second.exitCode, 0);
   });
 
+  for (const isMarked of [true, false]) {
+    const paste = (text: string) => {
+      const keys = text.replaceAll('\n', '\r');
+      return isMarked ? `\u001b[200~${keys}\u001b[201~` : keys;
+    };
+
+    it(`stores a paste exactly or not at all, ${isMarked ? 'with' : 'without'} bracketed paste`, async () => {
+      const terminal = await openConsole();
+      const client = cluster.client('replica0');
+      const stored = async () => (await client.get('pasted')).value;
+      const json = { 'a"}': ['é😀', {}] };
+      await terminal.press(paste(`put pasted ${JSON.stringify(json, null, '\t')}`), '... \\t]');
+      await terminal.press(' --json\r', 'stored');
+      assert.deepEqual(await stored(), { kind: 'json', json });
+      await terminal.press("put pasted ''\u001b[D", '\u001b[1D');
+      await terminal.press(paste('a\n'), "... '");
+      await terminal.press('\r', 'stored');
+      assert.deepEqual(await stored(), { kind: 'text', text: 'a\n' });
+      const text = `\t"é😀" \u001b[31m\\n\n\n# a\ndelete user:11\n`.repeat(20_000);
+      await terminal.press(`${paste(`put pasted '${text}'`)}\r`, 'stored');
+      assert.ok(terminal.shown.length < 10_000);
+      await terminal.press(`${paste('put pasted a\nb\ndelete user:11')}\r`, '"b" is not a command');
+      await terminal.press(paste('put pasted a b\ndelete user:11\n'), 'was not run');
+      await terminal.press('put pasted ', 'put pasted ');
+      await terminal.press(`${paste('a\ndelete user:11')}\r`, 'nothing was run');
+      await terminal.press(paste('put pasted {\n"a":'), '... ');
+      await terminal.press('\u0003', 'replica0@');
+      await terminal.press(paste('exists absent\nget user:11\n'), 'value 11');
+      await terminal.press('\u001b[A\u001b[A\u001b[A', 'put pasted a b');
+      await terminal.press('\u0015put pasted [\r', '... ');
+      await terminal.press('\u0004', '\u001b[?2004l');
+      assert.equal(await terminal.exitCode, 0);
+      assert.deepEqual(await stored(), { kind: 'text', text });
+    });
+  }
+
   it('cancels a watch with Ctrl-C', async () => {
     const terminal = await openConsole();
     await terminal.press('watch user:\r', 'watching');

@@ -70,6 +70,22 @@ describe('the console in a pipe', () => {
     assert.match(stdout, /^stored at .*\n-\n$/);
   });
 
+  it('reads JSON and quoted text of several lines', async () => {
+    const json = ['put 302 {\r', '', '  "a": ["}"]\r', '} --json', 'get 302'];
+    const text = ["put 303 'a\u2028b", 'delete 302', "'", 'get 303', 'exists 302'];
+    const { code, stdout } = await runConsole([...json, ...text]);
+    assert.equal(code, 0);
+    assert.match(stdout, /\{\s*"a": ?\[\s*"\}"\s*\]\s*\}\n.*\na\u2028b\ndelete 302\n+true\n$/);
+  });
+
+  it('runs the commands after a lone bracket or an unclosed quote, but stores no part of JSON', async () => {
+    const lines = ['put 304 {', '', '# note', 'put 304 "open', 'put 304 [', '1,', 'get 304'];
+    const { code, stdout, stderr } = await runConsole(lines, '--keep-going');
+    assert.equal(code, 2);
+    assert.match(stdout, /^stored at .*\n\{\n$/);
+    assert.match(stderr, /a quote is not closed.*\nthe value is not JSON/);
+  });
+
   it('survives arbitrary binary input', async () => {
     const bytes = Buffer.alloc(64 * 1024);
     let state = 1;

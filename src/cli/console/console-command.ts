@@ -1,4 +1,3 @@
-import { createInterface } from 'node:readline';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
 import { parseTarget } from '../../model/target.ts';
@@ -16,7 +15,7 @@ import {
 } from '../framework/flags.ts';
 import type { Session } from '../framework/session.ts';
 import { readTarget, targetOf } from '../framework/target.ts';
-import { runLine } from './console-line.ts';
+import { runPipe } from './console-pipe.ts';
 import { ConsolePrompt } from './console-prompt.ts';
 import { ConsoleSession } from './console-session.ts';
 
@@ -76,7 +75,7 @@ async function runConsole(
   );
   try {
     if (process.stdin.isTTY !== true || output === undefined) {
-      return await runPipe(session, keepGoing);
+      return await runPipe(new SystemClock(), session, keepGoing);
     }
     const problem = await session.meet();
     session.say(
@@ -92,24 +91,4 @@ async function runConsole(
     session.close();
     process.stdin.destroy();
   }
-}
-
-/**
- * Runs the lines of a pipe or file in order, and stops at the first error unless told to continue.
- *
- * @returns the exit code of the first error; without errors, 1 if the last line was a get of an
- *   absent key.
- */
-async function runPipe(session: ConsoleSession, keepsGoing: boolean): Promise<ExitCode> {
-  const lines = createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY });
-  let failure: ExitCode | undefined;
-  let last: ExitCode = exitCodes.ok;
-  for await (const line of lines) {
-    const exitCode = await runLine(session, line);
-    if (session.isOver) break;
-    if (line.trim() !== '') last = exitCode;
-    if (exitCode !== exitCodes.ok && exitCode !== exitCodes.absent) failure ??= exitCode;
-    if (failure !== undefined && !keepsGoing) break;
-  }
-  return failure ?? last;
 }

@@ -2,6 +2,7 @@
  * Runs console lines. The syntax is the CLI's, with three shortcuts: a trailing consistency level,
  * a leading `explain`, and a leading `help`.
  */
+import { valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { consistencyLevels } from '../../model/choices.ts';
 import { clientCommands } from '../commands/client-commands.ts';
@@ -15,23 +16,25 @@ import {
   usageError,
 } from '../framework/exit-code.ts';
 import { visible } from '../framework/terminal.ts';
+import { isIgnored } from './command-splitter.ts';
 import { consoleCommands } from './console-commands.ts';
 import type { ConsoleSession } from './console-session.ts';
 import { splitWords } from './console-words.ts';
 
-/** Enough for a quoted 1 MiB value. */
-const lineLengthMax = 2 * 1024 * 1024;
+/** Indented JSON, escapes and hexadecimal can be much longer than the value that they encode. */
+const lineLengthMax = 16 * valueBytesMax;
 
-/** Runs a line. Never throws. @returns the exit code of its command. */
+/** Runs one command, whose values may span lines. Never throws. @returns its exit code. */
 export async function runLine(session: ConsoleSession, line: string): Promise<ExitCode> {
   try {
     if (line.length > lineLengthMax) {
       throw usageError(
-        `the line has ${line.length} characters, but ${lineLengthMax} is the maximum`,
+        `the command has ${line.length} characters, but values are limited to ${valueBytesMax} bytes`,
       );
     }
-    if (/^\s*(#|$)/.test(line)) return exitCodes.ok;
-    return await session.run(() => runConsoleWords(session, splitWords(line)));
+    if (isIgnored(line)) return exitCodes.ok;
+    const isStrict = session.terminal !== undefined || line.includes('\n');
+    return await session.run(() => runConsoleWords(session, splitWords(line, isStrict)));
   } catch (thrown: unknown) {
     const error = QuorateError.from(thrown);
     for (const text of describeConsoleError(error, session)) session.say(text);
@@ -60,8 +63,26 @@ function commandsOf(session: ConsoleSession): readonly Command[] {
   return [...clientCommands, ...consoleCommands(session)];
 }
 
+/** Returns a test of whether a line begins like a command: with its name, or flags and its name. */
+export function commandMatcher(session: ConsoleSession): (line: string) => boolean {
+  const names = new Set([...commandNames(session), '--help', '-h']);
+  return (line) => {
+    const words = line.trimStart().split(/\s+/, wordsBeforeCommandMax);
+    const [first = ''] = words;
+    if (names.has(first.toLowerCase())) return true;
+    return /^--?[a-z]/.test(first) && words.some((word) => names.has(word));
+  };
+}
+
+const wordsBeforeCommandMax = 32;
+
+function commandNames(session: ConsoleSession): readonly string[] {
+  return [...commandsOf(session).flatMap((command) => command.names), 'help'];
+}
+
 const hints = [
   'help <command> explains a command. Quote text with spaces, except JSON.',
+  'Quoted text and JSON may span lines. Single quotes keep backslashes.',
   'Keys are text or numbers; hex:00ff is a key of bytes.',
 ];
 
@@ -70,7 +91,7 @@ export function completeLine(
   session: ConsoleSession,
   line: string,
 ): [completions: string[], completed: string] {
-  const names = [...commandsOf(session).flatMap((command) => command.names), 'help'];
+  const names = commandNames(session);
   const [verb = '', ...rest] = line.trimStart().split(/\s+/);
   const wordsAfter: Readonly<Record<string, readonly string[]>> = {
     level: consistencyLevels,

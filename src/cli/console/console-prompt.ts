@@ -1,26 +1,21 @@
-import { createInterface, type Interface } from 'node:readline';
+import { PassThrough } from 'node:stream';
 import type { Clock, Timer } from '../../runtime/clock.ts';
-import { addToHistory, historyLengthMax, historyPath, readHistory } from './console-history.ts';
-import { completeLine, runLine } from './console-line.ts';
+import { exitCodes } from '../framework/exit-code.ts';
+import { CommandEditor, eraseLine } from './command-editor.ts';
+import { runLine } from './console-line.ts';
 import type { ConsoleSession } from './console-session.ts';
-import { HistorySearch } from './history-search.ts';
-import { TypedKeys } from './typed-keys.ts';
 
 /** Interval between connection checks of the coordinator. */
 const probeIntervalMs = 1_000;
-const searchKey = '\u0012';
-const escapeKey = '\u001b';
-const eraseLine = '\r\u001b[J';
 
-/** A prompt on a terminal, with history and completion. Only `exit` and Ctrl-D end it. */
+/** Runs the commands that are entered on a terminal. Only `exit` and Ctrl-D end it. */
 export class ConsolePrompt {
   readonly #clock: Clock;
   readonly #session: ConsoleSession;
   readonly #output: NodeJS.WriteStream;
-  readonly #historyPath = historyPath(process.env);
-  readonly #keys = new TypedKeys(process.stdin);
-  readonly #lines: Interface;
-  #history = readHistory(this.#historyPath);
+  readonly #editor: CommandEditor;
+  /** Queues the commands that are entered while another one runs. */
+  readonly #submissions = new PassThrough({ objectMode: true });
   #probeTimer: Timer | undefined;
   #isBusy = false;
   /** How many rows of the screen the current listing has filled. */
@@ -33,76 +28,48 @@ export class ConsolePrompt {
     session.terminal = output;
     session.notify = (message) => this.#notice(message);
     if (process.stdout.isTTY) session.makeRoom = (line) => this.#paginate(line);
-    this.#lines = createInterface({
-      input: this.#keys,
-      output,
-      terminal: true,
-      history: [...this.#history],
-      historySize: historyLengthMax,
-      removeHistoryDuplicates: true,
-      completer: (line: string) => completeLine(session, line),
+    this.#editor = new CommandEditor(clock, session, output, {
+      onCommands: (commands) => this.#submissions.write(commands),
+      onInterrupt: () => {
+        if (this.#isBusy) session.interrupt();
+        return this.#isBusy;
+      },
+      onClose: () => this.#submissions.end(),
     });
-    this.#keys.intercept = this.#takeSearchKey;
   }
 
-  /** Reads lines until the user leaves. */
+  /** Runs commands until the user leaves. */
   async run(): Promise<void> {
-    this.#lines.on('SIGINT', () => this.#onInterrupt());
-    this.#lines.on('history', (history) => {
-      this.#history = [...history];
-      addToHistory(this.#historyPath, history[0] ?? '');
-    });
     this.#scheduleProbe();
-    this.#showPrompt();
-    for await (const line of this.#lines) {
+    this.#editor.showPrompt();
+    for await (const commands of this.#submissions) {
       this.#isBusy = true;
-      this.#rows = 0;
-      await runLine(this.#session, line);
+      await this.#runCommands(commands);
       this.#isBusy = false;
       if (this.#session.isOver) break;
-      this.#showPrompt();
+      this.#editor.showPrompt();
     }
     this.#probeTimer?.cancel();
-    this.#lines.close();
+    this.#editor.close();
   }
 
-  #showPrompt(): void {
-    this.#lines.setPrompt(this.#session.prompt);
-    this.#lines.prompt(true);
-  }
-
-  /** Ctrl-C interrupts the running command, or discards what was typed. */
-  #onInterrupt(): void {
-    if (this.#isBusy) return this.#session.interrupt();
-    const wasEmpty = this.#lines.line === '';
-    this.#output.write(wasEmpty ? '\n(to quit, press Ctrl-D or type exit)\n' : '\n');
-    this.#replaceLine('');
-    this.#showPrompt();
-  }
-
-  #replaceLine(line: string): void {
-    this.#lines.write(null, { ctrl: true, name: 'e' });
-    this.#lines.write(null, { ctrl: true, name: 'u' });
-    this.#lines.write(line);
-  }
-
-  readonly #takeSearchKey = (key: string): boolean => {
-    if (key !== searchKey || this.#isBusy) return false;
-    const search = new HistorySearch(this.#history);
-    this.#output.write(`${eraseLine}${search.shown}`);
-    this.#keys.intercept = (next) => {
-      if (search.press(next)) {
-        this.#output.write(`${eraseLine}${search.shown}`);
-        return true;
+  /** Like a script, a paste stops at its first error: the later lines may belong to a value. */
+  async #runCommands(commands: readonly string[]): Promise<void> {
+    const session = this.#session;
+    for (const [index, command] of commands.entries()) {
+      this.#rows = 0;
+      this.#editor.remember(command);
+      const exitCode = await runLine(session, command);
+      const remaining = commands.length - index - 1;
+      if (session.isOver || remaining === 0) return;
+      const hasFailed = exitCode !== exitCodes.ok && exitCode !== exitCodes.absent;
+      if (hasFailed || session.interruption.aborted) {
+        return session.say(
+          `the rest of the paste was not run (${remaining} of ${commands.length} commands).`,
+        );
       }
-      this.#keys.intercept = this.#takeSearchKey;
-      this.#output.write(eraseLine);
-      this.#replaceLine(search.found ?? '');
-      this.#showPrompt();
-      return next === escapeKey;
-    };
-    return true;
-  };
+    }
+  }
 
   /** Pauses a listing after each screenful. */
   async #paginate(line: string): Promise<boolean> {
@@ -111,15 +78,9 @@ export class ConsolePrompt {
     if (isFull) {
       this.#rows = 0;
       this.#output.write('-- any key for more, q to stop --');
-      const key = await new Promise<string>((resolve) => {
-        this.#keys.intercept = (pressed) => {
-          resolve(pressed);
-          return true;
-        };
-      });
-      this.#keys.intercept = this.#takeSearchKey;
+      const key = await this.#editor.readKey();
       this.#output.write(eraseLine);
-      if (['q', 'Q', escapeKey, '\u0003', '\u0004'].includes(key)) return false;
+      if (['q', 'Q', '\u001b', '\u0003', '\u0004'].includes(key)) return false;
     }
     this.#rows += rows;
     return true;
@@ -148,6 +109,6 @@ export class ConsolePrompt {
   /** Prints a line above the prompt without disturbing what is being typed. */
   #notice(text: string): void {
     this.#output.write(`${eraseLine}${text}\n`);
-    if (!this.#isBusy) this.#showPrompt();
+    if (!this.#isBusy) this.#editor.showPrompt();
   }
 }

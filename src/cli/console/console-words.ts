@@ -1,24 +1,50 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import { quote as quoteInput } from '../../base/quote.ts';
 import type { Word } from '../framework/command.ts';
 import { usageError } from '../framework/exit-code.ts';
+import { bracketsEnd, opensJson } from './command-splitter.ts';
 
 /**
- * Splits a console line into words. Words end at white space unless they are quoted. Double
+ * Splits a console command into words. Words end at white space unless they are quoted. Double
  * quotes understand the escapes \n, \t, \r, \" and \\; single quotes take everything literally. A
  * JSON object or array is one word, without quotes. Pure.
  *
- * @throws QuorateError CONFIGURATION if a quote is not closed.
+ * @param isStrict rejects quoted text that would probably be stored differently than it was meant.
+ * @throws QuorateError CONFIGURATION if a quote is not closed, or JSON of several lines is invalid.
  */
-export function splitWords(line: string): readonly Word[] {
+export function splitWords(line: string, isStrict = false): readonly Word[] {
   const words: Word[] = [];
   for (let at = skipBlanks(line, 0); at < line.length; at = skipBlanks(line, at)) {
     const isQuoted = line[at] === '"' || line[at] === "'";
     const inQuotes = isQuoted ? readQuoted(line, at) : { text: '', end: at };
     const end = isQuoted ? wordEnd(line, inQuotes.end) : (jsonEnd(line, at) ?? wordEnd(line, at));
-    words.push({ text: inQuotes.text + line.slice(inQuotes.end, end), isQuoted });
+    const unquoted = line.slice(inQuotes.end, end);
+    if (isQuoted && isStrict) checkQuoted(line.slice(at, inQuotes.end), unquoted);
+    words.push({ text: inQuotes.text + unquoted, isQuoted });
     at = end;
   }
   return words;
 }
+
+/** Detects text that was put in quotes without escaping its own quotes or backslashes. */
+function checkQuoted(quoted: string, following: string): void {
+  if (following !== '') {
+    throw usageError(
+      `${quoteInput(following)} follows a closing quote: use the other kind of quotes, or write \\" inside double quotes`,
+    );
+  }
+  if (quoted.startsWith("'")) return;
+  const used = [...new Set(quoted.match(/\\./gs))];
+  const hasUnknown = used.some((sequence) => escapes[sequence.slice(1)] === undefined);
+  const isVerbatim = hasUnknown || quoted.includes('\n') || windowsPath.test(quoted);
+  const changed = used.find((sequence) => (hasUnknown ? /.[ntr\\]/ : /.[ntr]/).test(sequence));
+  if (!isVerbatim || changed === undefined) return;
+  throw usageError(
+    `${changed} is an escape inside double quotes, but this text seems to contain literal backslashes: use single quotes, or double each backslash`,
+  );
+}
+
+const windowsPath = /(?:^"[a-z]|\b[A-Z]):\\[ntr]\w/;
 
 const escapes: Readonly<Record<string, string>> = {
   n: '\n',
@@ -42,29 +68,18 @@ function readQuoted(line: string, start: number): { readonly text: string; reado
   throw usageError(`a quote is not closed: add ${quote} at the end`);
 }
 
-/** Matches brackets and whole strings, so that brackets inside strings are skipped. */
-const jsonParts = /"(?:[^"\\]|\\.)*"|[{}[\]]/gs;
-
 /** The end of the JSON object or array that begins here, if there is one. */
 function jsonEnd(line: string, start: number): number | undefined {
-  if (line[start] !== '{' && line[start] !== '[') return undefined;
-  let depth = 0;
-  for (const { 0: part, index } of line.slice(start).matchAll(jsonParts)) {
-    if (part === '{' || part === '[') depth++;
-    else if (part === '}' || part === ']') depth--;
-    if (depth > 0) continue;
-    const end = start + index + 1;
-    return end === wordEnd(line, end) && isJson(line.slice(start, end)) ? end : undefined;
-  }
-  return undefined;
-}
-
-function isJson(text: string): boolean {
+  if (!opensJson(line, start)) return undefined;
+  const end = wordEnd(line, bracketsEnd(line, start) ?? line.length);
+  const text = line.slice(start, end);
   try {
     JSON.parse(text);
-    return true;
-  } catch {
-    return false;
+    return end;
+  } catch (error: unknown) {
+    if (!text.includes('\n')) return undefined;
+    const { reason } = QuorateError.from(error).details;
+    throw usageError(`the value is not JSON (${reason}): correct it, or put it in quotes as text`);
   }
 }
 
