@@ -119,11 +119,12 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   #view<T>(codec: Codec<T>, options: ViewOptions): ClientKeyView<T> {
-    const { prefix = '', consistency, timeoutMs } = options;
+    const { prefix = '', consistency, timeoutMs, onInvalidValue } = options;
     return new ClientKeyView(this.#calls, {
       ...this.#options,
       codec,
       prefix,
+      onInvalidValue,
       consistency: consistency ?? this.#options.consistency,
       timeoutMs: timeoutMs ?? this.#options.timeoutMs,
     });

@@ -148,6 +148,7 @@ export const viewOptions: OptionRules = withSharedOptions<ViewOptions>({
   prefix: text,
   consistency,
   timeoutMs,
+  onInvalidValue: { holds: (value) => typeof value === 'function', form: 'a function' },
 });
 
 export const connectOptions: OptionRules = withSharedOptions<ConnectOptions>({

@@ -22,6 +22,7 @@ import {
 } from './checked-arguments.ts';
 import type { Codec } from './codec.ts';
 import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
+import { errorWithKey } from './error-with-key.ts';
 import type {
   CallOptions,
   DeleteCondition,
@@ -32,6 +33,7 @@ import type {
   NoCondition,
   PutCondition,
   UpdateOptions,
+  ViewOptions,
   WriteOptions,
 } from './key-view.ts';
 import { clear, getConsistent, mapInBatches } from './many-keys.ts';
@@ -41,7 +43,9 @@ import { list, type RangeView, watch } from './ranges.ts';
 import { update } from './update.ts';
 
 /** A view's codec, key prefix and defaults. */
-export interface ClientKeyViewInit<T> extends DeprecatedConnectOptions {
+export interface ClientKeyViewInit<T>
+  extends DeprecatedConnectOptions,
+    Pick<ViewOptions, 'onInvalidValue'> {
   readonly codec: Codec<T>;
   readonly prefix: string;
   readonly consistency: ConsistencyLevel;
@@ -49,6 +53,9 @@ export interface ClientKeyViewInit<T> extends DeprecatedConnectOptions {
 }
 
 type ViewCalls = Pick<Calls, 'make' | 'follow' | 'clock' | 'random'>;
+
+/** Converts a response. `key` includes the view's prefix. */
+type Reader<Result> = (response: CallResponse, key: Key) => Result;
 
 interface Conditions {
   readonly ifAbsent?: true | undefined;
@@ -172,7 +179,7 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
   }
 
   get #ranges(): RangeView<T> {
-    return { ...this.#init, calls: this.#calls, decode: (value) => this.#decode(value) };
+    return { ...this.#init, calls: this.#calls, decode: (value, key) => this.#decode(value, key) };
   }
 
   #call<Result>(
@@ -180,7 +187,7 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
     key: Key,
     given: WriteOptions & Conditions,
     rules: OptionRules,
-    readResult: (response: CallResponse) => Result,
+    readResult: Reader<Result>,
     value?: OutgoingValue,
   ): Promise<Result> {
     try {
@@ -191,18 +198,13 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
       // Treating `ifVersion: undefined` as unconditional would silently overwrite the value.
       if (conditional === undefined && 'ifVersion' in options) throw noVersion();
       checkOneExpiry(options);
-      let outgoing = outgoingRequest(
-        kind,
-        this.#fullKey(encodeNumberKey(key, this.#init)),
-        value,
-        consistency,
-        options,
-        conditional,
-      );
+      const fullKey = this.#fullKey(encodeNumberKey(key, this.#init));
+      let outgoing = outgoingRequest(kind, fullKey, value, consistency, options, conditional);
       if (options.expireTimeMs !== undefined) {
         outgoing = expiringAt(outgoing, options.expireTimeMs, this.#calls.clock.realtimeMs());
       }
-      return this.#calls.make(outgoing, options.timeoutMs ?? timeoutMs, options.signal, readResult);
+      const read = (response: CallResponse): Result => readResult(response, fullKey);
+      return this.#calls.make(outgoing, options.timeoutMs ?? timeoutMs, options.signal, read);
     } catch (error: unknown) {
       return Promise.reject(error);
     }
@@ -224,34 +226,35 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
     }
   }
 
-  #decode(value: PlainValue): T;
-  #decode(value: PlainValue | undefined): T | undefined;
-  #decode(value: PlainValue | undefined): T | undefined {
+  #decode(value: PlainValue, key: Key): T;
+  #decode(value: PlainValue | undefined, key: Key): T | undefined;
+  #decode(value: PlainValue | undefined, key: Key): T | undefined {
     try {
       return value && this.#init.codec.decode(value);
     } catch (error: unknown) {
-      throw invalidValue('the codec cannot decode the stored value', error);
+      const invalid = invalidValue('the codec cannot decode the stored value', error);
+      throw errorWithKey(invalid, plainKey(key));
     }
   }
 
-  readonly #readValue = (response: CallResponse): T | undefined => this.#decode(response.value());
+  readonly #readValue: Reader<T | undefined> = (response, key) =>
+    this.#decode(response.value(), key);
 
-  readonly #readEntry = (response: CallResponse): KeyEntry<T> => {
-    return this.#decodeEntry(response.entry());
-  };
+  readonly #readEntry: Reader<KeyEntry<T>> = (response, key) =>
+    this.#decodeEntry(response.entry(), key);
 
-  #readerFor(options: Conditions): (response: CallResponse) => Written | WriteOutcome<T> {
+  #readerFor(options: Conditions): Reader<Written | WriteOutcome<T>> {
     return isConditional(options) ? this.#readOutcome : readWritten;
   }
 
-  readonly #readOutcome = (response: CallResponse): WriteOutcome<T> => {
+  readonly #readOutcome: Reader<WriteOutcome<T>> = (response, key) => {
     const outcome = response.outcome();
     if (outcome.applied) return outcome;
-    return { applied: false, current: this.#decodeEntry(outcome.current) };
+    return { applied: false, current: this.#decodeEntry(outcome.current, key) };
   };
 
-  #decodeEntry(entry: GetResult): KeyEntry<T> {
-    return { ...entry, value: this.#decode(entry.value) };
+  #decodeEntry(entry: GetResult, key: Key): KeyEntry<T> {
+    return { ...entry, value: this.#decode(entry.value, key) };
   }
 }
 

@@ -9,7 +9,7 @@ import { jsonDepthMax, type PlainValue } from '../../wire/value-proto.ts';
 export interface Codec<T> {
   /** Encodes a value. If it throws, the call fails with INVALID_VALUE before anything is sent. */
   encode(value: T): StoredValue;
-  /** Decodes a stored value. If it throws, the call fails with INVALID_VALUE. */
+  /** Decodes a stored value. If it throws, the call fails with INVALID_VALUE and names the key. */
   decode(stored: StoredValue): T;
 }
 

@@ -1,11 +1,13 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
+import { plainKey } from '../../wire/key-proto.ts';
 import { outgoingRequest } from '../../wire/outgoing-request.ts';
 import type { CallResponse } from '../routing/call-attempt.ts';
 import type { Calls } from '../routing/calls.ts';
 import type { Sum } from '../transport/responses.ts';
 import { checkKey, checkOptions, incrementOptions } from './checked-arguments.ts';
 import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
+import { errorWithKey } from './error-with-key.ts';
 import type { Key, PutOptions } from './key-view.ts';
 
 /** Implements `QuorateClient.increment`. @throws QuorateError */
@@ -35,7 +37,10 @@ export async function increment(
     options,
     conditional,
   );
-  return calls.make(outgoing, timeoutMs, signal, sumOf);
+  return calls.make(outgoing, timeoutMs, signal, sumOf).catch((error: unknown) => {
+    const isAboutValue = error instanceof QuorateError && error.code === 'NOT_A_NUMBER';
+    throw isAboutValue ? errorWithKey(error, plainKey(key)) : error;
+  });
 }
 
 function sumOf(response: CallResponse): Sum {

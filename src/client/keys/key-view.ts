@@ -1,3 +1,4 @@
+import type { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import type { WireKeySpelling } from '../../wire/key-proto.ts';
 import type { RequestOptions } from '../../wire/outgoing-request.ts';
@@ -194,6 +195,13 @@ export interface ViewOptions {
   readonly consistency?: ConsistencyLevel | undefined;
   /** Default timeout of the view. Defaults to the client's. */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Makes `list` and `watch` report a value that the codec rejects, and continue. A list omits the key,
+   * and a watch yields a `delete` event for it. Other methods still throw.
+   *
+   * @param key as the list or watch yields it, without the view's prefix.
+   */
+  readonly onInvalidValue?: ((error: QuorateError, key: TextOrBytes) => void) | undefined;
 }
 
 /** Options of `QuorateClient.connect`. */

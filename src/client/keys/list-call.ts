@@ -13,12 +13,17 @@ export class ListCall<Item> implements StreamingCall<ListResponse, Item> {
   readonly operation = 'list';
   readonly consistency: ConsistencyLevel;
   readonly isEndless = false;
-  readonly #itemOf: (entry: KeyValue) => Item;
+  readonly #itemOf: (entry: KeyValue) => Item | undefined;
   #request: ListRequest;
   #remaining: number;
+  /** Whether the node has counted an omitted entry towards the limit of the current stream. */
+  #hasOmitted = false;
 
-  /** @param request a `limit` of 0 means no limit. */
-  constructor(request: ListRequest, itemOf: (entry: KeyValue) => Item) {
+  /**
+   * @param request a `limit` of 0 means no limit.
+   * @param itemOf returns `undefined` to omit an entry, which then does not count towards the limit.
+   */
+  constructor(request: ListRequest, itemOf: (entry: KeyValue) => Item | undefined) {
     this.consistency = levelFromWire(request.consistency);
     this.#itemOf = itemOf;
     this.#request = request;
@@ -27,19 +32,25 @@ export class ListCall<Item> implements StreamingCall<ListResponse, Item> {
 
   async *ask(node: Streams, signal: AbortSignal): AsyncIterable<ListResponse> {
     // The previous stream may have failed just after reaching the limit.
-    if (this.#remaining > 0) yield* node.list(this.#request, signal);
+    while (this.#remaining > 0) {
+      this.#hasOmitted = false;
+      const limit = Number.isFinite(this.#remaining) ? this.#remaining : 0;
+      yield* node.list({ ...this.#request, limit }, signal);
+      if (limit === 0 || !this.#hasOmitted) return;
+    }
   }
 
   take({ entries }: ListResponse): readonly Item[] {
     const last = entries.at(-1)?.keyForm;
     if (last === undefined) return [];
-    this.#remaining -= entries.length;
-    const limit = Number.isFinite(this.#remaining) ? this.#remaining : 0;
     const startAfterForm =
       last.$case === 'textKey'
         ? ({ $case: 'startAfter', value: last.value } as const)
         : ({ $case: 'rawStartAfter', value: last.value } as const);
-    this.#request = { ...this.#request, startAfterForm, limit };
-    return entries.map(this.#itemOf);
+    this.#request = { ...this.#request, startAfterForm };
+    const items = entries.map(this.#itemOf).filter((item) => item !== undefined);
+    this.#remaining -= items.length;
+    this.#hasOmitted ||= items.length < entries.length;
+    return items;
   }
 }

@@ -55,7 +55,7 @@ export interface WatchOptions {
  * A watch event. Check `type` first: only `put` and `delete` events have a key.
  *
  * - `put`: the key now has this value.
- * - `delete`: the key was deleted or has expired.
+ * - `delete`: the key was deleted or has expired, or its value was reported to `onInvalidValue`.
  * - `current`: the watch has caught up. Existing entries, if requested, have been delivered, and
  *   live changes follow.
  * - `restart`: the watch missed an unknown set of changes. Discard any state built from it. All

@@ -1,9 +1,10 @@
 /** Validates and starts a view's lists and watches, and decodes their results. */
 import type { KeyValue } from '../../../generated/quorate/v1/key_value.ts';
-import type { QuorateError } from '../../base/quorate-error.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import type { PlainValue } from '../../wire/value-proto.ts';
 import type { Calls } from '../routing/calls.ts';
+import { callListener } from '../transport/call-listener.ts';
 import { toListedResult } from '../transport/responses.ts';
 import {
   checkOptions,
@@ -14,7 +15,7 @@ import {
   watchRange,
 } from './checked-arguments.ts';
 import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
-import type { CallOptions } from './key-view.ts';
+import type { CallOptions, ViewOptions } from './key-view.ts';
 import { ListCall } from './list-call.ts';
 import type {
   Change,
@@ -29,12 +30,14 @@ import { isInBytes, keyInView, listRequest, watchRequest } from './range-request
 import { WatchCall } from './watch-call.ts';
 
 /** The view whose keys are listed or watched. */
-export interface RangeView<T> extends DeprecatedConnectOptions {
+export interface RangeView<T>
+  extends DeprecatedConnectOptions,
+    Pick<ViewOptions, 'onInvalidValue'> {
   readonly calls: Pick<Calls, 'follow'>;
   readonly prefix: string;
   readonly consistency: ConsistencyLevel;
   readonly timeoutMs: number;
-  readonly decode: (value: PlainValue) => T;
+  readonly decode: (value: PlainValue, fullKey: TextOrBytes) => T;
 }
 
 /** Implements `KeyView.list`. */
@@ -47,7 +50,10 @@ export function list<T>(
   const options = checkOptions(given, listOptions);
   const { consistency = view.consistency, timeoutMs = view.timeoutMs, signal } = options;
   const inBytes = isInBytes(range);
-  const itemOf = (entry: KeyValue) => entryOf(view, entry, inBytes);
+  const itemOf = (entry: KeyValue) => {
+    const item = entryOf(view, entry, inBytes);
+    return entry.valueForm === undefined || 'value' in item ? item : undefined;
+  };
   const call = new ListCall(listRequest(view.prefix, range, consistency), itemOf);
   return view.calls.follow(call, timeoutMs, signal);
 }
@@ -83,11 +89,19 @@ function changeOf<T>(
   return 'value' in entry ? { type: 'put', ...entry } : { type: 'delete', ...entry };
 }
 
+/** An entry whose value is reported as invalid has no `value`, like that of a deleted key. */
 function entryOf<T>(
-  { prefix, decode }: RangeView<T>,
+  { prefix, decode, onInvalidValue }: RangeView<T>,
   entry: KeyValue,
   inBytes: boolean,
 ): ListedKey<TextOrBytes> | ListedEntry<T, TextOrBytes> {
-  const { key, value, ...rest } = toListedResult(entry);
-  return { key: keyInView(prefix, key, inBytes), ...(value && { value: decode(value) }), ...rest };
+  const { key: fullKey, value, ...rest } = toListedResult(entry);
+  const key = keyInView(prefix, fullKey, inBytes);
+  try {
+    return { key, ...(value && { value: decode(value, fullKey) }), ...rest };
+  } catch (error: unknown) {
+    if (onInvalidValue === undefined) throw error;
+    callListener(() => onInvalidValue(QuorateError.from(error), key));
+    return { key, ...rest };
+  }
 }
