@@ -1,0 +1,140 @@
+/**
+ * Writes and deletes the key of a registration.
+ *
+ * Unlike a lease, a registration excludes no other process, so each write replaces whatever the key
+ * holds. The writes are conditional nevertheless: they can then leave a silent node, a node that
+ * resumes cannot apply them over a later write or delete, and they reveal the writes of others.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { Execution } from '../../base/execution.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { ConditionalOutcome, RecipeContext, StoredEntry } from '../../locks/context.ts';
+import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
+import { cancelled } from '../../runtime/cancelled.ts';
+import { abortWith } from '../../runtime/on-abort.ts';
+import { RegistrationOverlap, type RegistrationWrite } from './registration-overlap.ts';
+
+/** The key of one registration. Calls of its methods must not overlap. */
+export class RegisteredKey {
+  readonly #context: RecipeContext;
+  readonly #key: string;
+  readonly #overlap: RegistrationOverlap;
+  /** The version of the latest acknowledged write; empty before the first. */
+  #version = '';
+  /** The value of a later write whose outcome is unknown. */
+  #unconfirmedValue: unknown;
+  /** Until then, a peer's renewal causes no early renewal, so that two processes cannot loop. */
+  #quietUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: RecipeContext, key: string, own: RegistrationWrite) {
+    this.#context = context;
+    this.#key = key;
+    this.#overlap = new RegistrationOverlap(context.clock, own);
+  }
+
+  /**
+   * Repeats a conditional put until it applies.
+   *
+   * @throws QuorateError WRITE_TIMEOUT if the condition still fails after `timeoutMs`.
+   */
+  write(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    return Execution.of((execution) => this.#write(execution, timeoutMs, signal));
+  }
+
+  /**
+   * Waits for `delayMs`, or during an overlap until another process changes the key. A 0.4.0 peer
+   * deletes the key on closing if it has written last, so its writes must be replaced at once.
+   */
+  async waitForRenewal(delayMs: number, signal: AbortSignal): Promise<void> {
+    const { peer } = this.#overlap;
+    if (peer === undefined) return pause(this.#context, delayMs, signal);
+    const waiting = new AbortController();
+    const stopListening = abortWith(waiting, [signal]);
+    // If the watch fails, the key is still renewed on time.
+    const watching = this.#abortOnChange(waiting, peer).catch(() => undefined);
+    await pause(this.#context, delayMs, waiting.signal);
+    stopListening();
+    waiting.abort();
+    await watching;
+  }
+
+  /** Hands the key over to a live peer, or deletes it. Keeps the write of any other process. */
+  async remove(): Promise<void> {
+    const { keys } = this.#context;
+    // Each process of an overlap writes at most twice in a row.
+    for (let ifVersion = this.#version, tries = 0; tries < 3; tries++) {
+      const { handover } = this.#overlap;
+      const outcome = await (handover === undefined
+        ? keys.delete(this.#key, { ifVersion })
+        : keys.put(this.#key, handover.value, { ifVersion, ttlMs: handover.ttlMs }));
+      if (outcome.applied) return;
+      const { current } = outcome;
+      ifVersion = current.version;
+      if (this.#isUnconfirmed(current)) continue;
+      const isHandover = this.#overlap.isHandover(current);
+      this.#overlap.observe(current, false);
+      if (!isHandover && this.#overlap.peer === undefined) return;
+    }
+  }
+
+  async #write(execution: Execution, timeoutMs: number, signal: AbortSignal): Promise<void> {
+    const context = this.#context;
+    const deadlineMs = context.clock.monotonicMs() + timeoutMs;
+    for (let ifVersion = this.#version, conflicts = 0; ; conflicts++) {
+      const outcome = await this.#put(execution, ifVersion, timeoutMs);
+      if (outcome.applied) return;
+      ifVersion = outcome.current.value === undefined ? '' : outcome.current.version;
+      // A backoff makes the version stale, so it precedes only every second attempt.
+      if (conflicts % 2 === 1)
+        await pause(context, jitteredBackoffMs(context, conflicts >> 1), signal);
+      if (signal.aborted) throw cancelled(signal);
+      if (context.clock.monotonicMs() >= deadlineMs) {
+        const message = `other writers or a lease kept the key from being registered for ${timeoutMs} ms`;
+        throw new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }, message);
+      }
+    }
+  }
+
+  /** @param ifVersion empty if the key must be absent. */
+  async #put(
+    execution: Execution,
+    ifVersion: string,
+    timeoutMs: number,
+  ): Promise<ConditionalOutcome> {
+    const { value, ttlMs } = this.#overlap.renewal;
+    const condition = ifVersion === '' ? ({ ifAbsent: true } as const) : { ifVersion };
+    const outcome = await this.#context.keys
+      .put(this.#key, value, { ...condition, ttlMs, timeoutMs })
+      .catch((thrown: unknown) => {
+        if (QuorateError.from(thrown).mayHaveApplied) this.#unconfirmedValue = value;
+        throw thrown;
+      });
+    if (outcome.applied) {
+      this.#version = outcome.version;
+      this.#unconfirmedValue = undefined;
+      return outcome;
+    }
+    const { current } = outcome;
+    // A create that fails over may find the key that its first copy has stored.
+    if (ifVersion === '' && isDeepStrictEqual(current.value, value)) execution.noteEffect();
+    if (!this.#isUnconfirmed(current)) this.#overlap.observe(current, this.#version === '');
+    return outcome;
+  }
+
+  /** Whether an entry may be this registration's own write, and so is no sign of a peer. */
+  #isUnconfirmed({ value }: StoredEntry): boolean {
+    return value !== undefined && isDeepStrictEqual(value, this.#unconfirmedValue);
+  }
+
+  async #abortOnChange(waiting: AbortController, peer: RegistrationWrite): Promise<void> {
+    const { clock, keys } = this.#context;
+    const range = { key: this.#key, includeCurrent: true } as const;
+    for await (const event of keys.watch(range, { signal: waiting.signal })) {
+      if ((event.version ?? '') <= this.#version) continue;
+      if (this.#overlap.isRenewal(event) && clock.monotonicMs() < this.#quietUntilMs) continue;
+      // Half of the peer's renewal interval.
+      this.#quietUntilMs = clock.monotonicMs() + peer.ttlMs / 6;
+      waiting.abort();
+    }
+  }
+}

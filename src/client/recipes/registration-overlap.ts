@@ -1,0 +1,103 @@
+/**
+ * Tracks the other process, or peer, that registers the same key during a reload.
+ *
+ * The key holds only the application's value, so a peer is recognized by the TTL of its writes:
+ * that of this registration, or of the entry that this registration first replaced. Any other write
+ * counts as manual, and the next renewal overwrites it.
+ *
+ * Both processes keep renewing, which tells each that the other is alive and keeps the key present
+ * if either crashes. The older process renews with the newer one's value. The first to close does
+ * not delete the key, but hands it over: it stores the peer's value with a shorter TTL.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { StoredEntry } from '../../locks/context.ts';
+import type { Clock } from '../../runtime/clock.ts';
+
+/** The value and TTL of a write. */
+export interface RegistrationWrite {
+  readonly value: unknown;
+  readonly ttlMs: number;
+}
+
+/** The part of its TTL within which a live peer renews, with a margin for retries. */
+const graceFraction = 0.6;
+/** How far clock skew and latency may move an observed TTL, as a part of the expected TTL. */
+const ttlTolerance = 0.15;
+
+/** Decides what a registration writes, from the entries that its conditional writes find. */
+export class RegistrationOverlap {
+  readonly #clock: Clock;
+  readonly #own: RegistrationWrite;
+  #predecessorTtlMs = 0;
+  #peer: RegistrationWrite | undefined;
+  /** When the overlap ends, unless the peer writes again. */
+  #endsAtMs = Number.NEGATIVE_INFINITY;
+  #isOlder = false;
+
+  constructor(clock: Clock, own: RegistrationWrite) {
+    this.#clock = clock;
+    this.#own = own;
+  }
+
+  /** The peer's latest write, while the peer seems to be alive. */
+  get peer(): RegistrationWrite | undefined {
+    return this.#clock.monotonicMs() < this.#endsAtMs ? this.#peer : undefined;
+  }
+
+  /** The write that renews the key. */
+  get renewal(): RegistrationWrite {
+    const { peer } = this;
+    return peer !== undefined && this.#isOlder ? { ...this.#own, value: peer.value } : this.#own;
+  }
+
+  /** The write that leaves the key to the peer; `undefined` if there is no peer. */
+  get handover(): RegistrationWrite | undefined {
+    const { peer } = this;
+    return peer && { ...peer, ttlMs: this.#graceMs(peer) };
+  }
+
+  /** Whether an entry looks like the renewal of a peer. */
+  isRenewal(entry: Partial<StoredEntry>): boolean {
+    return hasTtl(entry, this.#own.ttlMs) || hasTtl(entry, this.#predecessorTtlMs);
+  }
+
+  /** Whether a closing peer has left an entry to this registration. */
+  isHandover(entry: StoredEntry): boolean {
+    const values = [this.#own.value, this.#peer?.value];
+    return (
+      hasTtl(entry, this.#own.ttlMs * graceFraction) &&
+      values.some((value) => isDeepStrictEqual(entry.value, value))
+    );
+  }
+
+  /**
+   * Records an entry that another process has written.
+   *
+   * @param isFirstWrite whether the entry precedes this registration.
+   */
+  observe(entry: StoredEntry, isFirstWrite: boolean): void {
+    if (isFirstWrite) this.#predecessorTtlMs = ttlOf(entry);
+    this.#peer = this.isRenewal(entry) ? { value: entry.value, ttlMs: ttlOf(entry) } : undefined;
+    if (this.#peer === undefined) return;
+    const nowMs = this.#clock.monotonicMs();
+    // Roles last for the whole overlap. If both processes copied values, a manual write would stay.
+    if (nowMs >= this.#endsAtMs) this.#isOlder = !isFirstWrite;
+    this.#isOlder &&=
+      hasTtl(entry, this.#own.ttlMs) && !isDeepStrictEqual(entry.value, this.#own.value);
+    this.#endsAtMs = nowMs + this.#graceMs(this.#peer);
+  }
+
+  /** Bounded, because a manual write with a long TTL may have been mistaken for a predecessor. */
+  #graceMs(peer: RegistrationWrite): number {
+    return Math.min(peer.ttlMs * graceFraction, this.#own.ttlMs);
+  }
+}
+
+/** The TTL with which an entry was written; NaN if it has none or is absent. */
+function ttlOf({ value, writeTimeMs, expireTimeMs }: Partial<StoredEntry>): number {
+  return value === undefined ? Number.NaN : Number(expireTimeMs) - Number(writeTimeMs);
+}
+
+function hasTtl(entry: Partial<StoredEntry>, ttlMs: number): boolean {
+  return Math.abs(ttlOf(entry) - ttlMs) < ttlMs * ttlTolerance;
+}
