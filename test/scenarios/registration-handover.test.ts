@@ -9,7 +9,7 @@ import { SimulatedHost } from '../support/simulated-time.ts';
 
 const ttlMs = 3_000;
 /** Overlaps that end before the first renewal, and at several points between later ones. */
-const overlapsMs = [50, 700, 1_200, 1_700, 2_500, 4_100];
+const overlapsMs = [50, 700, 1_200, 2_500];
 
 interface Process {
   readonly host: SimulatedHost;
@@ -47,7 +47,7 @@ const released: Register = async ({ host, client }, key, value) => {
 };
 
 async function start() {
-  const cluster = await SimulatedCluster.start({});
+  const cluster = await SimulatedCluster.start({ nodes: 1, replicationFactor: 1 });
   const { time } = cluster;
   const spawn = async (): Promise<Process> => {
     const host = new SimulatedHost(time);

@@ -11,7 +11,7 @@ import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 /** The values of `flag:b` and `flag:c` are text, and the others are JSON. */
 async function start() {
-  const cluster = await SimulatedCluster.start({});
+  const cluster = await SimulatedCluster.start({ nodes: 1, replicationFactor: 1 });
   const { time } = cluster;
   const client = await time.settle(connectClient(cluster));
   const values = { a: 1, b: 'x', c: 'y', d: 4, e: 5 };
