@@ -30,6 +30,8 @@ export class RegistrationOverlap {
   readonly #own: RegistrationWrite;
   #predecessorTtlMs = 0;
   #peer: RegistrationWrite | undefined;
+  /** Whether the latest write of another process was the peer's renewal. */
+  #isPeerRenewing = false;
   /** When the overlap ends, unless the peer writes again. */
   #endsAtMs = Number.NEGATIVE_INFINITY;
   #isOlder = false;
@@ -41,7 +43,9 @@ export class RegistrationOverlap {
 
   /** The peer's latest write, while the peer seems to be alive. */
   get peer(): RegistrationWrite | undefined {
-    return this.#clock.monotonicMs() < this.#endsAtMs ? this.#peer : undefined;
+    return this.#isPeerRenewing && this.#clock.monotonicMs() < this.#endsAtMs
+      ? this.#peer
+      : undefined;
   }
 
   /** The write that renews the key. */
@@ -77,8 +81,9 @@ export class RegistrationOverlap {
    */
   observe(entry: StoredEntry, isFirstWrite: boolean): void {
     if (isFirstWrite) this.#predecessorTtlMs = ttlOf(entry);
-    this.#peer = this.isRenewal(entry) ? { value: entry.value, ttlMs: ttlOf(entry) } : undefined;
-    if (this.#peer === undefined) return;
+    this.#isPeerRenewing = this.isRenewal(entry);
+    if (!this.#isPeerRenewing) return;
+    this.#peer = { value: entry.value, ttlMs: ttlOf(entry) };
     const nowMs = this.#clock.monotonicMs();
     // Roles last for the whole overlap. If both processes copied values, a manual write would stay.
     if (nowMs >= this.#endsAtMs) this.#isOlder = !isFirstWrite;
