@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { consistencyLevels } from '../../src/model/consistency-level.ts';
 import { callsByKey } from '../checkers/check-history.ts';
 import { type Anomaly, anomaliesIn, isAdmitted } from '../checkers/weak-levels.ts';
+import { isLong } from '../support/long-suite.ts';
 import type { Profile } from './profile.ts';
 import { runSeed } from './run-seed.ts';
 
@@ -20,13 +21,16 @@ const profile: Partial<Profile> = {
   faults: 5,
   faultKinds: ['isolate', 'cut', 'pause', 'kill'],
 };
-const seeds = 25;
+const seedsMin = isLong ? 25 : 5;
+const seedsMax = 25;
+const expected = ['staleRead', 'wentBack', 'flicker', 'lostUpdate'] as const;
 
 describe('a workload with mixed consistency levels', () => {
   it('produces exactly the anomalies that docs/consistency.md allows', async (context) => {
     const counts = new Map<Anomaly['name'], number>();
     const pairs = new Set<string>();
-    for (let seed = 0; seed < seeds; seed++) {
+    for (let seed = 0; seed < seedsMax; seed++) {
+      if (seed >= seedsMin && expected.every((name) => counts.has(name))) break;
       const { calls, problems } = await runSeed({ seed, profile });
       assert.deepEqual(problems, [], `seed ${seed}`);
       for (const ofKey of callsByKey(calls).values()) {
@@ -38,7 +42,7 @@ describe('a workload with mixed consistency levels', () => {
         }
       }
     }
-    for (const name of ['staleRead', 'wentBack', 'flicker', 'lostUpdate'] as const) {
+    for (const name of expected) {
       assert.ok((counts.get(name) ?? 0) > 0, `${name} was never seen`);
       context.diagnostic(`${name}: ${counts.get(name)}`);
     }
