@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ChangeRingRequest } from '../../generated/quorate/v1/cluster.ts';
 import { everything } from '../../src/model/key-range.ts';
 import { areTokensSettled, resumeChange } from '../../src/server/ring/ring-change.ts';
+import { ringActions } from '../../src/wire/cluster-proto.ts';
+import { OperatedCluster } from '../simulation/operated-cluster.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 const keys = Array.from({ length: 32 }, (_, index) => index * 8);
@@ -85,5 +88,23 @@ describe('a node that leaves the ring', () => {
     await time.settle(ringChanges.decide((ring) => resumeChange(ring, 'replica3')));
     await time.until(() => hasLeft(cluster, 'replica2'), 60_000, 100);
     for (const key of keys) assert.equal(await cluster.get('replica0', key), `value of ${key}`);
+  });
+
+  it('proceeds without two nodes that one request declares lost', async () => {
+    const cluster = new OperatedCluster({ nodes: 6, replicationFactor: 5 });
+    const { time } = cluster;
+    await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+    await time.settle(cluster.leave('replica0', 'replica2'));
+    await time.until(() => areTokensSettled(cluster.ring), 60_000, 1);
+    for (const node of ['replica2', 'replica3']) cluster.kill(node);
+    await time.advance(3_000);
+    const request = ChangeRingRequest.fromPartial({
+      action: ringActions.resume,
+      without: 'replica2,replica3',
+    });
+    await time.settle(
+      cluster.ask('replica0', (handlers) => handlers.changeRing(request, { timeoutMs: 5_000 })),
+    );
+    await time.until(() => hasLeft(cluster, 'replica2'), 60_000, 100);
   });
 });

@@ -73,7 +73,7 @@ async function changeRing(
     );
   }
   if (action === 'pause' || action === 'resume' || action === 'abort') {
-    await controlChange(components, action, request.without);
+    await controlChange(components, action, nodesIn(request.without));
     return toResponse(components.ring.current, undefined, false);
   }
   if (storageKind === 'memory') {
@@ -92,7 +92,7 @@ async function changeRing(
     zone: (ring: Ring) => planZones(ring, parseZones(request.zones ?? '')),
   }[action];
   const isGone = action === 'replace' && !components.links.isLive(replaced);
-  const without = request.without === '' ? [] : request.without.split(',');
+  const without = nodesIn(request.without);
   const all = new Set(isGone ? [replaced, ...without] : without);
   return change(components, { planId: request.planId, without: [...all] }, planOf);
 }
@@ -169,16 +169,20 @@ function stalePlan({ epoch }: Ring): QuorateError {
 async function controlChange(
   components: RingCall,
   action: 'pause' | 'resume' | 'abort',
-  gone: string,
+  gone: readonly string[],
 ): Promise<void> {
   await components.ringChanges.decide((ring) => {
     if (ring.change === undefined) throw QuorateError.invalid('action', 'no change is under way');
     if (action === 'pause') return pauseChange(ring);
     if (action === 'abort') return abort(ring);
-    if (gone === '') return resumeChange(ring);
-    requireDispensable(components, ring, gone);
-    return resumeChange(ring, gone);
+    const resumed = resumeChange(ring, ...gone);
+    for (const node of gone) requireDispensable(components, resumed, node);
+    return resumed;
   }, components.execution);
+}
+
+function nodesIn(list: string): readonly string[] {
+  return list === '' ? [] : list.split(',');
 }
 
 function abort(ring: Ring): Ring | undefined {

@@ -146,12 +146,11 @@ export function pauseChange(ring: Ring): Ring {
   return nextEpoch(ring, { change: { ...change, isPaused: true } });
 }
 
-/** Resumes a change. If `gone` is given, the change stops waiting for that node's data. */
-export function resumeChange(ring: Ring, gone?: string): Ring {
+/** Resumes a change. It stops waiting for the data of the nodes in `gone`. */
+export function resumeChange(ring: Ring, ...gone: readonly string[]): Ring {
   const { change } = ring;
   assert(change !== undefined, 'a ring change is in progress');
-  const isKnown = gone === undefined || change.without.includes(gone);
-  const without = isKnown ? change.without : [...change.without, gone];
+  const without = [...new Set([...change.without, ...gone])];
   return nextEpoch(ring, { change: { ...change, isPaused: false, without } });
 }
 
