@@ -192,6 +192,25 @@ describe('a restore of the founders', () => {
     assert.deepEqual([cluster.joined.length, cluster.clusterIds.size], [2, 1]);
   });
 
+  it('does not join a forgotten node that was rebuilt after an earlier restore', async () => {
+    const cluster = await founded(3);
+    const { time } = cluster;
+    const restoreAll = async (nodes: readonly string[], snapshots = takeSnapshots(cluster)) => {
+      const taken = await time.settle(snapshots);
+      for (const node of nodes) cluster.kill(node);
+      for (const node of nodes) cluster.restore(node, taken?.get(node));
+    };
+    await restoreAll(cluster.names);
+    await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+    const later = takeSnapshots(cluster);
+    await time.settle(later);
+    for (const node of ['replica1', 'replica2']) cluster.kill(node);
+    cluster.wipe('replica2');
+    await time.settle(cluster.boot('replica2'));
+    await restoreAll(['replica0', 'replica1'], later);
+    await assert.rejects(time.settle(cluster.boot('replica1')), /replica2 does not: /);
+  });
+
   it('completes while a node that joined after the snapshots is still running', async () => {
     const cluster = await founded(3);
     const { time } = cluster;

@@ -6,9 +6,11 @@
  * empty ZooKeeper, but never `/founding`. The list of directories is therefore complete whenever
  * `/founding` names the cluster.
  */
+
 import { decodeText, encodeText } from '../../base/bytes.ts';
 import type { RingView } from '../../model/ring.ts';
 import { clockAtMs } from '../../model/version.ts';
+import type { ZnodeOperation } from '../../zookeeper/connection.ts';
 import { membersPath } from '../../zookeeper/paths.ts';
 import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
@@ -123,10 +125,17 @@ export class ZookeeperRegister implements ClusterRegister {
   /** Replaces the stored identity, and returns the new one. */
   async overwrite(identity: ClusterIdentity): Promise<ClusterIdentity> {
     const { session } = this.#context;
-    // The znode's creation time limits the baseline, so the znode is created again.
-    await session.delete(baselinePath);
-    await readOrPut(session, baselinePath, String(identity.versionBaseline));
-    await session.set(clusterPath, encodeText(identity.clusterId));
+    const recreate = (path: string, text: string): readonly ZnodeOperation[] => [
+      { kind: 'delete', path },
+      { kind: 'create', path, data: encodeText(text), mode: 'persistent' },
+    ];
+    await readOrPut(session, baselinePath, '0');
+    // One transaction, because a new baseline beside the old ID would hide the restore from a retry.
+    // The creation time of its znode limits the baseline.
+    await session.multi([
+      ...recreate(baselinePath, String(identity.versionBaseline)),
+      ...recreate(clusterPath, identity.clusterId),
+    ]);
     return identity;
   }
 

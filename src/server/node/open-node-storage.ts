@@ -108,7 +108,7 @@ async function markRestore({ ownData, restoreMarker }: Disk, options: NamedOptio
   if (options.restore) {
     reached('restore: node has no snapshot');
     await restoreMarker.set();
-  } else if (options.rebuild && restoreMarker.isSet) await restoreMarker.clear();
+  } else if (options.rebuild && restoreMarker.isSet) await restoreMarker.cancel();
 }
 
 /** The origin alone does not preserve the node order of a ring that was founded with zones. */

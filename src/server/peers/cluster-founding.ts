@@ -42,7 +42,7 @@ interface FoundingPeer
     Hello,
     'clusterId' | 'epoch' | 'clockMs' | 'isRestored' | 'release' | 'versionBaseline'
   > {
-  readonly data: Pick<Hello['data'], 'id' | 'isRebuilding'>;
+  readonly data: Pick<Hello['data'], 'id' | 'isRebuilding' | 'replaced'>;
 }
 
 /** What a node without a cluster ID knows about its cluster. */
@@ -142,7 +142,8 @@ function hasFounder(
   return [...peers].some(([node, peer]) => {
     if (peer.clusterId !== clusterId) return false;
     // Without ZooKeeper only the first node founds, even if it is in-memory or an older release.
-    const isFirst = claim === undefined && node === nodes[0] && !peer.data.isRebuilding;
+    const isRebuilt = peer.data.isRebuilding || peer.data.replaced.length > 0;
+    const isFirst = claim === undefined && node === nodes[0] && !isRebuilt;
     return isFirst || isFoundedBy(clusterId, peer.data.id);
   });
 }

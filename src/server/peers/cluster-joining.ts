@@ -7,7 +7,6 @@ import { foundedBy, lineageOf, withLineage } from '../protocol/cluster-lineage.t
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ClusterIdentity, ClusterRegister } from '../protocol/ports.ts';
-import type { RestoreMarker } from '../storage/state/restore-marker.ts';
 import {
   type FoundingStep,
   type FoundingView,
@@ -25,7 +24,8 @@ export interface ClusterJoiningContext extends NodeContext {
   readonly ownData: OwnData;
   readonly hybridClock?: Pick<HybridClock, 'last'>;
   readonly register?: ClusterRegister | undefined;
-  readonly restoreMarker?: Pick<RestoreMarker, 'isSet' | 'hasJoined' | 'recordJoin'>;
+  /** Set while the node takes part in a snapshot restore. */
+  readonly restoreMarker?: { readonly isSet: boolean };
   /** The handshakes and current clocks of the reachable peers whose ring is not newer than the local one. */
   readonly heard: () => FoundingView['peers'];
   /** Called once the node's cluster id is durable. */
@@ -124,7 +124,7 @@ export class ClusterJoining {
   }
 
   async #step(): Promise<void> {
-    const { logger, ownData, random, restoreMarker, ring, onJoined } = this.#context;
+    const { logger, ownData, random, ring, onJoined } = this.#context;
     if (ownData.clusterId !== '') {
       // The node may have joined without ZooKeeper, and an empty directory must not claim first.
       await this.#firstDirectory.claim(ownData.clusterId);
@@ -142,7 +142,6 @@ export class ClusterJoining {
     const identity = step.kind === 'take' ? this.#taken(step) : (agreed ?? this.#drawn(step));
     if (identity === undefined || this.#isStopped) return;
     await ring.setBaseline(identity.versionBaseline);
-    if (this.#isRestoring && ownData.lineage === undefined) await restoreMarker?.recordJoin();
     // Rule 5 of `data-history.ts` needs a mark on every directory that has joined.
     ownData.mark(random.uint64());
     await ownData.joinCluster(identity.clusterId);

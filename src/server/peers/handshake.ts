@@ -47,7 +47,7 @@ export function validateHello(
   if (own.clusterId !== '' && other.clusterId !== '' && other.clusterId !== own.clusterId) {
     return {
       reason: 'cluster-id',
-      message: `two different clusters are named "${own.clusterName}": ${own.node} belongs to cluster ${shortId(own.clusterId)}, the other ${other.node} to cluster ${shortId(other.clusterId)}; an address in a replicas file belongs to the wrong cluster: correct it; the data of both nodes is fine, do not rebuild it`,
+      message: `two different clusters are named "${own.clusterName}": ${own.node} belongs to cluster ${shortId(own.clusterId)}, the other ${other.node} to cluster ${shortId(other.clusterId)}; an address in a replicas file belongs to the wrong cluster, or one node runs on the wrong data directory: correct it; the data of both nodes is fine, do not rebuild it`,
     };
   }
   if (!nodes.includes(other.node)) return refuseNonMember(other, own);

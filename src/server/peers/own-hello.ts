@@ -15,7 +15,7 @@ export interface HelloContext extends NodeContext {
   readonly hasUsers?: boolean | undefined;
   readonly service: ReplicaService;
   readonly ownData: OwnData;
-  readonly restoreMarker?: Pick<RestoreMarker, 'isSet' | 'hasJoined' | 'recordJoin'>;
+  readonly restoreMarker?: Pick<RestoreMarker, 'isSet' | 'wasSet'>;
   readonly snapshotTime?: Pick<SnapshotTime, 'ms' | 'learn'>;
   /** Overrides the announced release, to simulate a mixed-version cluster. */
   readonly release?: Release | undefined;
@@ -48,6 +48,5 @@ export function ownHello(context: HelloContext): Hello {
 /** Stays true after a restore, because a peer that is still restoring refuses all other nodes. */
 function isRestored({ ownData, restoreMarker }: HelloContext): boolean {
   // Snapshots from before version 0.2.0 have no lineage.
-  if (ownData.lineage !== undefined || restoreMarker?.isSet) return true;
-  return ownData.clusterId !== '' && restoreMarker?.hasJoined === true;
+  return ownData.lineage !== undefined || !!restoreMarker?.isSet || !!restoreMarker?.wasSet;
 }

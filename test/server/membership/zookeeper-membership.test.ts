@@ -312,6 +312,21 @@ describe('ZookeeperMembership', () => {
     assert.ok(membership.view().registered?.has('replica1'));
   });
 
+  for (const request of ['multi', 'set', 'create', 'delete'] as const) {
+    it(`is taken over by a restored cluster although a ${request} request is lost`, async () => {
+      const fixture = new ZookeeperFixture();
+      const idOf = (digit: number) => `${digit}`.repeat(16) + 'a'.repeat(16);
+      const original = join(fixture, 'replica0', 7n, 1, idOf(1), 1n);
+      await fixture.time.settle(original.started);
+      await fixture.time.settle(original.membership.stop());
+      fixture.zookeeper.injectFault(request, 'lose');
+      const { membership } = join(fixture, 'replica0', 8n, 1, idOf(2), 2n);
+      await fixture.time.advance(20_000);
+      assert.equal(membership.problem, undefined);
+      assert.ok(membership.view().registered?.has('replica0'));
+    });
+  }
+
   it("limits a proposed baseline to the server's time", async () => {
     const { fixture, members } = await joinAll();
     const nowMs = new SimulatedHost(fixture.time).realtimeMs();

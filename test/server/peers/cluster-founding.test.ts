@@ -8,7 +8,13 @@ import {
 } from '../../../src/server/peers/cluster-founding.ts';
 
 function peer(clusterId: string, isRebuilding = false) {
-  return { clusterId, epoch: 1, clockMs: 0, versionBaseline: 0n, data: { id: '', isRebuilding } };
+  return {
+    clusterId,
+    epoch: 1,
+    clockMs: 0,
+    versionBaseline: 0n,
+    data: { id: '', isRebuilding, replaced: [] },
+  };
 }
 
 /** A model of nodes a, b and c with their stored IDs. All running nodes can reach each other. */
@@ -61,7 +67,7 @@ describe('a new directory beside another node without a cluster ID', () => {
   const clusterId = 'f'.repeat(32);
   const stepBeside = (id: string, capabilities: string[]) => {
     const release = { version: '', capabilities };
-    const member = { ...peer(clusterId), data: { id, isRebuilding: false }, release };
+    const member = { ...peer(clusterId), data: { id, isRebuilding: false, replaced: [] }, release };
     const peers = new Map([
       ['a', member],
       ['c', peer('')],

@@ -46,7 +46,12 @@ function join(
       new Map(
         [...heard].map(([node, clusterId]) => [
           node,
-          { clusterId, epoch: 1, clockMs: 0, data: { id: node, isRebuilding: false } },
+          {
+            clusterId,
+            epoch: 1,
+            clockMs: 0,
+            data: { id: node, isRebuilding: false, replaced: [] },
+          },
         ]),
       ),
     onJoined: () => undefined,

@@ -2,7 +2,7 @@ import { encodeText } from '../../../base/bytes.ts';
 import type { TableChange, Tables } from '../tables/tables.ts';
 
 const row = { table: 'meta', key: encodeText('restoring') } as const;
-const joinedRow = { table: 'meta', key: encodeText('restored') } as const;
+const participantRow = { table: 'meta', key: encodeText('restored') } as const;
 
 /**
  * Marks a node that takes part in a snapshot restore until it has joined the restored cluster, so
@@ -21,17 +21,20 @@ export class RestoreMarker {
     return this.#tables.get(row.table, row.key) !== undefined;
   }
 
-  /** Whether the node has joined a restored cluster, although it had no snapshot. */
-  get hasJoined(): boolean {
-    return this.#tables.get(joinedRow.table, joinedRow.key) !== undefined;
+  /** Whether the node has taken part in a restore without a snapshot. Outlasts {@link clear}. */
+  get wasSet(): boolean {
+    return this.#tables.get(participantRow.table, participantRow.key) !== undefined;
   }
 
-  recordJoin(): Promise<void> {
-    return this.#tables.write([{ ...joinedRow, value: Uint8Array.of(1) }]);
-  }
-
+  /** Sets the marker of a node that has no snapshot. */
   set(): Promise<void> {
-    return this.#tables.write([RestoreMarker.change]);
+    const { change } = RestoreMarker;
+    return this.#tables.write([change, { ...change, ...participantRow }]);
+  }
+
+  /** Reverts {@link set}. */
+  cancel(): Promise<void> {
+    return this.#tables.write([row, participantRow].map((each) => ({ ...each, value: undefined })));
   }
 
   /** Clears the marker. If the disk is full it stays set, and the next start clears it. */
