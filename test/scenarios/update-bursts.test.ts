@@ -143,6 +143,17 @@ describe('concurrent updates of one key', () => {
     assert.equal(await failed, 'INTERNAL');
   });
 
+  it('pass a write that waits for a frozen node', async () => {
+    const { cluster, time, client } = await start();
+    void outcomeOf(
+      client.update(7, () => {
+        cluster.host('replica0').pause();
+        return 1;
+      }),
+    );
+    await time.settle(client.update(7, add), 1_400);
+  });
+
   it('complete when a callback awaits an update of the same key', async () => {
     const { time, client } = await start();
     const outer = client.update<number>('sum', async (sum) => {

@@ -47,12 +47,11 @@ export async function update<T>(
     return { ...callOptions, timeoutMs };
   };
   try {
-    let current: KeyEntry<T> = await view
-      .getEntry(key, startRequest(0))
-      .catch((thrown: unknown) => {
-        const isLate = head === undefined && QuorateError.from(thrown).code === 'READ_TIMEOUT';
-        throw isLate ? overloaded() : thrown;
-      });
+    const read = async (): Promise<KeyEntry<T>> => view.getEntry(key, startRequest(0));
+    let current = await read().catch((thrown: unknown) => {
+      const isLate = head === undefined && QuorateError.from(thrown).code.endsWith('_TIMEOUT');
+      throw isLate ? overloaded() : thrown;
+    });
     for (let tries = 0; ; tries++) {
       head?.leaveAfter(callbackMsMax);
       let value: T;

@@ -51,6 +51,8 @@ export class Lane {
     const nowMs = attempt.queuedAtMs;
     attempt.lane = this;
     attempt.responsesBefore = undefined;
+    // Until the lane has work to pace, the latest latency is the baseline.
+    if (this.#held === 0 && this.#inFlight < this.#inFlightInitial) this.#minLatency.expire();
     if (this.#held === 0 && this.#mayStart(attempt, nowMs)) return this.#start(attempt, nowMs);
     this.#queue.push(attempt);
     this.#held++;
@@ -121,7 +123,7 @@ export class Lane {
   }
 
   #start(attempt: CallAttempt, nowMs: number): void {
-    if (this.#inFlight++ === 0) this.#minLatency.expire();
+    this.#inFlight++;
     attempt.admittedAtMs = nowMs;
     attempt.responsesBefore = this.#responses;
     this.#init.send(attempt);

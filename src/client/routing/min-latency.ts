@@ -2,8 +2,8 @@
  * Estimates the latency without queueing, as the lowest sample.
  *
  * The estimate must age, because links and disks become slower. It cannot age with time, or a standing
- * queue would pass for a slow disk. Its owner therefore expires it when the next sample will include no
- * queue of the owner's making.
+ * queue would pass for a slow disk. Its owner therefore expires it when the next sample will include
+ * little queueing of the owner's making.
  */
 export class MinLatency {
   #ms = 0;

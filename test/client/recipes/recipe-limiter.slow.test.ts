@@ -115,6 +115,19 @@ describe('a burst of recipe calls', () => {
     assert.equal(heldLocks(keys, 200), 0);
   });
 
+  it('does not starve a short lease when many awaited locks expire together', async () => {
+    const { keys, time, process } = start();
+    const crashed = keys.process('q').keys;
+    const options = { ifAbsent: true, ttlMs: 10_000 } as const;
+    keys.workMs = 0;
+    await time.settle(burst(400, (name) => crashed.put(`lock:${name}`, { holder: 'q' }, options)));
+    keys.workMs = 4;
+    const outcomes = burst(400, (name) => lock(process, name, {}, () => 1));
+    await time.advance(8_000);
+    await time.settle(lock(process, 'short', { ttlMs: 2_000 }, () => pause(process, 8_000)));
+    assert.deepEqual(await time.settle(outcomes), { ok: 400 });
+  });
+
   it('completes nested locks', async () => {
     const { time, process } = start();
     const inner = (name: string) => lock(process, `inner ${Number(name) % 5}`, {}, () => 1);

@@ -1,4 +1,4 @@
-/** Bursts of writes, in virtual time. `keys/overload.slow.test.ts` covers those that cannot finish. */
+/** Bursts of calls, in virtual time. `keys/overload.slow.test.ts` covers those that cannot finish. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { FakeCluster } from '../../support/fake-cluster.ts';
@@ -61,6 +61,7 @@ describe('a burst on a slow link', () => {
     [80, 400, 2_000],
     [300, 1_000, 4_000],
     [300, 2_000, 6_000],
+    [600, 1_000, 2_000],
     [600, 2_000, 2_000],
   ] as const) {
     it(`of ${roundTripMs} ms finishes ${count} calls within ${timeoutMs} ms`, async () => {
@@ -86,7 +87,7 @@ describe('a node whose writes are slow but do not queue', () => {
     await cluster.time.settle(client.put(1, 'x'));
     await cluster.time.advance(2_000);
     cluster.node('a').latencyMs = latencyMs;
-    return { time: cluster.time, client };
+    return { time: cluster.time, node: cluster.node('a'), client };
   };
 
   it('finishes a burst', async () => {
@@ -118,11 +119,58 @@ describe('a node whose writes are slow but do not queue', () => {
     });
   }
 
+  it('gets a whole burst at once although writes were always in flight', async () => {
+    const { time, node, client } = await start(150);
+    for (let ms = 0; ms < 4_000; ms += 100) {
+      void client.put(1, 'x');
+      await time.advance(100);
+      if (ms === 500) node.latencyMs = 1_100;
+    }
+    await time.settle(Promise.all(times(1_000, (key) => client.put(key, 'x'))));
+  });
+
   it('is sent no write that has less time left than its latency, except for one', async () => {
     const { time, client } = await start(1_100);
     const puts = await time.settle(Promise.allSettled(times(1_000, (key) => client.put(key, 'x'))));
     const unknown = puts.filter((each) => 'reason' in each && each.reason.mayHaveApplied);
     assert.equal(unknown.length, 1);
+  });
+});
+
+describe('a burst of large values without pipelining', () => {
+  it('is uploaded 8 MiB at a time', async () => {
+    const cluster = new FakeCluster(['a']);
+    const client = await cluster.connect({ isPipelining: false });
+    cluster.node('a').workMs = 10;
+    const value = 'x'.repeat(1024 * 1024);
+    const puts = Promise.all(times(12, (key) => client.put(key, value)));
+    await cluster.time.advance(5);
+    assert.equal(cluster.node('a').unaryCalls, 8);
+    await cluster.time.settle(puts);
+  });
+});
+
+describe('calls that were abandoned', () => {
+  it('count against the limit of the pipeline until the node responds', async () => {
+    const cluster = new FakeCluster(['a']);
+    const client = await cluster.connect();
+    cluster.node('a').habit = 'silence';
+    for (let burst = 0; burst < 2; burst++) {
+      const gets = times(1_500, (key) => client.get(key, { timeoutMs: 100 }));
+      await cluster.time.settle(Promise.allSettled(gets));
+    }
+    assert.equal(cluster.node('a').calls.length, 2_048);
+  });
+
+  it('show that a node is overloaded when all its responses are late', async () => {
+    const cluster = new FakeCluster(['a']);
+    const client = await cluster.connect();
+    const get = (key: number) => client.get(key, { timeoutMs: 100 });
+    cluster.node('a').workMs = 4;
+    cluster.node('a').stall(150);
+    void Promise.allSettled(times(300, get));
+    await cluster.time.advance(500);
+    await assert.rejects(cluster.time.settle(get(1)), { code: 'OVERLOADED' });
   });
 });
 
