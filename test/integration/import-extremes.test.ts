@@ -48,7 +48,7 @@ const values: readonly (readonly [expected: Expected, ...json: string[]])[] = [
   [/Infinity/, '1e999'],
   [/nested deeper/, nested(31), nested(5_000)],
   [/__proto__/, '{"__proto__":1}'],
-  [/JSON/, 'NaN'],
+  [/NaN and Infinity are not JSON/, 'NaN', '[-Infinity]'],
 ];
 
 const exportFields: readonly (readonly [expected: Expected, fields: object])[] = [

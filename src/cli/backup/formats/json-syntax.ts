@@ -17,5 +17,7 @@ export function invalidJsonCause(text: string): string | undefined {
     .replace(/"[^"]*("|$)/g, '""');
   if (/[\]}][ \t]*\r\s{0,80}[[{]/.test(syntax))
     return 'its records end with a carriage return (end lines with a line feed)';
+  if (/(^|[:,[]) ?-?(NaN|Infinity)\b/.test(syntax))
+    return 'NaN and Infinity are not JSON (write null or a string)';
   return foreignSyntaxAt(/\/[/*]|^(#|```|~~~)/.exec(syntax)?.[0] ?? '');
 }
