@@ -29,6 +29,8 @@ export class Lane {
   /** Held calls, and abandoned ones that have not reached either end yet. */
   readonly #queue = new Queue<CallAttempt>();
   readonly #minLatency = new MinLatency();
+  /** The minimum outlasts a burst, whose own queue would otherwise pass for a slow disk. */
+  #keepMinUntilMs = 0;
   #held = 0;
   #inFlight = 0;
   #responses = 0;
@@ -48,12 +50,16 @@ export class Lane {
 
   /** Sends or holds a call. The caller must {@link release} it when the attempt ends. */
   add(attempt: CallAttempt): void {
-    const nowMs = attempt.queuedAtMs;
+    const { queuedAtMs: nowMs, deadlineMs } = attempt;
     attempt.lane = this;
     attempt.responsesBefore = undefined;
-    // Until the lane has work to pace, the latest latency is the baseline.
-    if (this.#held === 0 && this.#inFlight < this.#inFlightInitial) this.#minLatency.expire();
+    if (this.#inFlight === 0 || nowMs >= this.#keepMinUntilMs) {
+      this.#minLatency.expire();
+      this.#keepMinUntilMs = deadlineMs;
+    }
     if (this.#held === 0 && this.#mayStart(attempt, nowMs)) return this.#start(attempt, nowMs);
+    // A held call may be sent at its deadline, and then take as long again.
+    this.#keepMinUntilMs = Math.max(this.#keepMinUntilMs, deadlineMs + (deadlineMs - nowMs));
     this.#queue.push(attempt);
     this.#held++;
     this.#sendHeld(nowMs);

@@ -1,7 +1,7 @@
 /**
  * Estimates the latency without queueing, as the lowest sample.
  *
- * The estimate must age, because links and disks become slower. It cannot age with time, or a standing
+ * The estimate must age, because links and disks become slower. Time alone cannot age it, or a lasting
  * queue would pass for a slow disk. Its owner therefore expires it when the next sample will include
  * little queueing of the owner's making.
  */

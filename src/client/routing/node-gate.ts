@@ -9,7 +9,7 @@
  * Sustained overload is refused: a call fails at once if the calls ahead of it would use more than half
  * of its remaining time, estimated from their number and the node's response rate. That margin lets the
  * node slow to half its speed. The rate reflects capacity only while the node is saturated, and as in
- * CoDel (Nichols and Jacobson 2012), a standing queueing delay is the evidence of saturation.
+ * CoDel (Nichols and Jacobson 2012), a persistent queueing delay is the evidence of saturation.
  */
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
 import type { CallAttempt } from './call-attempt.ts';
@@ -28,6 +28,8 @@ const writesInitial = 256;
 const waitFractionMax = 1 / 2;
 /** Fewer calls are too coarse a sample. This many keep the error near 25%. */
 const sampleCallsMin = 16;
+/** With this many calls outstanding, a gradual estimate would admit too many more. */
+const manyCalls = 512;
 /** Spans several response batches, which a busy node sends every 10 to 50 ms. */
 const sampleMsMin = 100;
 /** EWMA weight of the rate: follows a lasting change within a second but smooths out a short stall. */
@@ -39,7 +41,7 @@ export class NodeGate {
   /** In the order of {@link laneOf}. */
   readonly #lanes: readonly Lane[];
   /** The latency that all recent calls had, including their time in a lane. */
-  #standingMs = 0;
+  #recentWaitMs = 0;
   #responsesPerMs: number | undefined;
   /** Start of the current rate sample. */
   #sinceMs: number | undefined;
@@ -67,7 +69,7 @@ export class NodeGate {
   isTooBusyFor(withinMs: number): boolean {
     const waitMsMax = withinMs * waitFractionMax;
     // Saturation must be detected well before the wait reaches its limit.
-    if (this.#standingMs - this.#init.roundTripMs() <= waitMsMax / 2) return false;
+    if (this.#recentWaitMs - this.#init.roundTripMs() <= waitMsMax / 2) return false;
     return this.outstanding >= sampleCallsMin && this.waitMs > waitMsMax;
   }
 
@@ -87,8 +89,9 @@ export class NodeGate {
    * every call and a distant replica only some, so the estimate falls at once but rises gradually.
    */
   noteWait(calls: number, waitedMs: number): void {
-    const riseMs = (waitedMs - this.#standingMs) * Math.min(calls / sampleCallsMin, 1);
-    this.#standingMs = Math.min(this.#standingMs + riseMs, waitedMs);
+    const isGradual = waitedMs > this.#recentWaitMs && this.outstanding < manyCalls;
+    this.#recentWaitMs +=
+      (waitedMs - this.#recentWaitMs) * (isGradual ? Math.min(calls / sampleCallsMin, 1) : 1);
   }
 
   /** Records a batch of responses, including those to abandoned calls. */
@@ -108,7 +111,7 @@ export class NodeGate {
 
   /** Discards the estimates, which hold only while there is a backlog. */
   #reset(): void {
-    this.#standingMs = 0;
+    this.#recentWaitMs = 0;
     this.#responsesPerMs = undefined;
     this.#sinceMs = undefined;
   }

@@ -128,6 +128,22 @@ describe('calls at 150% of node capacity', () => {
   });
 });
 
+describe('writes at ten times the node capacity', () => {
+  it('complete at full capacity and leave few outcomes unknown', async () => {
+    const { cluster, client } = await oneNode();
+    const puts: Promise<PromiseSettledResult<unknown>[]>[] = [];
+    for (let ms = 0; ms < 1_600; ms += 10) {
+      const put = (_: unknown, key: number) => client.put(key, 'x', { timeoutMs: 400 });
+      puts.push(Promise.allSettled(Array.from({ length: 100 }, put)));
+      await cluster.time.advance(10);
+    }
+    const outcomes = (await cluster.time.settle(Promise.all(puts))).flat();
+    const done = outcomes.filter(({ status }) => status === 'fulfilled').length;
+    const unknown = outcomes.filter((each) => 'reason' in each && each.reason.mayHaveApplied);
+    assert.ok(done > 1_800 && unknown.length < 20, `${done} done, ${unknown.length} unknown`);
+  });
+});
+
 describe('no call is rejected', () => {
   it('in a burst that can finish before the deadline', async () => {
     for (const [calls, timeoutMs] of [
