@@ -127,12 +127,12 @@ export const clientMutants: readonly Mutant[] = [
   }),
   mutant('has a client that repeats an increment after a lost connection', {
     file: 'src/client/keys/increment.js',
-    find: 'return calls.make(outgoing, timeoutMs, signal, sumOf);',
+    find: 'return calls.make(outgoing, timeoutMs, signal, sumOf)',
     replace: `const endMs = calls.clock.monotonicMs() + timeoutMs;
       return calls.make(outgoing, timeoutMs, signal, sumOf).catch((error) => {
         if (error.code !== 'CONNECTION_FAILED') throw error;
         return calls.make(outgoing, endMs - calls.clock.monotonicMs(), signal, sumOf);
-      });`,
+      })`,
   }),
   {
     ...mutant('has a client that deletes the key of a create that failed over', {
@@ -202,8 +202,8 @@ export const clientScenarioMutants: readonly ScenarioPlant[] = [
     name: 'has a client that denies a registration that its frozen node has stored',
     edits: [
       {
-        file: 'src/client/recipes/registration.js',
-        find: 'isDeepStrictEqual(outcome.current.value, value)',
+        file: 'src/client/recipes/registered-key.js',
+        find: 'isDeepStrictEqual(current.value, value)',
         replace: 'false',
       },
     ],
