@@ -55,6 +55,17 @@ export class Lockers {
     this.#runs = hasIntruder ? [...runs, this.#intrude()] : runs;
   }
 
+  /** Until {@link stop}, resets some of the streams on which a peer is returning a grant. */
+  loseGrants(): void {
+    const { network, time } = this.#cluster;
+    network.onSend = (from, to, frame) => {
+      if (frame.kind !== 'replies' || this.#stop.signal.aborted) return;
+      const hasGrant = frame.replies.some(({ reply }) => reply.outcome === 'lock' && reply.grant);
+      if (hasGrant && this.#random.fraction() < 0.3)
+        time.at(time.nowMs, () => network.reset(to, from, 0));
+    };
+  }
+
   /** Ends the contention. Waiters give up, and the holder finishes its work. */
   stop(): void {
     this.#stop.abort();

@@ -88,6 +88,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   const listers = new Listers(cluster, seed, profile, clients.recorder.calls);
   const watchers = new Watchers(cluster, seed, profile, clients.recorder.calls);
   const lockers = new Lockers(cluster, seed, { clients: profile.lockers, ttlMs: 2_000 });
+  if (profile.lockers > 0 && profile.faults > 0 && seed % 3 === 0) lockers.loseGrants();
   const expirers = new Expirers(cluster, seed, profile);
   await cluster.time.settle(
     Promise.all([clients.run(), expirers.run(), absent.run(clients.recorder), typed?.run()]),
