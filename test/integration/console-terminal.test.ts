@@ -91,20 +91,42 @@ describe('the console on a terminal', { skip }, () => {
       const text = `\t"é😀" \u001b[31m\\n\n\n# a\ndelete user:11\n`.repeat(20_000);
       await terminal.press(`${paste(`put pasted '${text}'`)}\r`, 'stored');
       assert.ok(terminal.shown.length < 10_000);
-      await terminal.press(`${paste('put pasted a\nb\ndelete user:11')}\r`, '"b" is not a command');
-      await terminal.press(paste('put pasted a b\ndelete user:11\n'), 'was not run');
+      await terminal.press(`${paste('put pasted a\ndelete user:11\nb')}\r`, '"b" is not a command');
+      await terminal.press(paste('put pasted a b\nlevel\n'), isMarked ? 'was not run' : '\nQUORUM');
       await terminal.press('put pasted ', 'put pasted ');
-      await terminal.press(`${paste('a\ndelete user:11')}\r`, 'nothing was run');
+      await terminal.press(`${paste('a\n# b\ndelete user:11')}\r`, 'nothing was run');
       await terminal.press(paste('put pasted {\n"a":'), '... ');
       await terminal.press('\u0003', 'replica0@');
       await terminal.press(paste('exists absent\nget user:11\n'), 'value 11');
-      await terminal.press('\u001b[A\u001b[A\u001b[A', 'put pasted a b');
+      await terminal.press('\u001b[A'.repeat(isMarked ? 3 : 4), 'put pasted a b');
       await terminal.press('\u0015put pasted [\r', '... ');
       await terminal.press('\u0004', '\u001b[?2004l');
       assert.equal(await terminal.exitCode, 0);
       assert.deepEqual(await stored(), { kind: 'text', text });
     });
   }
+
+  it('runs every command of a script that types at the prompt', async () => {
+    const terminal = await openConsole();
+    const client = cluster.client('replica0');
+    await terminal.press('put typed [1,5)\r', 'stored');
+    await terminal.press('put typed "Q:\\nWhy?"\r', 'stored');
+    assert.match(terminal.shown, /warning: \\n is an escape/);
+    await terminal.press('\u001b[200~put typed "C:\\temp"\u001b[201~\r', 'is an escape');
+    await terminal.press("put typed '", "typed '");
+    await terminal.press("\fpage'\r", 'nothing was run');
+    await terminal.press('put typed2 ', 'typed2 ');
+    await terminal.press('1\rput typed x --ttl bogus\rget typed2\rexit\r', '\u001b[?2004l');
+    assert.equal(await terminal.exitCode, 0);
+    assert.deepEqual((await client.get('typed')).value, { kind: 'text', text: 'Q:\nWhy?' });
+    assert.notEqual((await client.get('typed2')).value, undefined);
+  });
+
+  it('exits after a pasted command fails', async () => {
+    const terminal = await openConsole();
+    await terminal.press('\u001b[200~put a b c\rexit\r\u001b[201~', 'was not run');
+    assert.equal(await terminal.exitCode, 0);
+  });
 
   it('cancels a watch with Ctrl-C', async () => {
     const terminal = await openConsole();

@@ -10,13 +10,12 @@ import { addToHistory, historyLengthMax, historyPath, readHistory } from './cons
 import { commandMatcher, completeLine } from './console-line.ts';
 import type { ConsoleSession } from './console-session.ts';
 import { HistorySearch } from './history-search.ts';
-import { PendingInput } from './pending-input.ts';
+import { PendingInput, type Submission } from './pending-input.ts';
 import { editingKey, keyPattern, TypedKeys } from './typed-keys.ts';
 
 /** Receives the results of editing. */
 export interface EditorListener {
-  /** The commands of one line or one paste. There are none after a blank line. */
-  onCommands(commands: readonly string[]): void;
+  onSubmit(submission: Submission): void;
   /** Ctrl-C was pressed. @returns whether a running command was interrupted. */
   onInterrupt(): boolean;
   onClose(): void;
@@ -42,7 +41,8 @@ export class CommandEditor {
   #history = readHistory(this.#historyPath);
   /** Readline adds every line to this array, so it is reset to whole commands after each line. */
   readonly #readlineHistory = [...this.#history];
-  #pending = new PendingInput();
+  readonly #isCommand: (line: string) => boolean;
+  #pending: PendingInput;
   /** Set by the history search and the pager. Returns `true` to consume a key. */
   #intercept: ((key: string) => boolean) | undefined;
   #isClosed = false;
@@ -56,6 +56,8 @@ export class CommandEditor {
     this.#session = session;
     this.#output = output;
     this.#listener = listener;
+    this.#isCommand = commandMatcher(session);
+    this.#pending = new PendingInput(this.#isCommand);
     this.#keys = new TypedKeys(
       clock,
       { input: process.stdin, output },
@@ -140,6 +142,7 @@ export class CommandEditor {
   #paste(text: string, isMarked: boolean): void {
     if (text === '' || this.#isClosed) return;
     const pending = this.#pending;
+    pending.isMarked ||= isMarked;
     const isInCommand = pending.isContinued || /\S\s/.test(pending.lineStart + this.#beforeCursor);
     // An unmarked burst may also be the rest of an earlier one, or begin with a pressed Enter.
     const isNewPaste = isMarked || (pending.isEmpty && !text.startsWith('\n'));
@@ -161,7 +164,9 @@ export class CommandEditor {
     let rest = text;
     for (let key = editingKey.exec(rest); key !== null; key = editingKey.exec(rest)) {
       const typed = rest.slice(0, key.index);
-      const isInValue = typed !== '' && this.#pending.isOpenAfter(this.#beforeCursor + typed);
+      // A burst may begin with a pressed key, but a form feed or vertical tab there is also text.
+      const mayBeText = typed !== '' || /\s/.test(key[0]);
+      const isInValue = mayBeText && this.#pending.isOpenAfter(this.#beforeCursor + typed);
       if (isInValue || !isOneLine(typed) || text.length > editableLengthMax) {
         this.#pending.doubt = 'the input has control characters that may be key presses';
         break;
@@ -210,11 +215,11 @@ export class CommandEditor {
     pending.endLine(line);
     this.#resetReadlineHistory();
     if (pending.isContinued) return this.showPrompt();
-    this.#pending = new PendingInput();
+    this.#pending = new PendingInput(this.#isCommand);
     this.#lines.setPrompt(this.#prompt);
-    const problem = pending.problem(commandMatcher(this.#session));
-    if (problem !== undefined) this.#session.say(`nothing was run: ${problem}`);
-    this.#listener.onCommands(problem === undefined ? pending.commands : []);
+    const submission = pending.toSubmission();
+    if (submission.problem !== undefined) this.#session.say(submission.problem);
+    this.#listener.onSubmit(submission);
   }
 
   #resetReadlineHistory(): void {
@@ -227,7 +232,7 @@ export class CommandEditor {
     if (wasEmpty) this.#output.write('\n(to quit, press Ctrl-D or type exit)');
     // Readline moves up to the first row of a wrapped line before it draws the prompt.
     this.#output.write('\n'.repeat(this.#lines.getCursorPos().rows + 1));
-    this.#pending = new PendingInput();
+    this.#pending = new PendingInput(this.#isCommand);
     this.#setLine('');
     this.showPrompt();
   }

@@ -6,6 +6,7 @@ import { valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { consistencyLevels } from '../../model/choices.ts';
 import { clientCommands } from '../commands/client-commands.ts';
+import { putCommand } from '../commands/put-command.ts';
 import type { Command, Word } from '../framework/command.ts';
 import { runWords } from '../framework/command-line.ts';
 import {
@@ -24,8 +25,17 @@ import { splitWords } from './console-words.ts';
 /** Indented JSON, escapes and hexadecimal can be much longer than the value that they encode. */
 const lineLengthMax = 16 * valueBytesMax;
 
-/** Runs one command, whose values may span lines. Never throws. @returns its exit code. */
-export async function runLine(session: ConsoleSession, line: string): Promise<ExitCode> {
+/**
+ * Runs one command, whose values may span lines. Never throws. Doubtful quoting is an error in a
+ * marked paste or a value of several lines, and otherwise a warning at the prompt.
+ *
+ * @returns the command's exit code.
+ */
+export async function runLine(
+  session: ConsoleSession,
+  line: string,
+  isMarked = false,
+): Promise<ExitCode> {
   try {
     if (line.length > lineLengthMax) {
       throw usageError(
@@ -33,8 +43,11 @@ export async function runLine(session: ConsoleSession, line: string): Promise<Ex
       );
     }
     if (isIgnored(line)) return exitCodes.ok;
-    const isStrict = session.terminal !== undefined || line.includes('\n');
-    return await session.run(() => runConsoleWords(session, splitWords(line, isStrict)));
+    const words = splitWords(line, (doubt) => {
+      if (isMarked || line.includes('\n')) throw usageError(doubt);
+      if (session.terminal !== undefined) session.say(`warning: ${doubt}`);
+    });
+    return await session.run(() => runConsoleWords(session, words));
   } catch (thrown: unknown) {
     const error = QuorateError.from(thrown);
     for (const text of describeConsoleError(error, session)) session.say(text);
@@ -69,12 +82,30 @@ export function commandMatcher(session: ConsoleSession): (line: string) => boole
   return (line) => {
     const words = line.trimStart().split(/\s+/, wordsBeforeCommandMax);
     const [first = ''] = words;
-    if (names.has(first.toLowerCase())) return true;
+    if (names.has(first.replace(/^(["'])(.*)\1$/, '$2').toLowerCase())) return true;
     return /^--?[a-z]/.test(first) && words.some((word) => names.has(word));
   };
 }
 
 const wordsBeforeCommandMax = 32;
+
+/** Whether a command ends the console. */
+export function isExit(command: string): boolean {
+  return /^\s*(exit|quit)\s*$/i.test(command);
+}
+
+/** Whether a command is a `put` that ends without quotes, so that the next line may be its value. */
+export function mayTruncateValue(command: string): boolean {
+  try {
+    const words = splitWords(command);
+    const verb = /^(-|explain$)/i.test(words[0]?.text ?? '') ? words : words.slice(0, 1);
+    const isPut = verb.some(({ text }) => putCommand.names.includes(text.toLowerCase()));
+    return isPut && words.at(-1)?.isQuoted === false;
+  } catch {
+    // The command fails in the same way when it runs, and stores nothing.
+    return false;
+  }
+}
 
 function commandNames(session: ConsoleSession): readonly string[] {
   return [...commandsOf(session).flatMap((command) => command.names), 'help'];

@@ -1,15 +1,14 @@
-/**
- * Runs a script from a pipe or file. A value may span lines, as at the prompt, but a script may also
- * store the text `{` with `put key {`. No line of a JSON document is a command, so the next line
- * decides between the two.
- */
+/** Runs a script from a pipe or file. A value may span lines, as at the prompt. */
 import type { Clock } from '../../runtime/clock.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
-import { CommandSplitter, isIgnored } from './command-splitter.ts';
+import { CommandSplitter } from './command-splitter.ts';
 import { commandMatcher, runLine } from './console-line.ts';
 import type { ConsoleSession } from './console-session.ts';
 
-/** Bounds the wait for that next line, because a program may await each command's response. */
+/**
+ * Bounds the wait for the lines that tell a command such as `put key {` from the start of a value.
+ * Without a bound, a program that awaits each command's response would deadlock.
+ */
 const lookaheadMs = 1_000;
 
 /**
@@ -25,7 +24,8 @@ export async function runPipe(
 ): Promise<ExitCode> {
   let failure: ExitCode | undefined;
   let last: ExitCode = exitCodes.ok;
-  for await (const command of readCommands(clock, commandMatcher(session), keepsGoing)) {
+  const splitter = new CommandSplitter(commandMatcher(session), keepsGoing);
+  for await (const command of readCommands(clock, process.stdin.setEncoding('utf8'), splitter)) {
     const exitCode = await runLine(session, command);
     if (session.isOver) break;
     if (command.trim() !== '') last = exitCode;
@@ -35,53 +35,49 @@ export async function runPipe(
   return failure ?? last;
 }
 
-async function* readCommands(
+/** Yields the commands of a script as soon as they are complete. */
+export async function* readCommands(
   clock: Clock,
-  isCommand: (line: string) => boolean,
-  keepsGoing: boolean,
+  input: AsyncIterable<string>,
+  splitter: CommandSplitter,
 ): AsyncGenerator<string> {
-  const lines = readLines(process.stdin);
-  const splitter = new CommandSplitter();
-  let isContinued = false;
-  const takeUnclosed = (): readonly string[] => {
-    const taken = splitter.takeLines();
-    return isContinued && taken.length > 0 ? [taken.join('\n')] : taken;
-  };
-  // With --keep-going, an unclosed quote fails alone and the following commands still run.
-  const valuesThatCommandsEnd = new Set<string | undefined>(
-    keepsGoing ? ['json', 'quote'] : ['json'],
-  );
+  const batches = readLines(input);
+  let waitedMs = 0;
   for (;;) {
-    const mayEndUnclosed = valuesThatCommandsEnd.has(splitter.openValue);
-    const next = lines.next();
-    if (mayEndUnclosed && !isContinued && (await isLate(clock, next))) yield* takeUnclosed();
-    const { done, value: line } = await next;
-    if (done || (mayEndUnclosed && isCommand(line))) yield* takeUnclosed();
-    if (done) return;
-    isContinued = splitter.openValue !== undefined && (isContinued || !isIgnored(line));
-    const command = splitter.add(line);
-    if (command !== undefined) yield command;
+    const next = batches.next();
+    if (splitter.isAmbiguous) {
+      const startMs = clock.monotonicMs();
+      if (await isLate(clock, next, Math.max(0, lookaheadMs - waitedMs))) yield* splitter.flush();
+      waitedMs += clock.monotonicMs() - startMs;
+    }
+    const { done, value: lines } = await next;
+    if (done) return yield* splitter.flush();
+    for (const line of lines) {
+      const wasOpen = splitter.isOpen;
+      const commands = splitter.add(line);
+      if (!wasOpen || commands.length > 0) waitedMs = 0;
+      yield* commands;
+    }
   }
 }
 
 /** Splits at CR, LF and CRLF. Readline also splits at U+2028 and U+2029 in some Node.js versions. */
-async function* readLines(input: NodeJS.ReadStream): AsyncGenerator<string, void> {
+async function* readLines(input: AsyncIterable<string>): AsyncGenerator<string[], void> {
   let unfinished = '';
   let followsReturn = false;
-  for await (const read of input.setEncoding('utf8')) {
-    const text = String(read);
+  for await (const text of input) {
     const lines = text.slice(followsReturn && text.startsWith('\n') ? 1 : 0).split(/\r\n?|\n/);
     followsReturn = text.endsWith('\r');
     lines[0] = unfinished + lines[0];
     unfinished = lines.pop() ?? '';
-    yield* lines;
+    yield lines;
   }
-  if (unfinished !== '') yield unfinished;
+  if (unfinished !== '') yield [unfinished];
 }
 
-function isLate(clock: Clock, line: Promise<unknown>): Promise<boolean> {
+function isLate(clock: Clock, lines: Promise<unknown>, waitMs: number): Promise<boolean> {
   return new Promise((resolve, reject) => {
-    const timer = clock.schedule(lookaheadMs, () => resolve(true));
-    line.then(() => resolve(false), reject).finally(() => timer.cancel());
+    const timer = clock.schedule(waitMs, () => resolve(true));
+    lines.then(() => resolve(false), reject).finally(() => timer.cancel());
   });
 }

@@ -2,8 +2,9 @@ import { PassThrough } from 'node:stream';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { CommandEditor, eraseLine } from './command-editor.ts';
-import { runLine } from './console-line.ts';
+import { isExit, runLine } from './console-line.ts';
 import type { ConsoleSession } from './console-session.ts';
+import type { Submission } from './pending-input.ts';
 
 /** Interval between connection checks of the coordinator. */
 const probeIntervalMs = 1_000;
@@ -29,7 +30,7 @@ export class ConsolePrompt {
     session.notify = (message) => this.#notice(message);
     if (process.stdout.isTTY) session.makeRoom = (line) => this.#paginate(line);
     this.#editor = new CommandEditor(clock, session, output, {
-      onCommands: (commands) => this.#submissions.write(commands),
+      onSubmit: (submission) => this.#submissions.write(submission),
       onInterrupt: () => {
         if (this.#isBusy) session.interrupt();
         return this.#isBusy;
@@ -42,9 +43,9 @@ export class ConsolePrompt {
   async run(): Promise<void> {
     this.#scheduleProbe();
     this.#editor.showPrompt();
-    for await (const commands of this.#submissions) {
+    for await (const submission of this.#submissions) {
       this.#isBusy = true;
-      await this.#runCommands(commands);
+      await this.#runCommands(submission);
       this.#isBusy = false;
       if (this.#session.isOver) break;
       this.#editor.showPrompt();
@@ -53,17 +54,22 @@ export class ConsolePrompt {
     this.#editor.close();
   }
 
-  /** Like a script, a paste stops at its first error: the later lines may belong to a value. */
-  async #runCommands(commands: readonly string[]): Promise<void> {
+  /**
+   * An error in a marked paste or in a value of several lines skips the later lines, which may
+   * belong to a value. Other input may come from a script that expects every line to run.
+   */
+  async #runCommands({ commands, isMarked }: Submission): Promise<void> {
     const session = this.#session;
     for (const [index, command] of commands.entries()) {
       this.#rows = 0;
       this.#editor.remember(command);
-      const exitCode = await runLine(session, command);
+      const exitCode = await runLine(session, command, isMarked);
       const remaining = commands.length - index - 1;
       if (session.isOver || remaining === 0) return;
       const hasFailed = exitCode !== exitCodes.ok && exitCode !== exitCodes.absent;
-      if (hasFailed || session.interruption.aborted) {
+      const isPasted = isMarked || command.includes('\n');
+      if (isPasted && (hasFailed || session.interruption.aborted)) {
+        session.isOver = commands.slice(index + 1).some(isExit);
         return session.say(
           `the rest of the paste was not run (${remaining} of ${commands.length} commands).`,
         );

@@ -1,29 +1,51 @@
 /**
  * The input that the prompt has received but not run: the earlier lines of a value or a paste, and
- * pasted text that readline cannot edit. A paste runs only if all of it consists of commands, so
- * the lines of a value that lacks its quotes neither run nor leave a truncated value behind. Pure.
+ * pasted text that readline cannot edit. A line that is not a command may belong to a value that
+ * lacks its quotes, so it cancels a marked paste. Unmarked input may come from a script instead, so
+ * only the lines that could form such a value are skipped. Pure.
  */
 import { quote } from '../../base/quote.ts';
 import { CommandSplitter, isIgnored } from './command-splitter.ts';
+import { isExit, mayTruncateValue } from './console-line.ts';
+
+/** The commands of one line or one paste. There are none after a blank line. */
+export interface Submission {
+  readonly commands: readonly string[];
+  /** Whether the terminal marked any of the input as pasted. */
+  readonly isMarked: boolean;
+  /** Explains why some of the input is missing from `commands`. */
+  readonly problem?: string;
+}
+
+const advice = 'Put a value of several lines in quotes, or use put --file.';
 
 /** Input between two submissions. */
 export class PendingInput {
   /** The start of the current line, which precedes the text that readline edits. */
   lineStart = '';
-  /** Set if several lines were pasted into a command: they must all belong to that command. */
+  /** Set if the terminal marked any of the input as pasted. */
+  isMarked = false;
+  /** Set if several lines were pasted into a command: they probably all belong to that command. */
   isOneCommand = false;
   /** Set if the received text may differ from the pasted text. Names the cause. */
   doubt: string | undefined;
-  readonly #splitter = new CommandSplitter();
-  readonly #commands: string[] = [];
+  readonly #isCommand: (line: string) => boolean;
+  readonly #splitter: CommandSplitter;
+  /** The complete commands and comments, in order. */
+  readonly #entries: string[] = [];
+
+  constructor(isCommand: (line: string) => boolean) {
+    this.#isCommand = isCommand;
+    this.#splitter = new CommandSplitter(isCommand);
+  }
 
   /** Whether the current line continues a value. */
   get isContinued(): boolean {
-    return this.#splitter.openValue !== undefined;
+    return this.#splitter.isOpen;
   }
 
   get isEmpty(): boolean {
-    return !this.isContinued && this.#commands.length === 0 && this.lineStart === '';
+    return !this.isContinued && this.#entries.length === 0 && this.lineStart === '';
   }
 
   /** Whether a value would be open after this text on the current line. */
@@ -33,24 +55,41 @@ export class PendingInput {
 
   /** Completes the current line with this text. */
   endLine(text: string): void {
-    const command = this.#splitter.add(this.lineStart + text);
+    for (const entry of this.#splitter.add(this.lineStart + text)) {
+      if (entry.trim() !== '') this.#entries.push(entry);
+    }
     this.lineStart = '';
-    if (command !== undefined && !isIgnored(command)) this.#commands.push(command);
   }
 
-  /** The complete commands, in order. */
-  get commands(): readonly string[] {
-    return this.#commands;
+  /** Selects the commands that may run. `exit` always may: a script waits for the console to end. */
+  toSubmission(): Submission {
+    const { isMarked } = this;
+    const commands = this.#entries.filter((entry) => !isIgnored(entry));
+    const refusal = this.#refusal(commands);
+    if (refusal !== undefined) {
+      const problem = `nothing was run: ${refusal}`;
+      return { commands: commands.filter(isExit), isMarked, problem };
+    }
+    const last = commands.findLastIndex((command) => !this.#isCommand(command));
+    const first = commands.slice(0, Math.max(last, 0)).findIndex(mayTruncateValue);
+    if (first === -1) return { commands, isMarked };
+    const [from = '', to = ''] = [commands[first], commands[last]];
+    return {
+      commands: commands.filter((command, at) => at < first || at > last || isExit(command)),
+      isMarked,
+      problem: `${quote(to)} is not a command and may continue the value of ${quote(from)}, so these lines and any between them were not run. ${advice}`,
+    };
   }
 
-  /** Why the commands must not run, if there is a reason. */
-  problem(isCommand: (line: string) => boolean): string | undefined {
+  /** Why none of the commands may run, if there is a reason. */
+  #refusal(commands: readonly string[]): string | undefined {
     if (this.doubt !== undefined) return `${this.doubt}. To store such a value, use put --file.`;
-    const advice = 'Put a value of several lines in quotes, or use put --file.';
-    const [, second] = this.#commands;
-    if (second === undefined) return undefined;
-    if (this.isOneCommand) return `the pasted text continues with ${quote(second)}. ${advice}`;
-    const stray = this.#commands.find((command) => !isCommand(command));
+    if (this.isOneCommand) {
+      const extra = this.#entries.slice(1).find((line) => this.isMarked || !this.#isCommand(line));
+      return extra && `the pasted text continues with ${quote(extra)}. ${advice}`;
+    }
+    if (!this.isMarked || commands.length < 2) return undefined;
+    const stray = commands.find((command) => !this.#isCommand(command));
     return stray && `the pasted line ${quote(stray)} is not a command. ${advice}`;
   }
 }

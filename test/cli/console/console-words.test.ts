@@ -28,7 +28,7 @@ describe('the words of a console line', () => {
     assert.throws(() => splitWords('put 7 "open'), /a quote is not closed: add " at the end/);
   });
 
-  it('are rejected in strict mode if quotes or backslashes were not escaped', () => {
+  it('are doubted if quotes or backslashes were not escaped', () => {
     for (const line of [
       '"C:\\temp\\new"',
       '"\\d+\\n"',
@@ -36,11 +36,15 @@ describe('the words of a console line', () => {
       '"\\\\host\\share"',
       "'it's'",
     ]) {
-      assert.throws(() => splitWords(line, true), /is an escape|follows a closing quote/, line);
+      assert.throws(
+        () => splitWords(line, assert.fail),
+        /is an escape|follows a closing quote/,
+        line,
+      );
       assert.equal(splitWords(line).length, 1);
     }
     for (const line of ['"a\\tb"', '"a:\\n b"', '"C:\\\\temp"', '"\\d+"', "'C:\\temp'"]) {
-      assert.deepEqual(splitWords(line, true), splitWords(line));
+      assert.deepEqual(splitWords(line, assert.fail), splitWords(line));
     }
   });
 

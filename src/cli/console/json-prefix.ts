@@ -1,0 +1,77 @@
+/** Checks JSON piece by piece, so that a line continues only if it can still become JSON. Pure. */
+
+/** The position within an unfinished JSON object or array. */
+export interface JsonPrefix {
+  readonly expected: 'value' | 'name' | ':' | ',';
+  /** Whether the innermost bracket may close here. */
+  readonly mayClose: boolean;
+  readonly brackets: Brackets | undefined;
+}
+
+/** The unclosed brackets, innermost first. */
+interface Brackets {
+  readonly closer: '}' | ']';
+  readonly outer: Brackets | undefined;
+}
+
+/** Where a scan stopped: after the JSON, at the first invalid token, or at the end of the text. */
+export interface JsonScan {
+  readonly end: number;
+  readonly state: 'closed' | 'invalid' | JsonPrefix;
+}
+
+const beforeJson: JsonPrefix = { expected: 'value', mayClose: false, brackets: undefined };
+const tokenPattern = /[ \t\r\n]*("[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+|.|$)/sy;
+
+/** Scans from an opening bracket, or continues a prefix. Closed JSON must also end its word. */
+export function scanJson(text: string, start: number, before = beforeJson): JsonScan {
+  let prefix = before;
+  for (let end = start; ; ) {
+    tokenPattern.lastIndex = end;
+    const token = tokenPattern.exec(text)?.[1] ?? '';
+    end = tokenPattern.lastIndex;
+    if (token === '') return { end, state: prefix };
+    const next = prefixAfter(token, prefix);
+    if (next === undefined) return { end: end - token.length, state: 'invalid' };
+    if (next.brackets === undefined) {
+      return { end, state: /\S/.test(text[end] ?? '') ? 'invalid' : 'closed' };
+    }
+    prefix = next;
+  }
+}
+
+function prefixAfter(token: string, prefix: JsonPrefix): JsonPrefix | undefined {
+  const { expected, mayClose, brackets } = prefix;
+  if (mayClose && token === brackets?.closer) {
+    return { expected: ',', mayClose: true, brackets: brackets.outer };
+  }
+  if (expected === ':' || expected === ',') {
+    if (token !== expected) return undefined;
+    const isName = token === ',' && brackets?.closer === '}';
+    return { expected: isName ? 'name' : 'value', mayClose: false, brackets };
+  }
+  if (expected === 'name') {
+    const isName = token.startsWith('"') && isScalar(token);
+    return isName ? { expected: ':', mayClose: false, brackets } : undefined;
+  }
+  return prefixAfterValue(token, brackets);
+}
+
+function prefixAfterValue(token: string, brackets: Brackets | undefined): JsonPrefix | undefined {
+  if (token === '{') {
+    return { expected: 'name', mayClose: true, brackets: { closer: '}', outer: brackets } };
+  }
+  if (token === '[') {
+    return { expected: 'value', mayClose: true, brackets: { closer: ']', outer: brackets } };
+  }
+  return isScalar(token) ? { expected: ',', mayClose: true, brackets } : undefined;
+}
+
+function isScalar(token: string): boolean {
+  try {
+    JSON.parse(token);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,62 @@
+/** How the lines of a script become commands. */
+import assert from 'node:assert/strict';
+import { PassThrough, Readable } from 'node:stream';
+import { describe, it } from 'node:test';
+import { CommandSplitter } from '../../../src/cli/console/command-splitter.ts';
+import { readCommands } from '../../../src/cli/console/console-pipe.ts';
+import { fc } from '../../support/fast-check.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+
+const splitter = () => new CommandSplitter((line) => /^"?(put|delete)\b/.test(line), true);
+
+async function commandsOf(text: string) {
+  const clock = new SimulatedHost(new SimulatedTime());
+  const commands: string[] = [];
+  for await (const command of readCommands(clock, Readable.from([text]), splitter())) {
+    commands.push(command);
+  }
+  return commands;
+}
+
+describe('a script with --keep-going', () => {
+  it('has one command a line if no value continues', async () => {
+    for (const lines of [
+      ['put a [1,5)', 'bogus', 'put a [1,5)', '"put" b 1'],
+      ['put a {', '# note', '"put" b 1', 'put c [1'],
+      ["put a 'open", 'delete b', 'bogus', "put c 'd'"],
+      ["put a 'open", 'delete b', "bogus 'd'"],
+      ["put a 'open", 'delete b'],
+    ]) {
+      assert.deepEqual(await commandsOf(lines.join('\n')), lines);
+    }
+  });
+
+  it('keeps the lines of a value together', async () => {
+    for (const text of [
+      "put a 'todo:\ndelete victim\nend'",
+      'put a [\n"put"\n]',
+      'put a {\nb: 1',
+    ]) {
+      assert.deepEqual(await commandsOf(text), [text]);
+    }
+    await fc.assert(
+      fc.asyncProperty(fc.jsonValue(), async (json) => {
+        const text = `put a ${JSON.stringify([json], undefined, 2)} --json`;
+        assert.deepEqual(await commandsOf(`${text}\nbogus`), [text, 'bogus']);
+      }),
+    );
+  });
+
+  it('does not deadlock with a program that awaits each response', async () => {
+    const time = new SimulatedTime();
+    const input = new PassThrough({ encoding: 'utf8' });
+    const commands = readCommands(new SimulatedHost(time), input, splitter());
+    for (const line of ['put a {', "put a 'open"]) {
+      input.write(`${line}\n`);
+      const next = commands.next();
+      await new Promise(setImmediate);
+      await time.advance(1_000);
+      assert.equal((await next).value, line);
+    }
+  });
+});
