@@ -294,6 +294,10 @@ describe('a cluster that was restored from snapshots', () => {
       await restoreAll(cluster, (node) => snapshots?.get(node));
       assert.deepEqual(await load(exported), [outcome]);
     }
+    const fromRestored = await exportOf(cluster, 'replica2');
+    await keepOnly(cluster);
+    await restoreAll(cluster, (node) => early?.get(node));
+    assert.deepEqual(await load(fromRestored), [Outcome.STORED]);
   });
 
   it('imports a newer export whole, and an older one without undoing a delete', async () => {

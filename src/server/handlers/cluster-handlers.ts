@@ -104,7 +104,7 @@ export function clusterHandlers(
     listHints: () => listHints(components),
     dropHints: (request) => dropHints(components, request),
     exportEntries: (request, context) => {
-      const snapshotMs = components.lastSnapshots.of(components.node);
+      const snapshotMs = lastSnapshotMs(components);
       return scans.run(
         exportEntries(components, request, options.clusterId(), context, snapshotMs),
       );
@@ -286,4 +286,16 @@ async function dropHints(
   logger.warn('hints dropped by an operator', { target: node, dropped });
   await backlog.hints.settled();
   return { dropped: BigInt(dropped) };
+}
+
+/** The time of the latest snapshot that this node has taken, or that its cluster was restored from. */
+function lastSnapshotMs({
+  clock,
+  lastSnapshots,
+  node,
+  snapshotTime,
+}: ClusterComponents): number | undefined {
+  const timeMs = Math.max(lastSnapshots.of(node) ?? 0, snapshotTime.ms ?? 0);
+  // A time from a clock that was ahead would vouch for deletes that the export has not seen.
+  return Math.floor(Math.min(timeMs, clock.realtimeMs())) || undefined;
 }
