@@ -70,7 +70,6 @@ async function reload(
   [registerOld, registerNew]: readonly [Register, Register],
   survivor: string,
   values: readonly [string, string] = ['old', 'new'],
-  overlaps: readonly number[] = overlapsMs,
 ): Promise<unknown[][]> {
   const { time, older, newer, changes, historyOf, sleep } = await start();
   const run = async (overlapMs: number): Promise<unknown[]> => {
@@ -87,7 +86,7 @@ async function reload(
     assert.ok((changes.get(key)?.length ?? 0) < 10 + overlapMs / 200, `too many writes: ${key}`);
     return history;
   };
-  return time.settle(Promise.all(overlaps.map(run)), 30_000);
+  return time.settle(Promise.all(overlapsMs.map(run)), 30_000);
 }
 
 describe('a key that two processes register', () => {
@@ -111,12 +110,11 @@ describe('a key that two processes register', () => {
       await reload([withTtl(2 * ttlMs), current], survivor);
     });
 
-    it(`stays present for the ${survivor} process if one runs 0.4.0`, async () => {
-      await reload([released, current], survivor);
-      await reload([released, current], survivor, ['up', 'up']);
-      // A 0.4.0 successor deletes the key if it closes before the old process has noticed it.
-      const overlaps = survivor === 'old' ? overlapsMs.slice(1) : overlapsMs;
-      await reload([current, released], survivor, undefined, overlaps);
+    it(`stays present for the ${survivor} process if that one runs 0.4.0`, async () => {
+      const both =
+        survivor === 'old' ? ([released, current] as const) : ([current, released] as const);
+      await reload(both, survivor);
+      await reload(both, survivor, ['up', 'up']);
     });
   }
 
@@ -144,6 +142,35 @@ describe('a key that two processes register', () => {
     const orders = ['old first', 'new first', 'together'] as const;
     const runs = orders.flatMap((order) => overlapsMs.map((ms) => run(ms, order)));
     await time.settle(Promise.all(runs), 30_000);
+  });
+
+  it('is deleted if the entry that it replaced has no live process', async () => {
+    const { time, newer, reader, sleep } = await start();
+    const run = async (earlierTtlMs: number, ageMs: number) => {
+      const key = `TTL ${earlierTtlMs}, closed after ${ageMs} ms`;
+      await reader.put(key, 'crashed', { ttlMs: earlierTtlMs });
+      const registration = await current(newer, key, 'up');
+      await sleep(ageMs);
+      await registration.close();
+      assert.equal(await reader.exists(key), false, key);
+    };
+    const runs = [2_000, ttlMs, 60_000].flatMap((ttl) => overlapsMs.map((ms) => run(ttl, ms)));
+    await time.settle(Promise.all(runs), 10_000);
+  });
+
+  it('changes once in each of several quick reloads, and is deleted after the last', async () => {
+    const { time, older, newer, historyOf } = await start();
+    let registration = await time.settle(current(older, 'key', 'v0'));
+    for (const [index, process] of [newer, older, newer].entries()) {
+      await time.advance(1_100);
+      const next = await time.settle(current(process, 'key', `v${index + 1}`));
+      await time.advance(2_100);
+      await time.settle(registration.close());
+      registration = next;
+    }
+    await time.settle(registration.close());
+    await time.advance(100);
+    assert.deepEqual(historyOf('key'), ['v0', 'v1', 'v2', 'v3', undefined]);
   });
 
   it('returns after a manual write, also during the overlap', async () => {

@@ -11,7 +11,6 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConditionalOutcome, RecipeContext, StoredEntry } from '../../locks/context.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { cancelled } from '../../runtime/cancelled.ts';
-import { abortWith } from '../../runtime/on-abort.ts';
 import { RegistrationOverlap, type RegistrationWrite } from './registration-overlap.ts';
 
 /** The key of one registration. Calls of its methods must not overlap. */
@@ -23,8 +22,6 @@ export class RegisteredKey {
   #version = '';
   /** The value of a later write whose outcome is unknown. */
   #unconfirmedValue: unknown;
-  /** Until then, a peer's renewal causes no early renewal, so that two processes cannot loop. */
-  #quietUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: RecipeContext, key: string, own: RegistrationWrite) {
     this.#context = context;
@@ -41,21 +38,12 @@ export class RegisteredKey {
     return Execution.of((execution) => this.#write(execution, timeoutMs, signal));
   }
 
-  /**
-   * Waits for `delayMs`, or during an overlap until another process changes the key. A 0.4.0 peer
-   * deletes the key on closing if it has written last, so its writes must be replaced at once.
-   */
-  async waitForRenewal(delayMs: number, signal: AbortSignal): Promise<void> {
-    const { peer } = this.#overlap;
-    if (peer === undefined) return pause(this.#context, delayMs, signal);
-    const waiting = new AbortController();
-    const stopListening = abortWith(waiting, [signal]);
-    // If the watch fails, the key is still renewed on time.
-    const watching = this.#abortOnChange(waiting, peer).catch(() => undefined);
-    await pause(this.#context, delayMs, waiting.signal);
-    stopListening();
-    waiting.abort();
-    await watching;
+  /** Before {@link remove}, gives a possible peer the time to prove itself with a renewal. */
+  async awaitPeer(): Promise<void> {
+    const { proofInMs } = this.#overlap;
+    if (proofInMs === undefined) return;
+    const entry = await this.#context.keys.getEntry(this.#key).catch(() => undefined);
+    if (entry?.version === this.#version) await pause(this.#context, proofInMs);
   }
 
   /** Hands the key over to a live peer, or deletes it. Keeps the write of any other process. */
@@ -124,17 +112,5 @@ export class RegisteredKey {
   /** Whether an entry may be this registration's own write, and so is no sign of a peer. */
   #isUnconfirmed({ value }: StoredEntry): boolean {
     return value !== undefined && isDeepStrictEqual(value, this.#unconfirmedValue);
-  }
-
-  async #abortOnChange(waiting: AbortController, peer: RegistrationWrite): Promise<void> {
-    const { clock, keys } = this.#context;
-    const range = { key: this.#key, includeCurrent: true } as const;
-    for await (const event of keys.watch(range, { signal: waiting.signal })) {
-      if ((event.version ?? '') <= this.#version) continue;
-      if (this.#overlap.isRenewal(event) && clock.monotonicMs() < this.#quietUntilMs) continue;
-      // Half of the peer's renewal interval.
-      this.#quietUntilMs = clock.monotonicMs() + peer.ttlMs / 6;
-      waiting.abort();
-    }
   }
 }

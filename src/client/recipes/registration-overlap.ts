@@ -1,9 +1,10 @@
 /**
  * Tracks the other process, or peer, that registers the same key during a reload.
  *
- * The key holds only the application's value, so a peer is recognized by the TTL of its writes:
- * that of this registration, or of the entry that this registration first replaced. Any other write
- * counts as manual, and the next renewal overwrites it.
+ * The key holds only the application's value, so a peer is recognized by the TTL of its writes: that
+ * of this registration, or of the previous foreign write. The entry that the first write replaces
+ * proves nothing, because its process may have crashed. Any other write counts as manual, and the
+ * next renewal overwrites it.
  *
  * Both processes keep renewing, which tells each that the other is alive and keeps the key present
  * if either crashes. The older process renews with the newer one's value. The first to close does
@@ -23,12 +24,19 @@ export interface RegistrationWrite {
 const graceFraction = 0.6;
 /** How far clock skew and latency may move an observed TTL, as a part of the expected TTL. */
 const ttlTolerance = 0.15;
+/** The part of its TTL within which a live peer renews without retries. */
+const proofFraction = 0.4;
+/** Fits in the grace period of a closing client. */
+const proofMsMax = 4_000;
 
 /** Decides what a registration writes, from the entries that its conditional writes find. */
 export class RegistrationOverlap {
   readonly #clock: Clock;
   readonly #own: RegistrationWrite;
-  #predecessorTtlMs = 0;
+  /** The TTL of the latest foreign write. */
+  #foreignTtlMs = 0;
+  /** When the author of an unrecognized write would renew it. */
+  #proofAtMs = Number.NaN;
   #peer: RegistrationWrite | undefined;
   /** Whether the latest write of another process was the peer's renewal. */
   #isPeerRenewing = false;
@@ -60,9 +68,10 @@ export class RegistrationOverlap {
     return peer && { ...peer, ttlMs: this.#graceMs(peer) };
   }
 
-  /** Whether an entry looks like the renewal of a peer. */
-  isRenewal(entry: Partial<StoredEntry>): boolean {
-    return hasTtl(entry, this.#own.ttlMs) || hasTtl(entry, this.#predecessorTtlMs);
+  /** The time until a possible peer must have renewed; `undefined` if that is not worth waiting for. */
+  get proofInMs(): number | undefined {
+    const inMs = this.#proofAtMs - this.#clock.monotonicMs();
+    return inMs > 0 && inMs <= proofMsMax ? inMs : undefined;
   }
 
   /** Whether a closing peer has left an entry to this registration. */
@@ -80,29 +89,35 @@ export class RegistrationOverlap {
    * @param isFirstWrite whether the entry precedes this registration.
    */
   observe(entry: StoredEntry, isFirstWrite: boolean): void {
-    if (isFirstWrite) this.#predecessorTtlMs = ttlOf(entry);
-    this.#isPeerRenewing = this.isRenewal(entry);
-    if (!this.#isPeerRenewing) return;
-    this.#peer = { value: entry.value, ttlMs: ttlOf(entry) };
     const nowMs = this.#clock.monotonicMs();
+    const isHandover = !isFirstWrite && this.isHandover(entry);
+    const hasOwnTtl = hasTtl(entry, this.#own.ttlMs);
+    const isRenewal = !isHandover && (hasOwnTtl || hasTtl(entry, this.#foreignTtlMs));
+    this.#isPeerRenewing = isRenewal && !isFirstWrite;
+    this.#foreignTtlMs = isHandover ? 0 : ttlOf(entry);
+    this.#proofAtMs = this.#isPeerRenewing
+      ? Number.NaN
+      : nowMs + this.#foreignTtlMs * proofFraction;
+    if (isHandover) this.#endsAtMs = nowMs;
+    if (!isRenewal) return;
+    this.#peer = { value: entry.value, ttlMs: ttlOf(entry) };
     // Roles last for the whole overlap. If both processes copied values, a manual write would stay.
     if (nowMs >= this.#endsAtMs) this.#isOlder = !isFirstWrite;
-    this.#isOlder &&=
-      hasTtl(entry, this.#own.ttlMs) && !isDeepStrictEqual(entry.value, this.#own.value);
+    this.#isOlder &&= hasOwnTtl && !isDeepStrictEqual(entry.value, this.#own.value);
     this.#endsAtMs = nowMs + this.#graceMs(this.#peer);
   }
 
-  /** Bounded, because a manual write with a long TTL may have been mistaken for a predecessor. */
+  /** Bounded, because repeated manual writes with a long TTL may have been mistaken for a peer. */
   #graceMs(peer: RegistrationWrite): number {
     return Math.min(peer.ttlMs * graceFraction, this.#own.ttlMs);
   }
 }
 
 /** The TTL with which an entry was written; NaN if it has none or is absent. */
-function ttlOf({ value, writeTimeMs, expireTimeMs }: Partial<StoredEntry>): number {
+function ttlOf({ value, writeTimeMs, expireTimeMs }: StoredEntry): number {
   return value === undefined ? Number.NaN : Number(expireTimeMs) - Number(writeTimeMs);
 }
 
-function hasTtl(entry: Partial<StoredEntry>, ttlMs: number): boolean {
+function hasTtl(entry: StoredEntry, ttlMs: number): boolean {
   return Math.abs(ttlOf(entry) - ttlMs) < ttlMs * ttlTolerance;
 }

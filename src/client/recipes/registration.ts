@@ -55,8 +55,8 @@ export async function register(
   const renewUntilClosed = async (): Promise<void> => {
     for (let failures = 0; ; ) {
       const dueInMs = Math.max(0, sentAtMs + ttlMs / 3 - clock.monotonicMs());
-      if (failures === 0) await registered.waitForRenewal(dueInMs, closing.signal);
-      else await pause(context, jitteredBackoffMs(context, failures), closing.signal);
+      const delayMs = failures === 0 ? dueInMs : jitteredBackoffMs(context, failures);
+      await pause(context, delayMs, closing.signal);
       if (closing.signal.aborted) return;
       sentAtMs = clock.monotonicMs();
       try {
@@ -72,6 +72,7 @@ export async function register(
   };
   const remove = async (): Promise<void> => {
     problem = new QuorateError('CANCELLED', {}, 'the registration is closed');
+    await registered.awaitPeer();
     await limiter.release(() => registered.remove()).catch(() => undefined);
   };
 
