@@ -101,11 +101,7 @@ describe('concurrent updates of one key', () => {
     assert.ok(waitMax < 60, `an update of 20 callers waited for ${waitMax} others`);
   });
 
-  for (const [lookupMs, withinMs] of [
-    [50, 300],
-    [100, 500],
-    [900, 3_000],
-  ] as const) {
+  for (const lookupMs of [50, 100, 900]) {
     it(`get the error of a callback that throws after ${lookupMs} ms`, async () => {
       const { time, client } = await start();
       await time.settle(client.put('stock', 1));
@@ -115,7 +111,10 @@ describe('concurrent updates of one key', () => {
         return left - 1;
       };
       const buy = () => client.update('stock', sell).then(() => 'bought', String);
-      const outcomes = await time.settle(Promise.all(Array.from({ length: 100 }, buy)), withinMs);
+      const outcomes = await time.settle(
+        Promise.all(Array.from({ length: 100 }, buy)),
+        2_000 + lookupMs,
+      );
       assert.deepEqual(outcomes, ['bought', ...Array(99).fill('RangeError: sold out')]);
     });
   }
@@ -132,7 +131,7 @@ describe('concurrent updates of one key', () => {
     );
     await time.settle(Promise.allSettled(calls));
     assert.equal(await time.settle(client.get('sum')), 50);
-    assert.ok(runs <= 150, `${runs} runs`);
+    assert.equal(runs, 100);
   });
 
   it('pass a callback that hangs or throws', async () => {
@@ -141,6 +140,22 @@ describe('concurrent updates of one key', () => {
     const failed = outcomeOf(client.update('sum', () => Promise.reject(new RangeError('no'))));
     assert.equal((await time.settle(client.update('sum', add), 200)).value, 1);
     assert.equal(await failed, 'INTERNAL');
+  });
+
+  it('keep succeeding under sustained overload, and run no refused callback', async () => {
+    const { time, client } = await start();
+    let runs = 0;
+    const slowAdd = (sum?: number) => {
+      runs++;
+      return time.sleep(50).then(() => add(sum));
+    };
+    const outcomes = [];
+    for (let call = 0; call < 200; call++) {
+      outcomes.push(outcomeOf(client.update('sum', slowAdd, { timeoutMs: 200 })));
+      await time.advance(20);
+    }
+    const applied = (await time.settle(Promise.all(outcomes))).filter((is) => is === 'applied');
+    assert.ok(applied.length >= 55 && runs < 80, `${applied.length} applied in ${runs} runs`);
   });
 
   it('pass a write that waits for a frozen node', async () => {

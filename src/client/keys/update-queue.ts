@@ -1,3 +1,4 @@
+import { QuorateError } from '../../base/quorate-error.ts';
 import { cancelled } from '../../runtime/cancelled.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import { onAbort } from '../../runtime/on-abort.ts';
@@ -8,13 +9,17 @@ export interface QueueHead {
   leaveAfter(ms: number): void;
   /** Lets the next update start. Idempotent. */
   leave(): void;
+  /** Records a write, or else a conflict or a callback that has thrown. */
+  noteAttempt(isApplied: boolean): void;
 }
 
-/** An update that waits behind the head of a queue. */
-interface Waiter {
-  /** Whether its callback has run, so that only its write is left. */
-  readonly hasValue: boolean;
-  readonly end: (isHead: boolean) => void;
+/** The updates that wait behind the head of a queue. */
+interface Waiting {
+  readonly starts: Set<() => void>;
+  /** Whether one was refused or cancelled since the head started. */
+  hasDropped: boolean;
+  /** How many of the latest attempts in a row were applied. */
+  writes: number;
 }
 
 /**
@@ -27,7 +32,7 @@ interface Waiter {
 export class UpdateQueue {
   readonly #clock: Clock;
   /** Has an entry for each key whose queue has a head. */
-  readonly #keys = new Map<string, Set<Waiter>>();
+  readonly #keys = new Map<string, Waiting>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -36,19 +41,16 @@ export class UpdateQueue {
   /**
    * Waits for the earlier updates with this ID.
    *
-   * @returns `undefined` at `endMs`, or if the update is dismissed.
-   * @throws QuorateError CANCELLED
+   * @returns `undefined` if the wait ends, and a run of writes does not explain the delay.
+   * @throws QuorateError OVERLOADED or CANCELLED
    */
-  async enter(
-    id: string,
-    endMs: number,
-    hasValue: boolean,
-    signal: AbortSignal | undefined,
-  ): Promise<QueueHead | undefined> {
-    const waiters = this.#keys.get(id) ?? new Set();
-    if (!this.#keys.has(id)) this.#keys.set(id, waiters);
-    else if (!(await this.#wait(waiters, endMs, hasValue, signal))) {
+  async enter(id: string, waitMs: number, signal?: AbortSignal): Promise<QueueHead | undefined> {
+    const earlier = this.#keys.get(id);
+    const waiting = earlier ?? { starts: new Set(), hasDropped: false, writes: 0 };
+    if (earlier === undefined) this.#keys.set(id, waiting);
+    else if (!(await this.#wait(waiting, waitMs, signal))) {
       if (signal?.aborted) throw cancelled(signal);
+      if (waiting.writes > 1) throw overloaded();
       return undefined;
     }
     let timer: Timer | undefined;
@@ -57,41 +59,42 @@ export class UpdateQueue {
       if (hasLeft) return;
       hasLeft = true;
       timer?.cancel();
-      const [next] = waiters;
-      if (next === undefined) this.#keys.delete(id);
-      else next.end(true);
+      // While updates time out in the queue, the oldest has the least time left to succeed.
+      const [startNext] = waiting.hasDropped ? [...waiting.starts].slice(-1) : waiting.starts;
+      waiting.hasDropped = false;
+      if (startNext === undefined) this.#keys.delete(id);
+      else startNext();
     };
     const leaveAfter = (ms: number): void => {
       timer?.cancel();
       if (!hasLeft) timer = this.#clock.schedule(ms, leave);
     };
-    return { leave, leaveAfter };
+    const noteAttempt = (isApplied: boolean): void => {
+      waiting.writes = isApplied ? waiting.writes + 1 : 0;
+    };
+    return { leave, leaveAfter, noteAttempt };
   }
 
-  /** Ends the wait of the updates whose callbacks have not run. */
-  dismiss(id: string): void {
-    for (const { hasValue, end } of this.#keys.get(id) ?? []) if (!hasValue) end(false);
-  }
-
-  #wait(
-    waiters: Set<Waiter>,
-    endMs: number,
-    hasValue: boolean,
-    signal: AbortSignal | undefined,
-  ): Promise<boolean> {
-    const waitMs = endMs - this.#clock.monotonicMs();
+  /** @returns whether the update has reached the head. */
+  #wait(waiting: Waiting, waitMs: number, signal: AbortSignal | undefined): Promise<boolean> {
     return new Promise((resolve) => {
-      if (waitMs <= 0 || signal?.aborted) return resolve(false);
-      const end = (isHead: boolean): void => {
-        waiters.delete(waiter);
+      if (signal?.aborted) return resolve(false);
+      const end = (isHead = true): void => {
+        waiting.starts.delete(end);
+        waiting.hasDropped ||= !isHead;
         timer.cancel();
         stopListening?.();
         resolve(isHead);
       };
-      const waiter = { hasValue, end };
       const timer = this.#clock.schedule(waitMs, () => end(false));
       const stopListening = signal && onAbort(signal, () => end(false));
-      waiters.add(waiter);
+      waiting.starts.add(end);
     });
   }
+}
+
+/** The error of an update that did not reach the head of its queue in time. */
+export function overloaded(): QuorateError {
+  const message = "this client's earlier updates of the key left too little of the timeout";
+  return QuorateError.overloaded({}, message);
 }

@@ -2,7 +2,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { KeyEntry, Written } from '../transport/responses.ts';
 import type { Key, KeyView, UpdateOptions } from './key-view.ts';
-import { UpdateQueue } from './update-queue.ts';
+import { overloaded, UpdateQueue } from './update-queue.ts';
 
 /** The queue of each client, which all its views share. */
 const queues = new WeakMap<object, UpdateQueue>();
@@ -19,8 +19,9 @@ const requestMsMax = 1_000;
  * same `queueId`. The loser of a conflict retries at once with the value that it was shown. That puts
  * it ahead of the winner, whose next update must read first, so processes take turns.
  *
- * A callback that throws writes nothing, so it needs no turn. When a callback throws, or the wait
- * ends, queued updates therefore run theirs out of turn, and queue again if they have a value.
+ * A callback that throws writes nothing, so it needs no turn. An update that has waited too long
+ * behind such callbacks, or behind conflicts, therefore still runs its own callback, and is refused
+ * only if that returns a value.
  *
  * @throws QuorateError with `mayHaveApplied: false`: OVERLOADED if the queue is too long, or
  * WRITE_TIMEOUT if conflicts use up the timeout.
@@ -37,9 +38,7 @@ export async function update<T>(
   const deadlineMs = clock.monotonicMs() + options.timeoutMs;
   const queue = queues.get(machine) ?? new UpdateQueue(clock);
   queues.set(machine, queue);
-  const waitEndMs = clock.monotonicMs() + options.timeoutMs * waitFractionMax;
-  const enter = (hasValue: boolean) => queue.enter(queueId, waitEndMs, hasValue, options.signal);
-  let head = await enter(false);
+  const head = await queue.enter(queueId, options.timeoutMs * waitFractionMax, options.signal);
   const startRequest = (tries: number) => {
     const timeoutMs = deadlineMs - clock.monotonicMs();
     if (timeoutMs <= 0) throw contentionTimeout(tries);
@@ -58,10 +57,9 @@ export async function update<T>(
       try {
         value = await change(current.value);
       } catch (thrown: unknown) {
-        queue.dismiss(queueId);
+        head?.noteAttempt(false);
         throw thrown;
       }
-      head ??= await enter(true);
       if (head === undefined) throw overloaded();
       // The version of an absent key may change without a write.
       const condition =
@@ -73,17 +71,13 @@ export async function update<T>(
       const expiry = isKept ? { expireTimeMs: current.expireTimeMs } : { ttlMs, expireTimeMs };
       const putOptions = { ...startRequest(tries), ...expiry, ...condition };
       const outcome = await view.put(key, value, putOptions);
+      head.noteAttempt(outcome.applied);
       if (outcome.applied) return { ...outcome, value };
       current = outcome.current;
     }
   } finally {
     head?.leave();
   }
-}
-
-function overloaded(): QuorateError {
-  const message = "this client's earlier updates of the key left too little of the timeout";
-  return QuorateError.overloaded({}, message);
 }
 
 function contentionTimeout(tries: number): QuorateError {
