@@ -455,8 +455,8 @@ export class QuorateClient implements AsyncDisposable {
    *
    * Running callbacks of {@link lock}, {@link lead}, {@link claim} and {@link runOnce} first get up
    * to 5 s to finish and release their leases. Their signals, if any, are aborted at once, and they
-   * can use the client during that time. Queued calls of `runOnce` and `claim` still start within
-   * those 5 s. Waiting locks, candidates and updates are cancelled. The keys of {@link register} are
+   * can use the client during that time. Before that, queued calls of `runOnce` get up to 3 s to
+   * start. Waiting locks, candidates and updates, and claims whose callback has not started, are cancelled. The keys of {@link register} are
    * deleted.
    */
   close(): Promise<void> {
@@ -465,9 +465,12 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   async #shutDown(): Promise<void> {
-    const { clock, openWork } = this.#recipes;
+    const { clock, limiter, openWork } = this.#recipes;
+    openWork.abort();
+    // With no recipe running, skip the awaits so that new calls are rejected immediately.
+    const emptied = limiter.emptyQueue();
+    if (emptied !== undefined) await emptied;
     const stopped = openWork.end(clock);
-    // With no recipe running, skip the await so that new calls are rejected immediately.
     if (stopped !== undefined) await stopped;
     const created = this.#creates.end(clock, this.#options.timeoutMs);
     if (created !== undefined) await created;

@@ -25,9 +25,14 @@ export class OpenWork {
     return work;
   }
 
+  /** Signals all work to stop. */
+  abort(): void {
+    this.#closing.abort(clientClosed());
+  }
+
   /** Signals all work to stop. The wait is bounded, because the work may itself await `close`. */
   end(clock: Clock, graceMs = graceMsDefault): Promise<void> | undefined {
-    this.#closing.abort(clientClosed());
+    this.abort();
     if (this.#open.size === 0) return undefined;
     return new Promise((resolve) => {
       const timer = clock.schedule(graceMs, resolve);

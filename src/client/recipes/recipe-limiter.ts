@@ -5,6 +5,7 @@ import type { ConditionalKeys, ConditionalOutcome, RecipeContext } from '../../l
 import { cancelled } from '../../runtime/cancelled.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { abortWith, onAbort } from '../../runtime/on-abort.ts';
+import { clientClosed } from '../../runtime/open-work.ts';
 import { AdaptiveLimit, writesInFlightMax } from '../keys/adaptive-limit.ts';
 
 /** The context of a client's recipes. Every request through `keys` counts towards the limit. */
@@ -32,6 +33,8 @@ interface Task {
 const limitMin = 16;
 /** How long queued work waits while no request succeeds. */
 const stallMsMax = 10_000;
+/** How long a closing client starts queued calls. With the grace that follows, it stays below 10 s. */
+const closingMsMax = 3_000;
 const queuedCallsMax = 65_536;
 
 /**
@@ -109,6 +112,24 @@ class RecipeLimiter {
     }
   }
 
+  /** Waits briefly for the queued calls to start, and refuses the rest; `undefined` if there are none. */
+  emptyQueue(): Promise<void> | undefined {
+    if (this.#calls.length === 0) return undefined;
+    return new Promise((resolve) => {
+      const timer = this.#clock.schedule(closingMsMax, () => this.#refuseQueued(clientClosed()));
+      const end = (): void => {
+        timer.cancel();
+        resolve();
+      };
+      this.#wasCallCancelled = false;
+      this.#calls.push({ start: end, refuse: end });
+    });
+  }
+
+  #refuseQueued(error: QuorateError): void {
+    for (const task of [...this.#calls.splice(0), ...this.#reads.splice(0)]) task.refuse(error);
+  }
+
   get #hasQueued(): boolean {
     return this.#calls.length + this.#reads.length > 0;
   }
@@ -183,8 +204,7 @@ class RecipeLimiter {
     if (!this.#hasQueued) return;
     if (this.#clock.monotonicMs() - this.#progressAtMs >= stallMsMax) {
       const message = `no request of this client's recipes has succeeded for ${stallMsMax} ms`;
-      const error = QuorateError.overloaded({ stalledMs: stallMsMax }, message);
-      for (const task of [...this.#calls.splice(0), ...this.#reads.splice(0)]) task.refuse(error);
+      this.#refuseQueued(QuorateError.overloaded({ stalledMs: stallMsMax }, message));
     }
     if (!this.#hasCapacity) return;
     // While callers time out in the queue, the oldest would time out before its grant arrives.

@@ -52,15 +52,18 @@ describe('a burst of recipe calls', () => {
     assert.ok((await Promise.all(jobs)).every(({ ran }) => ran));
   });
 
-  it('is cancelled as not applied where it outlasts the grace period of close', async () => {
+  it('gives each job that a closing client starts its time, and cancels the rest', async () => {
     const { node, time, client } = await start();
     node.workMs = 10;
-    const jobs = Promise.allSettled(names(1_000).map((name) => client.runOnce(name, () => 1)));
+    const job = () => time.sleep(3_500).then(() => client.put('done', 1));
+    const jobs = Promise.allSettled(names(1_000).map((name) => client.runOnce(name, job)));
     await time.settle(client.close(), 8_000);
     const errors = (await time.settle(jobs, 100)).flatMap((job) =>
       'reason' in job ? job.reason : [],
     );
     const outcomes = new Set(errors.map(({ code, mayHaveApplied }) => `${code} ${mayHaveApplied}`));
     assert.deepEqual(outcomes, new Set(['CANCELLED false']));
+    // Each job that was marked as run has made its own write.
+    assert.equal(node.calls.length, 2 * (1_000 - errors.length));
   });
 });
