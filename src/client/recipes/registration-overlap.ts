@@ -99,7 +99,8 @@ export class RegistrationOverlap {
       ? Number.NaN
       : nowMs + this.#foreignTtlMs * proofFraction;
     if (isHandover) this.#endsAtMs = nowMs;
-    if (!isRenewal) return;
+    // A predecessor's entry may be a handover, whose TTL is shorter.
+    if (!isRenewal && !(isFirstWrite && this.#foreignTtlMs > 0)) return;
     this.#peer = { value: entry.value, ttlMs: ttlOf(entry) };
     // Roles last for the whole overlap. If both processes copied values, a manual write would stay.
     if (nowMs >= this.#endsAtMs) this.#isOlder = !isFirstWrite;
