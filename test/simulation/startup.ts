@@ -7,7 +7,6 @@
  */
 
 import { reached } from '../../src/base/rare-paths.ts';
-import { zookeeperSessionMsDefault } from '../../src/server/node/node-options.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import { cloneOf } from '../support/simulated-cluster.ts';
 import { dataPath } from '../support/simulated-disk.ts';
@@ -188,8 +187,6 @@ class StartupRun {
     for (const node of names) this.#setSoon(node, 'empty');
     await this.#untilJoined(names);
     for (const node of names) cluster.kill(node);
-    // Until their sessions expire, the killed processes look like a running cluster.
-    await time.advance(2 * zookeeperSessionMsDefault);
     await this.#found(names);
     this.#report(await membershipProblems(cluster));
     if ([...cluster.clusterIds].join() !== ids) this.problems.add('the cluster did not return');

@@ -213,7 +213,7 @@ export class SimulatedCluster {
       { ...context, ring: disk.ring },
       disk,
       own,
-      () => engine.parts.links,
+      () => engine.parts.links.isConfirmed,
     );
     const engine: Engine = new Engine(
       {

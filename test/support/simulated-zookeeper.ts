@@ -1,7 +1,4 @@
-import {
-  type PeerContacts,
-  ZookeeperMembership,
-} from '../../src/server/membership/zookeeper-membership.ts';
+import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
 import type { Disk } from '../../src/server/node/disk.ts';
 import {
   startupWindowMsDefault,
@@ -50,7 +47,7 @@ export class SimulatedZookeeper {
     context: NodeContext,
     { ownData }: Disk,
     own: MemberRecord,
-    links: () => PeerContacts,
+    isConfirmed: () => boolean,
   ): ZookeeperMembership {
     const connect = clientConnections(this.serverOf(context.node).openSocket(context.clock));
     const servers = [{ host: 'zookeeper', port: 2181 }];
@@ -63,7 +60,7 @@ export class SimulatedZookeeper {
       ...context,
       session,
       own,
-      links,
+      isConfirmed,
       clusterId: () => ownData.clusterId,
       startupWindowMs: startupWindowMsDefault,
     });

@@ -20,25 +20,17 @@ export interface ZookeeperMembershipContext extends NodeContext {
   readonly own: MemberRecord;
   /** This node's cluster ID; empty until it has joined. */
   readonly clusterId: () => string;
-  /** If omitted, every peer counts as contacted, and this process as confirmed. */
-  readonly links?: () => PeerContacts;
+  /** Whether a peer has reached this process at its address; assumed if omitted. */
+  readonly isConfirmed?: () => boolean;
   /** How long a new cluster waits for all its nodes before it starts without some, in ms. */
   readonly startupWindowMs: number;
-}
-
-/** The state of a node's first handshakes. */
-export interface PeerContacts {
-  /** Whether a peer has reached this process at its address. */
-  readonly isConfirmed: boolean;
-  /** Whether the first attempt to connect to a peer is still pending. */
-  isUnknown(node: string): boolean;
 }
 
 /** Whether this node may register under the root. */
 type RootVerdict =
   | { readonly kind: 'own' }
-  /** The registered processes may yet turn out to be this node's peers. */
-  | { readonly kind: 'awaits-handshakes' }
+  /** The registered processes may be peers that this node has not met yet, or may have ended. */
+  | { readonly kind: 'awaits-expiry'; readonly untilMs: number }
   /** Another cluster has replaced this one, and too few nodes are back to take the root over. */
   | { readonly kind: 'awaits-majority' }
   | { readonly kind: 'foreign'; readonly problem: string };
@@ -118,10 +110,12 @@ export class ZookeeperMembership implements Membership {
       };
       scheduleCheck();
       // The leader or ZooKeeper may fail before the cluster is declared ready.
-      const readyTimeout = clock.schedule(this.#context.startupWindowMs + waitMs, () =>
-        proceed('no node has declared the cluster ready: serving anyway'),
-      );
-      this.#startTimers.push(readyTimeout);
+      const checkReady = (): void => {
+        if (this.#verdict.kind !== 'awaits-expiry' || session.state !== 'connected')
+          return proceed('no node has declared the cluster ready: serving anyway');
+        this.#startTimers.push(clock.schedule(waitMs, checkReady));
+      };
+      this.#startTimers.push(clock.schedule(this.#context.startupWindowMs + waitMs, checkReady));
     });
   }
 
@@ -233,9 +227,9 @@ export class ZookeeperMembership implements Membership {
     if (verdict.kind === 'foreign' && verdict.problem !== this.problem)
       this.#context.logger.error(verdict.problem);
     this.#verdict = verdict;
-    if (verdict.kind === 'awaits-handshakes') return;
+    if (verdict.kind === 'awaits-expiry') return;
     if (verdict.kind !== 'own') return this.#onReady?.();
-    const isConfirmed = this.#context.links?.().isConfirmed ?? true;
+    const isConfirmed = this.#context.isConfirmed?.() ?? true;
     const isRegistered = await this.#registration.ensure(this.#refresh, isConfirmed);
     this.#applyRegistrations(await this.#readMembers());
     // Entering the election would delete the candidate znode of the process that holds this name.
@@ -309,8 +303,7 @@ export class ZookeeperMembership implements Membership {
       lineageOf(stored) === lineageOf(own) && versionBaseline > (await this.register.baseline());
     // The nodes may also have run once without their data, and formed another cluster.
     const mayTakeOver = isRestored || (await this.register.wasReplaced(own));
-    const strangers = mayTakeOver ? await this.#readStrangers() : undefined;
-    if (strangers?.length === 0) {
+    if (mayTakeOver && !(await this.#hasForeignMember())) {
       // One stale directory must not lock out the nodes of the current cluster.
       if (!isRestored && !this.#hasMetMajority()) return { kind: 'awaits-majority' };
       reached('zookeeper: root is taken over');
@@ -320,12 +313,23 @@ export class ZookeeperMembership implements Membership {
         : this.register.takeOver(stored, identity));
       return { kind: 'own' };
     }
-    if (strangers?.every((node) => this.#context.links?.().isUnknown(node)))
-      return { kind: 'awaits-handshakes' };
     // A peer may have taken over the root, and registered, in the meantime.
     if ((await this.register.ensure(identity)) === own) return { kind: 'own' };
+    const waiting = mayTakeOver ? this.#awaitExpiry() : undefined;
+    if (waiting !== undefined) return waiting;
     const problem = `ZooKeeper has cluster ${shortId(stored)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
     return { kind: 'foreign', problem };
+  }
+
+  /** `undefined` once the sessions of all processes that had ended must have expired. */
+  #awaitExpiry(): RootVerdict | undefined {
+    const { clock, session } = this.#context;
+    const verdict = this.#verdict;
+    if (verdict.kind === 'foreign') return undefined;
+    const nowMs = clock.monotonicMs();
+    if (verdict.kind === 'awaits-expiry') return nowMs < verdict.untilMs ? verdict : undefined;
+    // The server rounds an expiry up to its next tick, which is at most half a session timeout.
+    return { kind: 'awaits-expiry', untilMs: nowMs + 1.5 * session.sessionTimeoutMs };
   }
 
   #hasMetMajority(): boolean {
@@ -337,12 +341,10 @@ export class ZookeeperMembership implements Membership {
     return met.length > ring.current.nodes.length / 2;
   }
 
-  /** The names of the registered processes that this node has not met as peers. */
-  async #readStrangers(): Promise<readonly string[]> {
+  /** Whether a process that this node has not met as a peer is registered. */
+  async #hasForeignMember(): Promise<boolean> {
     const members = await this.#readMembers();
     const known = this.#incarnations.snapshot();
-    return members.flatMap(({ node, incarnation }) =>
-      known.get(node) === incarnation ? [] : node,
-    );
+    return members.some(({ node, incarnation }) => known.get(node) !== incarnation);
   }
 }

@@ -8,7 +8,7 @@ import { ApiServer } from '../api/api-server.ts';
 import type { NodeStatus } from '../handlers/cluster-handlers.ts';
 import { NodeEngineService } from '../handlers/engine-service.ts';
 import { StaticMembership } from '../membership/membership.ts';
-import { type PeerContacts, ZookeeperMembership } from '../membership/zookeeper-membership.ts';
+import { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import { revokedRemedy } from '../peers/transport/peer-identity.ts';
 import { PeerServer, servePeersOnClientPort } from '../peers/transport/peer-server.ts';
 import { SocketDialer } from '../peers/transport/socket-dialer.ts';
@@ -73,7 +73,7 @@ export function createNodeParts(
     disk,
     options,
     { ...own, incarnation },
-    () => engine.parts.links,
+    () => engine.parts.links.isConfirmed,
   );
   const engine: Engine = new Engine(
     {
@@ -186,7 +186,7 @@ function createZookeeper(
   { ownData }: Disk,
   { zookeeper, startupWindowMs = startupWindowMsDefault }: QuorateNodeOptions,
   { host, port, incarnation }: NodeAddress & { readonly incarnation: bigint },
-  links: () => PeerContacts,
+  isConfirmed: () => boolean,
 ): ZookeeperMembership | undefined {
   if (zookeeper === undefined) return undefined;
   const { servers, root, auth, sessionTimeoutMs = zookeeperSessionMsDefault } = zookeeper;
@@ -199,7 +199,7 @@ function createZookeeper(
     session,
     own: { host, port, incarnation },
     clusterId: () => ownData.clusterId,
-    links,
+    isConfirmed,
     startupWindowMs,
   });
 }

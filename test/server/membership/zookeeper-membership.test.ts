@@ -133,7 +133,7 @@ describe('ZookeeperMembership', () => {
       session: fixture.create().session,
       own: { host: '127.0.0.1', port: 9_091, incarnation: 99n },
       clusterId: () => '',
-      links: () => ({ isConfirmed, isUnknown: () => false }),
+      isConfirmed: () => isConfirmed,
       startupWindowMs: 3_000,
     });
     const registered = () => members[0]?.membership.view().incarnations.get('replica1');
@@ -289,28 +289,21 @@ describe('ZookeeperMembership', () => {
     assert.match((await start('replica2', 1)).problem ?? '', /^ZooKeeper has cluster 22222222 /);
   });
 
-  it('is taken over by a restored node that reads it before it has met its peers', async () => {
-    const fixture = new ZookeeperFixture();
-    const idOf = (digit: number) => `${digit}`.repeat(16) + 'a'.repeat(16);
-    await fixture.time.settle(join(fixture, 'replica0', 7n, 1, idOf(1), 1n).started);
-    let isUnknown = true;
-    const membership = new ZookeeperMembership({
-      ...contextOf(fixture.clock, new Ring({ ...ring, versionBaseline: 2n })),
-      node: 'replica1',
-      session: fixture.create().session,
-      own: { host: 'h', port: 2, incarnation: 8n },
-      clusterId: () => idOf(2),
-      links: () => ({ isConfirmed: true, isUnknown: () => isUnknown }),
-      startupWindowMs: 3_000,
+  for (const registered of ['a peer that it has not met yet', 'a process that has ended']) {
+    it(`is taken over by a restored node that finds ${registered}`, async () => {
+      const fixture = new ZookeeperFixture();
+      const idOf = (digit: number) => `${digit}`.repeat(16) + 'a'.repeat(16);
+      const other = join(fixture, 'replica0', 7n, 1, idOf(1), 1n);
+      await fixture.time.settle(other.started);
+      const { membership, errors } = join(fixture, 'replica1', 8n, 2, idOf(2), 2n);
+      await fixture.time.advance(other.session.sessionTimeoutMs);
+      if (registered.startsWith('a peer')) membership.reportIncarnation('replica0', 7n);
+      else await fixture.time.settle(other.membership.stop());
+      await fixture.time.advance(1_000);
+      assert.deepEqual(errors, []);
+      assert.ok(membership.view().registered?.has('replica1'));
     });
-    void membership.start(2_000);
-    await fixture.time.advance(1_000);
-    assert.equal(membership.problem, undefined);
-    isUnknown = false;
-    membership.reportIncarnation('replica0', 7n);
-    await fixture.time.advance(1_000);
-    assert.ok(membership.view().registered?.has('replica1'));
-  });
+  }
 
   for (const request of ['multi', 'set', 'create', 'delete'] as const) {
     it(`is taken over by a restored cluster although a ${request} request is lost`, async () => {
