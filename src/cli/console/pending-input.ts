@@ -68,7 +68,8 @@ export class PendingInput {
     const refusal = this.#refusal(commands);
     if (refusal !== undefined) {
       const problem = `nothing was run: ${refusal}`;
-      return { commands: commands.filter(isExit), isMarked, problem };
+      // A script that does not bracket its input would hang without its `exit`.
+      return { commands: isMarked ? [] : commands.filter(isExit), isMarked, problem };
     }
     const last = commands.findLastIndex((command) => !this.#isCommand(command));
     const first = commands.slice(0, Math.max(last, 0)).findIndex(mayTruncateValue);

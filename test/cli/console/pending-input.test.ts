@@ -24,8 +24,8 @@ describe('the input of the prompt', () => {
     assert.deepEqual(commandsOf('get a\nput a 1\nget b\nbogus\nput b 2'), ['get a', 'put b 2']);
   });
 
-  it('runs only exit if a marked line is not a command', () => {
-    assert.deepEqual(commandsOf('get a\nbogus\nput b 2\nexit', { isMarked: true }), ['exit']);
+  it('runs nothing, not even exit, if a marked line is not a command', () => {
+    assert.deepEqual(commandsOf('get a\nbogus\nput b 2\nexit', { isMarked: true }), []);
   });
 
   it('stores no part of a value whose later lines look like comments', () => {
