@@ -173,6 +173,29 @@ describe('a key that two processes register', () => {
     assert.deepEqual(historyOf('key'), ['v0', 'v1', 'v2', 'v3', undefined]);
   });
 
+  it('stays present if a second reload right after the first is rolled back', async () => {
+    const { time, older, newer, historyOf } = await start();
+    const first = await time.settle(current(older, 'key', 'v1'));
+    await time.advance(400);
+    await time.settle(current(newer, 'key', 'v2'));
+    await time.advance(1_100);
+    await time.settle(first.close());
+    await time.settle(current(older, 'key', 'v3').then(({ close }) => close()));
+    await time.advance(ttlMs);
+    assert.deepEqual(historyOf('key'), ['v1', 'v2', 'v3', 'v2']);
+  });
+
+  it('keeps the TTL of a plain put that precedes the close', async () => {
+    const { time, older, reader } = await start();
+    await time.settle(reader.put('key', 'starting', { ttlMs: 3_600_000 }));
+    const registration = await time.settle(current(older, 'key', 'up'));
+    await time.advance(1_500);
+    await time.settle(reader.put('key', 'stopped', { ttlMs: 3_600_000 }));
+    await time.settle(registration.close());
+    await time.advance(2 * ttlMs);
+    assert.equal(await time.settle(reader.get('key')), 'stopped');
+  });
+
   it('returns after a manual write, also during the overlap', async () => {
     const { time, older, newer, reader, sleep } = await start();
     const run = async (isShared: boolean, manualTtlMs: number | undefined) => {

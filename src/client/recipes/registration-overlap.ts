@@ -33,8 +33,8 @@ const proofMsMax = 4_000;
 export class RegistrationOverlap {
   readonly #clock: Clock;
   readonly #own: RegistrationWrite;
-  /** The TTL of the latest foreign write. */
-  #foreignTtlMs = 0;
+  /** The latest write of another process, unless it was a handover. */
+  #foreign: StoredEntry | undefined;
   /** When the author of an unrecognized write would renew it. */
   #proofAtMs = Number.NaN;
   #peer: RegistrationWrite | undefined;
@@ -92,15 +92,16 @@ export class RegistrationOverlap {
     const nowMs = this.#clock.monotonicMs();
     const isHandover = !isFirstWrite && this.isHandover(entry);
     const hasOwnTtl = hasTtl(entry, this.#own.ttlMs);
-    const isRenewal = !isHandover && (hasOwnTtl || hasTtl(entry, this.#foreignTtlMs));
+    const isRenewal = !isHandover && (hasOwnTtl || renews(entry, this.#foreign));
+    // A predecessor's entry may be a handover, whose TTL is shorter than that of its process.
+    const mayBeHandover = hasTtl(entry, this.#own.ttlMs * graceFraction);
+    const ttlMs = mayBeHandover ? this.#own.ttlMs : ttlOf(entry);
     this.#isPeerRenewing = isRenewal && !isFirstWrite;
-    this.#foreignTtlMs = isHandover ? 0 : ttlOf(entry);
-    this.#proofAtMs = this.#isPeerRenewing
-      ? Number.NaN
-      : nowMs + this.#foreignTtlMs * proofFraction;
+    this.#foreign = isHandover ? undefined : entry;
+    this.#proofAtMs =
+      this.#isPeerRenewing || isHandover ? Number.NaN : nowMs + ttlMs * proofFraction;
     if (isHandover) this.#endsAtMs = nowMs;
-    // A predecessor's entry may be a handover, whose TTL is shorter.
-    if (!isRenewal && !(isFirstWrite && this.#foreignTtlMs > 0)) return;
+    if (!isRenewal && !(isFirstWrite && ttlMs > 0)) return;
     this.#peer = { value: entry.value, ttlMs: ttlOf(entry) };
     // Roles last for the whole overlap. If both processes copied values, a manual write would stay.
     if (nowMs >= this.#endsAtMs) this.#isOlder = !isFirstWrite;
@@ -117,6 +118,12 @@ export class RegistrationOverlap {
 /** The TTL with which an entry was written; NaN if it has none or is absent. */
 function ttlOf({ value, writeTimeMs, expireTimeMs }: StoredEntry): number {
   return value === undefined ? Number.NaN : Number(expireTimeMs) - Number(writeTimeMs);
+}
+
+/** Whether an entry has the TTL of an earlier one, and follows it no sooner than a renewal would. */
+function renews(entry: StoredEntry, earlier: StoredEntry | undefined): boolean {
+  if (earlier === undefined || !hasTtl(entry, ttlOf(earlier))) return false;
+  return Number(entry.writeTimeMs) - Number(earlier.writeTimeMs) >= ttlOf(earlier) / 4;
 }
 
 function hasTtl(entry: StoredEntry, ttlMs: number): boolean {
