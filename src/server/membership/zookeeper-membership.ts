@@ -88,7 +88,10 @@ export class ZookeeperMembership implements Membership {
     this.#windowEndsMs = clock.monotonicMs() + this.#context.startupWindowMs;
     session.onState(({ state }) => {
       logger.info('ZooKeeper', { state });
-      if (state === 'connected') this.#refresh();
+      if (state !== 'connected') return;
+      // A restart of ZooKeeper renews every session, so the wait begins again.
+      if (this.#verdict.kind === 'awaits-expiry') this.#verdict = { kind: 'own' };
+      this.#refresh();
     });
     session.start();
     return new Promise((resolve) => {
@@ -111,7 +114,8 @@ export class ZookeeperMembership implements Membership {
       scheduleCheck();
       // The leader or ZooKeeper may fail before the cluster is declared ready.
       const checkReady = (): void => {
-        if (this.#verdict.kind !== 'awaits-expiry' || session.state !== 'connected')
+        const isReadable = session.state === 'connected' && !this.#isDenied;
+        if (this.#verdict.kind !== 'awaits-expiry' || !isReadable)
           return proceed('no node has declared the cluster ready: serving anyway');
         this.#startTimers.push(clock.schedule(waitMs, checkReady));
       };
@@ -323,11 +327,12 @@ export class ZookeeperMembership implements Membership {
 
   /** `undefined` once the sessions of all processes that had ended must have expired. */
   #awaitExpiry(): RootVerdict | undefined {
-    const { clock, session } = this.#context;
+    const { clock, logger, session } = this.#context;
     const verdict = this.#verdict;
     if (verdict.kind === 'foreign') return undefined;
     const nowMs = clock.monotonicMs();
     if (verdict.kind === 'awaits-expiry') return nowMs < verdict.untilMs ? verdict : undefined;
+    logger.info('waiting for the ZooKeeper sessions of the previous cluster to expire');
     // The server rounds an expiry up to its next tick, which is at most half a session timeout.
     return { kind: 'awaits-expiry', untilMs: nowMs + 1.5 * session.sessionTimeoutMs };
   }
