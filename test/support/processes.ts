@@ -155,12 +155,20 @@ export async function until(
   timeoutMs = untilMsDefault,
 ): Promise<void> {
   const endMs = performance.now() + timeoutMs;
-  while (!(await holds())) {
-    if (performance.now() > endMs) {
-      const text = typeof what === 'string' ? what : what();
-      throw new Error(`not within ${timeoutMs} ms: ${text}`);
+  const failure = () =>
+    new Error(`not within ${timeoutMs} ms: ${typeof what === 'string' ? what : what()}`);
+  // A check that starts in time may finish late, but one that never settles must not hang the test.
+  let timer: NodeJS.Timeout | undefined;
+  const hung = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(failure()), timeoutMs + untilMsDefault);
+  });
+  try {
+    while (!(await Promise.race([hung, holds()]))) {
+      if (performance.now() > endMs) throw failure();
+      await sleep(20);
     }
-    await sleep(20);
+  } finally {
+    clearTimeout(timer);
   }
 }
 
