@@ -1,80 +1,28 @@
-/** Assigns test files to suites by their path below dist/test/. */
+/**
+ * Assigns test files to suites by name: `NAME.test.ts` is fast, `NAME.slow.test.ts` is slow, and
+ * `NAME.long.test.ts` runs only in the long suite. Paths are relative to dist/test/.
+ */
 import { existsSync, readdirSync } from 'node:fs';
 
-const smokeTest = 'integration/smoke.test.js';
-
-/** Scenarios simulate whole clusters, so the fast suite runs only these short ones. */
-const fastScenarios = [
-  'activity',
-  'clock-skew',
-  'expiry',
-  'forged-messages',
-  'health',
-  'levels',
-  'long-lived-keys',
-  'outcomes',
-  'paxos-shortcuts',
-  'replica-repair',
-  'resumed-watches',
-  'ring-epochs',
-  'traffic-samples',
-  'versions',
-  'watch-permissions',
-].map((name) => `scenarios/${name}.test.js`);
-
-/** The sweeps, load tests and scenarios for which CI has no time. */
-export const longOnlyFiles = [
-  'integration/benchmarks.slow',
-  'integration/cluster-growth.slow',
-  'integration/dashboard-keys.slow',
-  'integration/data-directory-refusals.slow',
-  'integration/greedy-clients.slow',
-  'integration/hint-replay.slow',
-  'integration/install.slow',
-  'integration/memory.slow',
-  'integration/plain-to-tls.slow',
-  'integration/recipes.slow',
-  'integration/ring-balance.slow',
-  'integration/three-machines.slow',
-  'integration/zones.slow',
-  'integration/zookeeper-session.slow',
-  'scenarios/bulk-import',
-  'scenarios/coordinator-crash',
-  'scenarios/corruption',
-  'scenarios/deleted-keys',
-  'scenarios/discarded-writes',
-  'scenarios/full-disks.slow',
-  'scenarios/gc-rounds',
-  'scenarios/lost-disk.slow',
-  'scenarios/outpaced-watchers.slow',
-  'scenarios/ring-changes',
-  'scenarios/tombstone-histories.slow',
-  'simulation/aged-queue.slow',
-  'simulation/liveness',
-  'simulation/power-cuts.slow',
-  'simulation/procedures.slow',
-  'simulation/seeds.slow',
-  'simulation/zones',
-].map((name) => `${name}.test.js`);
-
+const isSlow = (path) => path.endsWith('.slow.test.js');
+const isLongOnly = (path) => path.endsWith('.long.test.js');
+const isFast = (path) => !isSlow(path) && !isLongOnly(path);
 const isIntegration = (path) => path.startsWith('integration/');
-const isLongSimulation = (path) =>
-  /^(scenarios\/|simulation\/(seeds|liveness|zones)\.)/.test(path) && !fastScenarios.includes(path);
-const isMarkedSlow = (path) => path.endsWith('.slow.test.js') || isLongSimulation(path);
-const isSlow = (path) => isMarkedSlow(path) || (isIntegration(path) && path !== smokeTest);
 
 /** These run in virtual time, so they can wait for the CPU while real nodes are idle. */
 export const isSlowSimulation = (path) =>
-  isMarkedSlow(path) && /^(mutants|scenarios|simulation)\//.test(path);
+  !isFast(path) && /^(mutants|scenarios|simulation)\//.test(path);
 
-/** Every file is in exactly one of `fast`, `slow` and `longOnlyFiles`. */
+/** A file named `NAME.exclusive.*` keeps two cores busy, so no other file runs beside it. */
+export const needsAllCores = (path) => path.includes('.exclusive.');
+
 export const suites = {
-  fast: (path) => !isSlow(path),
-  slow: (path) => isSlow(path) && !longOnlyFiles.includes(path),
+  fast: isFast,
+  slow: isSlow,
   all: () => true,
   unit: (path) => !isIntegration(path),
   integration: isIntegration,
-  long: (path) => isSlow(path) || /^(simulation|upgrade)\//.test(path),
+  long: (path) => !isFast(path) || /^(simulation|upgrade)\//.test(path),
 };
 
 /** Lists a suite's files, cheapest kind first. With filters, a path must contain one of them. */
@@ -82,7 +30,7 @@ export function findTests(folder, suite, filters) {
   if (!existsSync(folder)) return [];
   // Slow scenarios are short enough to fill the cores while the last simulation ends.
   const slowCost = (path) => (path.startsWith('scenarios/') ? 3 : 2);
-  const cost = (path) => (isMarkedSlow(path) ? slowCost(path) : Number(isIntegration(path)));
+  const cost = (path) => (isFast(path) ? Number(isIntegration(path)) : slowCost(path));
   const parts = filters.map((filter) =>
     filter.replace(/^(\.\/)?(dist\/)?test\//, '').replace(/\.ts$/, '.js'),
   );
@@ -95,23 +43,6 @@ export function findTests(folder, suite, filters) {
 /** Minutes after which a file is considered hung. */
 export function timeoutMinutes(path) {
   if (isSlowSimulation(path)) return 40;
-  if (isMarkedSlow(path)) return 15;
+  if (!isFast(path)) return 15;
   return isIntegration(path) ? 5 : 3;
-}
-
-const cpuBound = [
-  'benchmarks',
-  'certificate-lifecycle',
-  'export',
-  'greedy-clients',
-  'nemesis',
-  'paused-nodes',
-  'pipeline',
-  'zones',
-  'zookeeper-start',
-];
-
-/** Whether a file keeps two cores busy, so that it and a concurrent file would miss deadlines. */
-export function needsAllCores(path) {
-  return cpuBound.includes(/^integration\/([\w-]+)/.exec(path)?.[1]);
 }

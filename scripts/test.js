@@ -11,7 +11,6 @@ import { runTestFileInBackground } from './test-file-in-background.js';
 import {
   findTests,
   isSlowSimulation,
-  longOnlyFiles,
   needsAllCores,
   suites,
   timeoutMinutes,
@@ -19,12 +18,12 @@ import {
 
 const help = `npm test -- [SUITE] [FILTER...] [options]
 
-  fast          static checks, unit tests, short scenarios and a real-cluster smoke test (default)
-  slow          test/integration/, long simulations and *.slow.test.ts, except the longest files
+  fast          static checks and *.test.ts: units, short scenarios and a smoke test (default)
+  slow          *.slow.test.ts: real clusters and longer simulations
   all           every file
   unit          all tests outside test/integration/
   integration   all tests in test/integration/
-  long          slow and simulation tests at full length, one file at a time (several hours)
+  long          *.long.test.ts, and the slow and simulation tests at full length, one file at a time (several hours)
 
   FILTER        run only files whose path contains this text, with source maps and no static checks
   --jobs N      run N files at once; by default one per core, with 1 GiB of memory for each
@@ -122,8 +121,10 @@ async function runSuite(files) {
     console.log(`To reproduce: QUORATE_TEST_SEED=${seed} npm test -- ${suite} ${labels}`);
   }
   const skips = results.flatMap((result) => result.skips);
-  if (suite === 'slow' && filters.length === 0)
-    skips.push(...longOnlyFiles.map(() => 'the whole file runs only in test:long'));
+  if (suite === 'slow' && filters.length === 0) {
+    const omitted = findTests(testFolder, 'long', ['.long.test.']);
+    skips.push(...omitted.map(() => 'the whole file runs only in test:long'));
+  }
   const sum = (count) => results.reduce((total, result) => total + result[count], 0);
   finish({ passed: sum('passed'), failed: sum('failed') + failedChecks.length, skips }, [
     ...failedChecks,

@@ -1,5 +1,5 @@
 /**
- * Every way to change something, and the names of those that change nothing. `write-outcomes.test.ts`
+ * Every way to change something, and the names of those that change nothing. `write-outcomes.slow.test.ts`
  * requires each RPC, HTTP route, client method and command to appear here.
  *
  * Before a call, its `key` holds "1", as do `key:a` and `key:b`, and a ring change is under way.

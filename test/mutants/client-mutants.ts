@@ -207,6 +207,9 @@ export const clientScenarioMutants: readonly ScenarioPlant[] = [
         replace: 'false',
       },
     ],
-    test: ['test/scenarios/silent-node.test.js', 'is not denied when the later puts are refused'],
+    test: [
+      'test/scenarios/silent-node.slow.test.js',
+      'is not denied when the later puts are refused',
+    ],
   },
 ];

@@ -51,7 +51,7 @@ export const listMutants: readonly Mutant[] = [
 ];
 
 const everyKeyOnce = [
-  'test/scenarios/lists.test.js',
+  'test/scenarios/lists.slow.test.js',
   'returns every key once and in order, in both directions',
 ] as const;
 
@@ -66,7 +66,7 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/lists.test.js',
+      'test/scenarios/lists.slow.test.js',
       'includes all earlier acknowledged writes despite a concurrent list of the same keys',
     ],
   },
@@ -76,7 +76,7 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
       { file: core, find: '[source, ...witnesses].every(isIntact)', replace: 'isIntact(source)' },
     ],
     test: [
-      'test/scenarios/lists.test.js',
+      'test/scenarios/lists.slow.test.js',
       'includes a key that is missing on one replica and corrupt on another',
     ],
   },
@@ -108,6 +108,6 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (true)',
       },
     ],
-    test: ['test/scenarios/silent-replicas.test.js', 'turns to another replica promptly'],
+    test: ['test/scenarios/silent-replicas.slow.test.js', 'turns to another replica promptly'],
   },
 ];

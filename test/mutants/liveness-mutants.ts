@@ -89,7 +89,7 @@ export const livenessScenarioMutants: readonly ScenarioPlant[] = [
   {
     name: 'aborts a GC round that may have committed',
     edits: [{ file: 'src/server/gc/gc-consensus.js', find: 'latest.isCommit', replace: 'false' }],
-    test: ['test/scenarios/gc-recovery.test.js', 'while replica1 stays down'],
+    test: ['test/scenarios/gc-recovery.slow.test.js', 'while replica1 stays down'],
   },
   {
     name: 'resumes a watch across expiries that GC has removed',

@@ -524,7 +524,7 @@ const conditional = 'src/server/coordinator/cas/conditional-operation.js';
 const conditionalCore = 'src/server/coordinator/cas/conditional-core.js';
 const acceptance = 'src/server/coordinator/cas/acceptance.js';
 const conditionalTest = 'test/server/coordinator/cas/conditional-operation.test.js';
-const discardedTest = 'test/scenarios/discarded-writes.test.js';
+const discardedTest = 'test/scenarios/discarded-writes.long.test.js';
 const shortcutsTest = 'test/scenarios/paxos-shortcuts.test.js';
 const prepare = 'src/server/coordinator/cas/prepare-core.js';
 const acceptor = 'src/server/replica/key-acceptor.js';
@@ -787,7 +787,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'record = true ?',
       },
     ],
-    test: ['test/scenarios/lock-service.test.js', 'expires unless its holder renews it'],
+    test: ['test/scenarios/lock-service.slow.test.js', 'expires unless its holder renews it'],
   },
   {
     name: 'takes a free lock although the local replica shows an earlier waiter',
@@ -915,7 +915,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/lost-disk.slow.test.js',
+      'test/scenarios/lost-disk.long.test.js',
       'recovers writes that only one other replica has',
     ],
   },
@@ -928,7 +928,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/lost-disk.slow.test.js', 'delays the rebuild'],
+    test: ['test/scenarios/lost-disk.long.test.js', 'delays the rebuild'],
   },
   {
     name: 'purges tombstones before all replicas are repaired',
@@ -939,7 +939,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (false)',
       },
     ],
-    test: ['test/scenarios/tombstones.test.js', 'kept while a replica has a corrupt record'],
+    test: ['test/scenarios/tombstones.slow.test.js', 'kept while a replica has a corrupt record'],
   },
   {
     name: 'sends stores after the deadline when the coordinator was paused',
@@ -950,7 +950,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'return false;',
       },
     ],
-    test: ['test/scenarios/stalled-requests.test.js', 'a put at QUORUM with WRITE_TIMEOUT'],
+    test: ['test/scenarios/stalled-requests.slow.test.js', 'a put at QUORUM with WRITE_TIMEOUT'],
   },
   {
     name: 'resends in-flight requests after a connection breaks',
@@ -1103,7 +1103,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'write',
       },
     ],
-    test: ['test/scenarios/hot-keys.test.js', 'applied exactly once'],
+    test: ['test/scenarios/hot-keys.slow.test.js', 'applied exactly once'],
   },
   {
     name: 'treats a vote as decisive long after it was requested',
@@ -1152,7 +1152,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'isClosed',
       },
     ],
-    test: ['test/scenarios/gc-rounds.test.js', 'loses none of them'],
+    test: ['test/scenarios/gc-rounds.long.test.js', 'loses none of them'],
   },
   {
     name: 'does not track writes during a GC round',
@@ -1163,7 +1163,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/gc-rounds.test.js', 'loses none of them'],
+    test: ['test/scenarios/gc-rounds.long.test.js', 'loses none of them'],
   },
   {
     name: 'reports tracked writes before they are durable',
@@ -1185,7 +1185,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'const isForgone = false &&',
       },
     ],
-    test: ['test/scenarios/gc-rounds.test.js', 'no create fails'],
+    test: ['test/scenarios/gc-rounds.long.test.js', 'no create fails'],
   },
   {
     name: 'blocks creates until a crashed GC participant returns',
@@ -1196,7 +1196,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'const isEnded = false;',
       },
     ],
-    test: ['test/scenarios/gc-rounds.test.js', 'when replica1 dies'],
+    test: ['test/scenarios/gc-rounds.long.test.js', 'when replica1 dies'],
   },
   {
     name: 'blocks creates until a crashed GC leader returns',
@@ -1207,7 +1207,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (false)',
       },
     ],
-    test: ['test/scenarios/gc-rounds.test.js', 'when replica0 dies'],
+    test: ['test/scenarios/gc-rounds.long.test.js', 'when replica0 dies'],
   },
   {
     name: 'revokes its closed timestamp after another replica raised its GC threshold',
@@ -1229,7 +1229,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/expired-values.test.js', 'while a request may still return it'],
+    test: ['test/scenarios/expired-values.slow.test.js', 'while a request may still return it'],
   },
 ];
 

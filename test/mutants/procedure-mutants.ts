@@ -1,7 +1,7 @@
 import type { Mutant, ScenarioPlant } from './mutants.ts';
 
 const procedures = { mode: 'procedures', profile: {} } as const;
-const bulkImport = 'test/scenarios/bulk-import.test.js';
+const bulkImport = 'test/scenarios/bulk-import.long.test.js';
 
 /** Bugs in operator procedures. Each `firstSeed` is a default seed that exposes the bug. */
 export const procedureMutants: readonly Mutant[] = [
@@ -158,13 +158,13 @@ export const importMutants: readonly ScenarioPlant[] = [
   {
     name: 'salvages keys whose tombstones were purged',
     edits: [{ file: 'src/cli/backup/salvage-core.js', find: '< deletedBeforeMs', replace: '< 0' }],
-    test: ['test/scenarios/salvage.test.js', 'keeps the changes since the export'],
+    test: ['test/scenarios/salvage.slow.test.js', 'keeps the changes since the export'],
   },
   {
     name: 'lets an import undo a delete from before a snapshot restore',
     edits: [
       { file: 'src/server/handlers/restore-records.js', find: '< completeUntilMs', replace: '< 0' },
     ],
-    test: ['test/scenarios/salvage.test.js', 'imports a newer export whole'],
+    test: ['test/scenarios/salvage.slow.test.js', 'imports a newer export whole'],
   },
 ];

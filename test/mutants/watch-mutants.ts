@@ -10,10 +10,10 @@ const feed = 'src/server/watch/feed.js';
 const follower = 'src/server/watch/replica-follower.js';
 const sync = 'src/server/watch/feed-sync.js';
 const missed = 'src/server/watch/missed-keys.js';
-const restarts = 'test/scenarios/watch-restarts.test.js';
-const stale = 'test/scenarios/stale-watches.test.js';
+const restarts = 'test/scenarios/watch-restarts.slow.test.js';
+const stale = 'test/scenarios/stale-watches.slow.test.js';
 const changes = 'src/server/replica/recent-changes.js';
-const scenarios = 'test/scenarios/watches.test.js';
+const scenarios = 'test/scenarios/watches.slow.test.js';
 
 const watched: Partial<Profile> = {
   nodes: 4,
@@ -196,7 +196,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: ';',
       },
     ],
-    test: ['test/scenarios/deleted-keys.test.js', 'once a list has skipped a partial delete'],
+    test: ['test/scenarios/deleted-keys.long.test.js', 'once a list has skipped a partial delete'],
   },
   {
     name: 'advances a watch position past an expiry that is being read',

@@ -4,10 +4,10 @@ import type { Mutant, ScenarioPlant } from './mutants.ts';
 const incrementBatch = 'src/server/coordinator/cas/increment-batch.js';
 
 const counting: Partial<Profile> = { counters: 2, conditional: 0.8, olderReleases: [] };
-const sharedCounters = 'test/scenarios/shared-counters.test.js';
-const sharedLocks = 'test/scenarios/shared-locks.test.js';
-const firstTtl = 'test/scenarios/lock-first-ttl.test.js';
-const lockPauses = 'test/scenarios/lock-pauses.test.js';
+const sharedCounters = 'test/scenarios/shared-counters.slow.test.js';
+const sharedLocks = 'test/scenarios/shared-locks.slow.test.js';
+const firstTtl = 'test/scenarios/lock-first-ttl.slow.test.js';
+const lockPauses = 'test/scenarios/lock-pauses.slow.test.js';
 const leaseTable = 'test/server/replica/advisory-lease-table.test.js';
 const locking: Partial<Profile> = { lockers: 3, clients: 2, durationMs: 6_000 };
 
@@ -127,7 +127,10 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
         replace: 'firstTtlMs ?? Math.min(options.ttlMs, 5_000)',
       },
     ],
-    test: ['test/scenarios/lock-service.test.js', 'for its full TTL if it is granted after a wait'],
+    test: [
+      'test/scenarios/lock-service.slow.test.js',
+      'for its full TTL if it is granted after a wait',
+    ],
   },
   {
     name: 'states the full validity of a lease that has a first TTL',
@@ -274,7 +277,7 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
         replace: 'false',
       },
     ],
-    test: ['test/scenarios/weak-levels.test.js', 'leaving replica alone'],
+    test: ['test/scenarios/weak-levels.slow.test.js', 'leaving replica alone'],
   },
   {
     name: 'serves a repaired record before a resuming watch can find it',
@@ -285,7 +288,7 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
         replace: 'void (',
       },
     ],
-    test: ['test/scenarios/corruption.test.js', 'reach a resuming watch'],
+    test: ['test/scenarios/corruption.long.test.js', 'reach a resuming watch'],
   },
   {
     name: 'leaves the lease of a cancelled waiter to a peer that has failed',

@@ -1,4 +1,4 @@
-/** The shortcuts that `round-trips.test.ts` counts must not change any outcome. */
+/** The shortcuts that `round-trips.slow.test.ts` counts must not change any outcome. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { clockAtMs } from '../../src/model/version.ts';

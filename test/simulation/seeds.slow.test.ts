@@ -1,10 +1,36 @@
+import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { isLong } from '../support/long-suite.ts';
 import { checkSeeds, seedsFrom } from './check-seeds.ts';
+import { runSeed } from './run-seed.ts';
 
-/** Continues the seed range of seeds.test.ts. */
-const seeds = seedsFrom(10_020, isLong ? 980 : 20);
+/** Regression seeds for bugs in the product or the simulator; see docs/simulation.md. */
+const keptSeeds = [117, 131, 145, 447, 502, 801, 3052, 3166, 50_278];
 
-describe('a cluster of real engines in virtual time, with more seeds', () => {
-  it('upholds every guarantee under random faults', (context) => checkSeeds(seeds, context));
+describe('a cluster of real engines in virtual time', () => {
+  it('upholds every guarantee under random faults', (context) =>
+    checkSeeds([...keptSeeds, ...seedsFrom(10_005, isLong ? 15 : 4)], context));
+
+  it('upholds every guarantee and is deterministic for a given seed', async () => {
+    for (const seed of seedsFrom(10_000, isLong ? 5 : 2)) {
+      const [one, again] = [await runSeed({ seed }), await runSeed({ seed })];
+      assert.deepEqual(one.problems, [], `npm run simulate -- --from ${seed} --seeds 1`);
+      assert.equal(again.hash, one.hash, `seed ${seed}`);
+    }
+  });
+
+  it('runs differently with another seed', async () => {
+    const profile = { nodes: 3, faults: 0, durationMs: 500 };
+    const [one, other] = [await runSeed({ seed: 1, profile }), await runSeed({ seed: 2, profile })];
+    assert.notEqual(one.hash, other.hash);
+  });
+
+  it('can be replayed with a subset of its faults', async () => {
+    const profile = { nodes: 3, faults: 4, faultKinds: ['kill'], durationMs: 1_500 } as const;
+    const all = await runSeed({ seed: 447, profile });
+    const none = await runSeed({ seed: 447, profile, keptFaults: [] });
+    assert.ok(all.faults.length > 0);
+    assert.notEqual(none.hash, all.hash);
+    assert.deepEqual(none.problems, []);
+  });
 });

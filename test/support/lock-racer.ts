@@ -1,5 +1,5 @@
 /**
- * A child process that locks a directory, for test/integration/data-directory.test.ts.
+ * A child process that locks a directory, for test/integration/data-directory.slow.test.ts.
  *
  *     node lock-racer.js hold <directory>
  *     node lock-racer.js race <directory> <rounds>

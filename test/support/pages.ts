@@ -10,7 +10,7 @@ export interface Page {
   readonly text: string;
 }
 
-/** Pages whose `sh` samples three-machines.slow.test.ts runs. */
+/** Pages whose `sh` samples three-machines.long.test.ts runs. */
 export const deploymentPages: readonly string[] = [
   'docs/deploy.md',
   'docs/security.md',

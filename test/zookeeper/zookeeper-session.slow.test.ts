@@ -1,7 +1,7 @@
 /**
  * One test for each known failure mode of node-zookeeper-client and ZooKeeper. The real client runs
  * against a fake server in simulated time. For real servers, see
- * test/integration/zookeeper-session.slow.test.ts.
+ * test/integration/zookeeper-session.long.test.ts.
  */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';

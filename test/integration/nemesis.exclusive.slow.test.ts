@@ -93,7 +93,7 @@ describe('real nodes and real faults, one node at a time', () => {
       ...(isLong ? { rate: 2_000, warmUpMs: 10_000 } : { rate: rateMin }),
       isDurable: true,
       rolling: false,
-      // The short form leaves out what ring-changes.test.ts does.
+      // The short form leaves out what ring-changes.slow.test.ts does.
       ringSteps: isLong ? allRingSteps : ['replace', 'abort'],
       faults: [],
       faultMs: [0, 0],
