@@ -2,11 +2,7 @@ import { describe, it } from 'node:test';
 import { isLong } from '../support/long-suite.ts';
 import { checkSeeds, seedsFrom } from './check-seeds.ts';
 
-<<<<<<< Updated upstream
-/** Continues the seed range of seeds.test.ts. */
-=======
 /** Continues the seed range of seeds.slow.test.ts. */
->>>>>>> Stashed changes
 const seeds = seedsFrom(10_020, isLong ? 980 : 20);
 
 describe('a cluster of real engines in virtual time, with more seeds', () => {
