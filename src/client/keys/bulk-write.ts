@@ -6,7 +6,7 @@ import { cancelled } from '../../runtime/cancelled.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { abortWith, onAbort } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
-import { AdaptiveLimit, writesInFlightMax } from './adaptive-limit.ts';
+import { AdaptiveLimit, writesInFlightMax } from '../routing/adaptive-limit.ts';
 import { BulkWriteError, type KeyFailure } from './bulk-write-error.ts';
 import type { Key } from './key-view.ts';
 
@@ -66,7 +66,7 @@ export class BulkWrite<Item> {
   ) {
     this.#machine = machine;
     this.#init = init;
-    this.#limit = new AdaptiveLimit(bytesInFlightMin, bytesInFlightMax, init.timeoutMs);
+    this.#limit = new AdaptiveLimit(bytesInFlightMin, bytesInFlightMax, init.timeoutMs / 2);
   }
 
   /**

@@ -6,7 +6,7 @@ import { cancelled } from '../../runtime/cancelled.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { abortWith, onAbort } from '../../runtime/on-abort.ts';
 import { clientClosed } from '../../runtime/open-work.ts';
-import { AdaptiveLimit, writesInFlightMax } from '../keys/adaptive-limit.ts';
+import { AdaptiveLimit, writesInFlightMax } from '../routing/adaptive-limit.ts';
 
 /** The context of a client's recipes. Every request through `keys` counts towards the limit. */
 export interface LimitedContext extends RecipeContext {
@@ -66,7 +66,7 @@ class RecipeLimiter {
 
   constructor({ clock, keys }: RecipeContext, timeoutMs: number) {
     this.#clock = clock;
-    this.#limit = new AdaptiveLimit(limitMin, writesInFlightMax, timeoutMs);
+    this.#limit = new AdaptiveLimit(limitMin, writesInFlightMax, timeoutMs / 2);
     this.keys = {
       getEntry: (key) => this.#admit(this.#reads, () => this.#count(keys.getEntry(key))),
       put: (key, value, options) => this.#write(keys.put(key, value, options)),

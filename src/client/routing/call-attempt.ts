@@ -117,6 +117,7 @@ export interface Connection {
 export interface SenderInit {
   readonly clock: Clock;
   readonly capacity?: CapacityLimits | undefined;
+  readonly roundTripMs?: number;
   readonly connection: Pick<Connection, 'call' | 'openPipeline'>;
   /** Whether requests may be written to the connection now. */
   readonly mayTransmit: () => boolean;

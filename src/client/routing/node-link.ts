@@ -232,6 +232,7 @@ export class NodeLink {
     const init = {
       clock,
       capacity: this.#components.capacity,
+      roundTripMs,
       connection,
       mayTransmit: () => {
         pauses.check();

@@ -14,12 +14,15 @@ import {
   toWriteOutcome,
   toWritten,
 } from '../transport/responses.ts';
+import { AdaptiveLimit } from './adaptive-limit.ts';
 import { connectionFailed, failUnsent } from './attempt-failures.ts';
 import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attempt.ts';
 import { UnarySender } from './unary-sender.ts';
 
 /** A message is sent once it has this many bytes. */
 const messageBytes = 256 * 1024;
+/** How long calls may take on a node before fewer are sent: an eighth of the default timeout. */
+const delayMsMax = 250;
 
 /**
  * Multiplexes calls over one Pipeline stream, batching those made in one event loop iteration.
@@ -34,7 +37,7 @@ export class PipelineSender implements Sender {
   /** Takes over the expire calls that an older node rejects, because `NodeClient` has a fallback. */
   readonly #fallback: UnarySender;
   readonly #writer = new PipelineMessageWriter();
-  readonly #inFlightMax: number;
+  readonly #limit: AdaptiveLimit;
   readonly #queue = new Queue<CallAttempt>();
   readonly #open = new ChurnMap<number, CallAttempt>();
   #abandoned = 0;
@@ -46,7 +49,10 @@ export class PipelineSender implements Sender {
   constructor(init: SenderInit) {
     this.#init = init;
     // Half of what a node accepts on one stream, and a quarter of what it coordinates at once.
-    this.#inFlightMax = Math.ceil(capacityOf(init).pipelineCallsMax / 2);
+    const max = Math.ceil(capacityOf(init).pipelineCallsMax / 2);
+    // A saturated node completes more calls with a short queue. A burst starts at the maximum.
+    const targetMsMax = (init.roundTripMs ?? 0) + delayMsMax;
+    this.#limit = new AdaptiveLimit(Math.ceil(max / 4), max, targetMsMax, max);
     this.#fallback = new UnarySender(init);
     this.#stream = init.connection.openPipeline({
       onMessage: (message) => this.#onMessage(message),
@@ -108,7 +114,7 @@ export class PipelineSender implements Sender {
     while (!this.#queue.isEmpty && !this.#isBlocked && !this.#isOver) {
       while (
         this.#writer.bytes < messageBytes &&
-        this.#open.size + this.#abandoned < this.#inFlightMax
+        this.#limit.hasRoom(this.#open.size + this.#abandoned)
       ) {
         const attempt = this.#queue.shift();
         if (attempt === undefined) break;
@@ -145,6 +151,7 @@ export class PipelineSender implements Sender {
         }
         this.#open.delete(reader.id);
         attempt.state = 'over';
+        this.#limit.noteLatency(response.atMs - attempt.sentAtMs);
         if (waitedMs === undefined) {
           waitedMs = response.atMs - attempt.queuedAtMs;
           this.#init.onLatency(response.atMs - attempt.sentAtMs);

@@ -150,6 +150,26 @@ describe('a burst of large values without pipelining', () => {
   });
 });
 
+describe('a saturated node', () => {
+  it('gets a short queue, although more calls would meet their deadlines', async () => {
+    const cluster = new FakeCluster(['a']);
+    const client = await cluster.connect();
+    const node = cluster.node('a');
+    node.workMs = 0.25;
+    let completed = 0;
+    const callUntil = async (total: number) => {
+      while (node.calls.length < total)
+        await client.get(1, { timeoutMs: 10_000 }).then(() => completed++);
+    };
+    await cluster.time.settle(Promise.all(times(10, () => callUntil(600))));
+    const callers = Promise.all(times(2_000, () => callUntil(9_000)));
+    await cluster.time.advance(1_800);
+    const queued = node.calls.length - completed;
+    assert.ok(queued >= 500 && queued < 1_500, `${queued} calls are on the node`);
+    await cluster.time.settle(callers);
+  });
+});
+
 describe('calls that were abandoned', () => {
   it('count against the limit of the pipeline until the node responds', async () => {
     const cluster = new FakeCluster(['a']);
