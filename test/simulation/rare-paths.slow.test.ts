@@ -4,15 +4,15 @@ import { rarePaths, takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { checkSeeds } from './check-seeds.ts';
 
 const seedGroups = [
-  ['safety', [113, 252, 260, 280, 370, 436, 600, 643, 967, 37_653, 200_800]],
-  ['startup', [4, 26]],
-  ['liveness', [37]],
-  ['procedures', [13, 26, 46, 53, 93]],
-  // These groups run only while a path is missing, since a change to the server can alter any run.
-  ['safety', [289, 338, 415, 518, 562, 680, 718, 833, 839, 891]],
-  ['startup', [12, 14]],
+  ['safety', [60, 165, 257, 280, 482, 495, 600, 612, 626, 643, 800, 891, 37_653]],
+  ['startup', [55, 182, 275]],
   ['liveness', [29]],
-  ['procedures', [5, 20, 41, 44, 92]],
+  ['procedures', [141, 234, 270]],
+  // These groups run only while a path is missing, since a change to the server can alter any run.
+  ['safety', [171, 192, 198, 264, 504, 574, 584, 670, 827, 839, 901, 905, 934]],
+  ['startup', [129, 211]],
+  ['liveness', [37]],
+  ['procedures', [68, 154, 211, 229, 266, 288]],
 ] as const;
 
 describe('the simulator', () => {
