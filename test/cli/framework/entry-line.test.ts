@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { Entry } from '../../../generated/quorate/v1/cluster.ts';
 import { encodeText } from '../../../src/base/bytes.ts';
+import { expireTimeMsMax } from '../../../src/base/limits.ts';
 import { parseRecord } from '../../../src/cli/backup/formats/json-record.ts';
 import { entryFromFields, formatEntryLine } from '../../../src/cli/framework/entry-line.ts';
 import { importedEntry, toEntryResult } from '../../../src/client/transport/responses.ts';
@@ -61,7 +62,7 @@ const values: fc.Arbitrary<Value> = fc
         .constantFrom('{"id": 12345678901234567890}', '{"b":1,"1":2}', '[1.0, 1e2]', '"\\u0061"')
         .map((text) => valueFromJsonText(encodeText(text))),
     ),
-    fc.option(fc.integer({ min: 1, max: 2 ** 48 }), { nil: undefined }),
+    fc.option(fc.integer({ min: 1, max: expireTimeMsMax }), { nil: undefined }),
   )
   .map(([value, expireTimeMs]) => expiringValue(value, expireTimeMs));
 
