@@ -39,7 +39,7 @@ export async function increment(
   );
   return calls.make(outgoing, timeoutMs, signal, sumOf).catch((error: unknown) => {
     const isAboutValue = error instanceof QuorateError && error.code === 'NOT_A_NUMBER';
-    throw isAboutValue ? errorWithKey(error, plainKey(key)) : error;
+    throw isAboutValue && !error.mayHaveApplied ? errorWithKey(error, plainKey(key)) : error;
   });
 }
 
