@@ -77,6 +77,9 @@ async function check(runner: SampleRunner, sample: Sample): Promise<void> {
     assert.equal(printed.code, 0);
   } else if (language === 'console') {
     for (const step of stepsOf(text)) assertShown(step.shown, await runner.step(step));
+    // Later samples expect a healthy cluster, and a restarted node may still be catching up.
+    if (text.includes('> restart'))
+      await runner.step({ prompt: '$', input: 'quorate status --wait', shown: '' });
   } else {
     assert.fail(`cannot run a "${language}" block: use ts, js or console`);
   }
