@@ -15,8 +15,11 @@ export class AddressBook {
   readonly #listed: Map<string, NodeAddress>;
   /** New addresses that are not in the ring yet, by node. Each applies until the ring replaces `from`. */
   readonly #relocations = new Map<string, { readonly from: string; readonly to: NodeAddress }>();
+  readonly #own: NodeAddress | undefined;
 
-  constructor(file: ReplicasView, ring: RingView) {
+  /** @param own where this node listens, which needs no proof once the file lists it. */
+  constructor(file: ReplicasView, ring: RingView, own?: NodeAddress) {
+    this.#own = own;
     this.#file = file;
     this.#ring = ring;
     this.#listed = new Map(file.current.map((address) => [address.name, address]));
@@ -77,6 +80,7 @@ export class AddressBook {
 
   #find(node: string): NodeAddress | undefined {
     const [inFile, inRing] = [this.inFile(node), this.#inRing(node)];
+    if (inFile && node === this.#own?.name && isSameAddress(this.#own, inFile)) return inFile;
     const isPublished =
       this.#ring.current.epoch !== firstEpoch && inRing?.peerPort === inFile?.peerPort;
     if (inFile !== undefined && isPublished && isSameAddress(inRing, inFile)) return inFile;

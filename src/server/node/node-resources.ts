@@ -59,7 +59,9 @@ export async function openNodeResources(
   );
   const context = { ...runtime, ring: disk.ring, memoryBytes: quotaMemoryBytes() };
   for (const warning of ignoredSettings(disk.ring.current, options)) logger.warn(warning);
-  const addresses = new AddressBook(replicas, disk.ring);
+  const listed = replicas.current.find(({ name }) => name === node);
+  const own = listed && { ...listed, host: options.host ?? listed.host };
+  const addresses = new AddressBook(replicas, disk.ring, own);
   if (announced !== undefined) addresses.relocate(announced);
   const marker = disk.restoreMarker;
   const restore = new ClusterRestore({ ...context, addresses, joinCluster: join, marker });
