@@ -10,6 +10,12 @@ import { encodeRequest } from './outgoing-request.ts';
 import { decodeStrictly, type StrictDecoder } from './protobuf.ts';
 import { decodeList, decodeWatch, encodeWatchEvents } from './range-proto.ts';
 import { decodeRequest, type KeyRequestKind } from './request-codec.ts';
+import {
+  decodeGetResponse,
+  decodeListResponse,
+  decodeWatchResponse,
+  decodeWriteResponse,
+} from './response-decoder.ts';
 import { encodeExpiry, encodeResult, encodeSum } from './result-codec.ts';
 import { decodeSampleQuery, encodeTrafficReport } from './traffic-proto.ts';
 
@@ -36,6 +42,7 @@ export type Verb = 'read' | 'write' | 'status' | 'admin' | 'each';
 interface Definition {
   readonly requestDeserialize: (bytes: Buffer) => unknown;
   readonly responseSerialize: (response: never) => Buffer;
+  readonly responseDeserialize: (bytes: Buffer) => unknown;
 }
 
 /** The properties that every method must declare. Handler wrappers are derived from them. */
@@ -78,6 +85,7 @@ export const methods = {
   get: {
     ...keyValue.get,
     ...keyCodec('get'),
+    responseDeserialize: decodeGetResponse,
     ...read,
     health: 'get',
     isPaced: true,
@@ -86,6 +94,7 @@ export const methods = {
   put: {
     ...keyValue.put,
     ...keyCodec('put'),
+    responseDeserialize: decodeWriteResponse,
     ...write,
     health: 'put',
     isPaced: true,
@@ -94,6 +103,7 @@ export const methods = {
   delete: {
     ...keyValue.delete,
     ...keyCodec('delete'),
+    responseDeserialize: decodeWriteResponse,
     ...write,
     health: 'delete',
     isPaced: true,
@@ -119,6 +129,7 @@ export const methods = {
     ...keyValue.list,
     requestDeserialize: decodeList,
     responseSerialize: encodeListed,
+    responseDeserialize: decodeListResponse,
     ...read,
     health: 'list',
     scope: 'range',
@@ -129,6 +140,7 @@ export const methods = {
     ...keyValue.watch,
     requestDeserialize: decodeWatch,
     responseSerialize: encodeWatchEvents,
+    responseDeserialize: decodeWatchResponse,
     ...read,
     health: 'watch',
     scope: 'range',

@@ -5,15 +5,16 @@
 import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire';
 import {
   ExpireResponse,
-  GetResponse,
+  type GetResponse,
   IncrementResponse,
-  PutResponse,
+  type PutResponse,
 } from '../../generated/quorate/v1/key_value.ts';
 import { jsonGrowth, requestBytesMax } from '../base/limits.ts';
 import type { QuorateError } from '../base/quorate-error.ts';
 import { errorFromStatus, errorToWire } from './error-status.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
 import type { KeyRequestKind } from './request-codec.ts';
+import { decodeGetResponse, decodeWriteResponse } from './response-decoder.ts';
 import { type KeyResult, writeExpiry, writeResult, writeSum } from './result-codec.ts';
 import { type PlainValue, plainFromResponse } from './value-proto.ts';
 
@@ -146,12 +147,12 @@ export class PipelineResponseReader {
 
   /** Decodes a full get response. */
   read(): GetResponse {
-    return GetResponse.decode(this.#body());
+    return decodeGetResponse(this.#body());
   }
 
   /** Decodes a put or delete response, which share a layout. */
   written(): PutResponse {
-    return PutResponse.decode(this.#body());
+    return decodeWriteResponse(this.#body());
   }
 
   /** Decodes an increment response. */

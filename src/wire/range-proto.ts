@@ -1,6 +1,5 @@
 import {
   type KeyRange as KeyRangeForm,
-  type KeyValue,
   ListRequest,
   WatchRequest,
   WatchResponse,
@@ -18,13 +17,11 @@ import {
   rangeOfPrefix,
 } from '../model/key-range.ts';
 import type { KeyedResult, ListQuery, WatchEvents, WatchQuery } from '../model/range-request.ts';
-import { formatVersion } from '../model/version.ts';
-import { keyFromWire, keyToWire } from './key-proto.ts';
+import { encodeChanged } from './changed-codec.ts';
+import { keyFromWire } from './key-proto.ts';
 import { levelFromWire } from './level-proto.ts';
 import { requestShapes } from './message-shapes.ts';
 import { decodeStrictly } from './protobuf.ts';
-import { valueToResponse } from './value-proto.ts';
-import { timestampToWire, writeTimeToWire } from './version-proto.ts';
 
 /** Decodes List and Watch requests, and encodes Watch responses. */
 
@@ -68,13 +65,9 @@ function encodeBatch({ changes, position, isCurrent, isRestart }: WatchEvents): 
 
 /** Memoized per change too, because slow watchers receive it in different batches. */
 function encodeChange(change: KeyedResult): Uint8Array {
-  return encodedChanges.of(change, () => {
-    const alone = { changes: [resultToWire(change)], position: noPosition };
-    return WatchResponse.encode({ ...alone, isCurrent: false, restart: false }).finish();
-  });
+  return encodedChanges.of(change, () => encodeChanged(change));
 }
 
-const noPosition = Buffer.alloc(0);
 const encodedChanges = new Memo<KeyedResult, Uint8Array>();
 
 function listedRange(keys: ListRequest['keys']): KeyRange {
@@ -121,15 +114,3 @@ const fieldNames: Readonly<Record<BoundForm['$case'], string>> = {
   startAfter: 'start_after',
   rawStartAfter: 'raw_start_after',
 };
-
-function resultToWire({ key, record, expireTimeMs }: KeyedResult): KeyValue {
-  const value = record?.value;
-  return {
-    keyForm: keyToWire(key),
-    found: value !== undefined,
-    ...valueToResponse(value),
-    version: formatVersion(record?.version),
-    writeTime: writeTimeToWire(record),
-    expireTime: timestampToWire(expireTimeMs),
-  };
-}

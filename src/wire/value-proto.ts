@@ -3,13 +3,8 @@ import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
 import { jsonGrowth, requestBytesMax, valueBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { Value } from '../model/versioned-value.ts';
-import { checkEncodedJson, checkValueBytes, encodedJsonBytes } from './value-size.ts';
-
-/**
- * Maximum JSON nesting. The generated decoder stops at 100 nested messages, and each level of
- * objects uses three.
- */
-export const jsonDepthMax = 30;
+import { encodeJsonText } from './json-encoder.ts';
+import { checkEncodedJson, checkValueBytes, encodedJsonBytes, jsonDepthMax } from './value-size.ts';
 
 /** The `value_form` oneof of the generated types; JSON is a plain JavaScript value. */
 export type ValueForm =
@@ -100,6 +95,20 @@ export function valueToResponse(value: Value | undefined): ResponseValue {
   return { valueForm: valueToWire({ kind: 'text', bytes: value.bytes }), valueIsJson: true };
 }
 
+/**
+ * Encodes stored JSON for the `json` field of a response.
+ *
+ * @returns bytes that are valid until the next conversion; `undefined` if the value must be sent as
+ * text, as in {@link valueToResponse}.
+ */
+export function encodeStoredJson(value: Value): Uint8Array | undefined {
+  const encoded = encodeJsonText(value.bytes);
+  if (encoded !== undefined) return encoded;
+  const { valueForm } = valueToResponse(value);
+  if (valueForm?.$case !== 'json') return undefined;
+  return JsonValue.encode(JsonValue.wrap(valueForm.value)).finish();
+}
+
 /** The user's value in a response; `undefined` if there is none. */
 export function plainFromResponse(
   response: Partial<ResponseValue<ExactValueForm>>,
@@ -169,13 +178,37 @@ export function outgoingValue(value: PlainValue): OutgoingValue {
     case 'bytes':
       checkValueBytes('value', value.bytes.length);
       return { field: 5, encoded: asBuffer(value.bytes) };
-    case 'json': {
-      const text = checkedJsonText('value', value.json);
-      // `undefined` from a custom codec would be encoded with no kind. The JSON text has null instead.
-      const json: unknown = hasUndefined(value.json) ? JSON.parse(text) : value.json;
-      return { field: 6, encoded: JsonValue.encode(JsonValue.wrap(json)).finish() };
-    }
+    case 'json':
+      return { field: 6, encoded: encodePlainJson(value.json) ?? encodeAnyJson(value.json) };
   }
+}
+
+/** The fast path. Returns `undefined` if the value is unusual or may be invalid. */
+function encodePlainJson(json: unknown): Uint8Array | undefined {
+  if (!isPlainJson(json, 1)) return undefined;
+  const text = Buffer.from(JSON.stringify(json));
+  const encoded = text.length <= valueBytesMax ? encodeJsonText(text) : undefined;
+  return encoded && Buffer.from(encoded);
+}
+
+/** Whether a value has only JSON types, so that `JSON.stringify` neither converts nor omits a part. */
+function isPlainJson(json: unknown, depth: number): boolean {
+  if (typeof json === 'string' || typeof json === 'boolean' || json === null) return true;
+  if (typeof json !== 'object') return Number.isFinite(json);
+  if (depth > jsonDepthMax || 'toJSON' in json) return false;
+  const isArray = Array.isArray(json);
+  if (!isArray && Object.getPrototypeOf(json) !== Object.prototype) return false;
+  for (const part of isArray ? json : Object.values(json)) {
+    if (!isPlainJson(part, depth + 1)) return false;
+  }
+  return true;
+}
+
+/** @throws QuorateError INVALID_VALUE */
+function encodeAnyJson(json: unknown): Uint8Array {
+  const text = checkedJsonText('value', json);
+  // `undefined` from a custom codec would be encoded with no kind. The JSON text has null instead.
+  return JsonValue.encode(JsonValue.wrap(hasUndefined(json) ? JSON.parse(text) : json)).finish();
 }
 
 /** Whether a value is `undefined`, or contains an array with an `undefined` or missing item. */

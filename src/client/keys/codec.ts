@@ -1,6 +1,7 @@
 import { types } from 'node:util';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { jsonDepthMax, type PlainValue } from '../../wire/value-proto.ts';
+import type { PlainValue } from '../../wire/value-proto.ts';
+import { jsonDepthMax } from '../../wire/value-size.ts';
 
 /**
  * Converts between application values and stored values. Stored values are tagged as text, bytes or
@@ -50,7 +51,10 @@ export const bytes: Codec<Uint8Array> = {
  */
 export function json<T>(parse?: (value: unknown) => T): Codec<T> {
   return {
-    encode: (value) => ({ kind: 'json', json: toJson(value, '', [], true) }),
+    encode: (value) => ({
+      kind: 'json',
+      json: toJson(value, { ancestors: [], path: [], isLenient: true }),
+    }),
     decode: (stored) => {
       if (stored.kind !== 'json') throw kindMismatch('json', stored);
       return parse === undefined ? (stored.json as T) : parse(stored.json);
@@ -67,7 +71,7 @@ export const anyKind: Codec<unknown> = {
     if (typeof value === 'string') return text.encode(value);
     return types.isUint8Array(value)
       ? bytes.encode(value)
-      : { kind: 'json', json: toJson(value, '', [], false) };
+      : { kind: 'json', json: toJson(value, { ancestors: [], path: [], isLenient: false }) };
   },
   decode: (stored) => {
     if (stored.kind === 'text') return stored.text;
@@ -75,42 +79,74 @@ export const anyKind: Codec<unknown> = {
   },
 };
 
-/**
- * Validates a value and returns a copy that contains only JSON types.
- *
- * @param path location within the root value, such as `.lines[2].price`; empty for the root.
- * @param ancestors the enclosing objects, for cycle detection.
- * @param isLenient whether to convert values as `JSON.stringify` does instead of rejecting them.
- */
-function toJson(value: unknown, path: string, ancestors: object[], isLenient: boolean): unknown {
+/** The position of {@link toJson} within the root value. */
+interface Walk {
+  /** The enclosing objects, for cycle detection. */
+  readonly ancestors: object[];
+  /** The names and indexes that lead to the current value. They are formatted only for an error. */
+  readonly path: (string | number)[];
+  /** Whether to convert values as `JSON.stringify` does instead of rejecting them. */
+  readonly isLenient: boolean;
+}
+
+/** Validates a value and returns a copy that contains only JSON types. */
+function toJson(value: unknown, walk: Walk): unknown {
   if (isJsonScalar(value)) return value;
-  if (typeof value !== 'object' || value === null) throw unstorable(path, value);
+  const { ancestors, isLenient } = walk;
+  if (typeof value !== 'object' || value === null) throw unstorable(formatPath(walk), value);
   if (ancestors.includes(value)) {
-    throw invalidValue(`the value has a circular reference at ${path.slice(1)}: remove the cycle`);
+    const place = formatPath(walk).slice(1);
+    throw invalidValue(`the value has a circular reference at ${place}: remove the cycle`);
   }
   // The request encoder rejects values that are nested too deeply.
   if (ancestors.length > jsonDepthMax) return value;
   ancestors.push(value);
-  const part = (name: string, inner: unknown) => toJson(inner, path + name, ancestors, isLenient);
   let copy: unknown;
-  if (Array.isArray(value)) {
-    copy = Array.from(value, (inner: unknown, index) =>
-      isLenient && isOmitted(inner) ? null : part(`[${index}]`, inner),
-    );
-  } else if (isLenient && 'toJSON' in value && typeof value.toJSON === 'function') {
-    copy = part('', value.toJSON());
-  } else if (isLenient && types.isBoxedPrimitive(value)) {
-    copy = part('', value.valueOf());
-  } else if (isRecord(value, isLenient)) {
-    const members = Object.entries(value).filter(([, inner]) =>
-      isLenient ? !isOmitted(inner) : inner !== undefined,
-    );
-    const broken = members.find(([name]) => !name.isWellFormed());
-    if (broken !== undefined) throw unstorable(path, broken[0]);
-    copy = Object.fromEntries(members.map(([name, inner]) => [name, part(`.${name}`, inner)]));
-  } else throw unstorable(path, value);
+  if (Array.isArray(value)) copy = copyItems(value, walk);
+  else if (isLenient && 'toJSON' in value && typeof value.toJSON === 'function') {
+    copy = toJson(value.toJSON(), walk);
+  } else if (isLenient && types.isBoxedPrimitive(value)) copy = toJson(value.valueOf(), walk);
+  else if (isRecord(value, isLenient)) copy = copyMembers(value, walk);
+  else throw unstorable(formatPath(walk), value);
   ancestors.pop();
   return copy;
+}
+
+function copyItems(items: readonly unknown[], walk: Walk): unknown[] {
+  const copy: unknown[] = [];
+  for (const item of items) {
+    copy.push(walk.isLenient && isOmitted(item) ? null : copyPart(copy.length, item, walk));
+  }
+  return copy;
+}
+
+function copyMembers(record: object, walk: Walk): object {
+  // Spreading copies an object's layout at once, and keeps a member named `__proto__` as data.
+  const copy: Record<string, unknown> = { ...record };
+  for (const symbol of Object.getOwnPropertySymbols(copy)) Reflect.deleteProperty(copy, symbol);
+  const names = Object.keys(copy);
+  for (const name of names) {
+    if (walk.isLenient ? isOmitted(copy[name]) : copy[name] === undefined) delete copy[name];
+    else if (!name.isWellFormed()) throw unstorable(formatPath(walk), name);
+  }
+  for (const name of names) {
+    const member = copy[name];
+    if (isJsonScalar(member) || !Object.hasOwn(copy, name)) continue;
+    copy[name] = copyPart(name, member, walk);
+  }
+  return copy;
+}
+
+function copyPart(step: string | number, part: unknown, walk: Walk): unknown {
+  walk.path.push(step);
+  const copy = toJson(part, walk);
+  walk.path.pop();
+  return copy;
+}
+
+/** A location such as `.lines[2].price`; empty for the root. */
+function formatPath({ path }: Walk): string {
+  return path.map((step) => (typeof step === 'number' ? `[${step}]` : `.${step}`)).join('');
 }
 
 /** Whether `JSON.stringify` omits a member with this value. */

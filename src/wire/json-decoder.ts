@@ -1,0 +1,178 @@
+/**
+ * Converts an encoded `google.protobuf.Value` to JSON text in one pass, without building objects.
+ * The output is exactly what `JSON.stringify` gives for the result of the generated decoder. Only the
+ * layout that standard encoders write is converted. The decoder declines everything else, including
+ * all invalid input, so that the generated code reports every error.
+ */
+import { isUtf8 } from 'node:buffer';
+import { valueBytesMax } from '../base/limits.ts';
+import * as layout from './json-layout.ts';
+import { MemberNames } from './member-names.ts';
+import { scratchBuffer } from './scratch-buffer.ts';
+import { encodedJsonBytesMax, jsonDepthMax } from './value-size.ts';
+
+// Local constants are compiled into the loops below, whereas imports are loaded on every use.
+const { nullTag, numberTag, stringTag, boolTag, structTag, listTag } = layout;
+const { elementTag, nameTag, memberValueTag } = layout;
+const { space, quote, comma, zero, colon, backslash } = layout;
+const { openBracket, closeBracket, openBrace, closeBrace } = layout;
+
+/**
+ * Decodes a Value to JSON text.
+ *
+ * @returns a view of the scratch buffer, valid until the next conversion. `undefined` if the Value is
+ * malformed or unusually encoded, exceeds a limit on size or nesting, holds a number that JSON text
+ * does not preserve, or has names that {@link MemberNames} rejects.
+ */
+export function decodeJsonText(encoded: Buffer): Buffer | undefined {
+  return encoded.length <= encodedJsonBytesMax ? new JsonDecoder(encoded).decode() : undefined;
+}
+
+/** A control character becomes an escape such as `\u0000`. Nothing else grows as much. */
+const textGrowth = 6;
+/** The JSON spelling of each byte up to the last one that needs an escape. */
+const escapes = Array.from({ length: backslash + 1 }, (_, byte) =>
+  JSON.stringify(String.fromCharCode(byte)).slice(1, -1),
+);
+const noField = -1;
+
+/** Methods that return a boolean return false to decline. */
+class JsonDecoder {
+  readonly #input: Buffer;
+  readonly #inputView: DataView;
+  /** Too short for oversized text. Writes beyond its end have no effect, but are counted. */
+  readonly #output: Buffer;
+  readonly #names = new MemberNames();
+  #read = 0;
+  #written = 0;
+
+  constructor(input: Buffer) {
+    this.#input = input;
+    this.#inputView = new DataView(input.buffer, input.byteOffset, input.length);
+    this.#output = scratchBuffer(Math.min(input.length * textGrowth, valueBytesMax));
+  }
+
+  decode(): Buffer | undefined {
+    if (!this.#value(this.#input.length, 1) || this.#written > valueBytesMax) return undefined;
+    const text = this.#output.subarray(0, this.#written);
+    return isUtf8(text) ? text : undefined;
+  }
+
+  /** Converts a Value that consists of one field and ends at `end`. */
+  #value(end: number, depth: number): boolean {
+    if (end - this.#read < 2) return false;
+    const tag = this.#input[this.#read] ?? 0;
+    if (tag === numberTag) return this.#number(end);
+    if (tag === boolTag || tag === nullTag) return this.#literal(tag, end);
+    if (this.#enter(tag, end) !== end) return false;
+    if (tag === stringTag) {
+      this.#string(end);
+      return true;
+    }
+    if (depth > jsonDepthMax) return false;
+    if (tag === structTag) return this.#struct(end, depth);
+    return tag === listTag && this.#list(end, depth);
+  }
+
+  #struct(end: number, depth: number): boolean {
+    const names = this.#names.open();
+    this.#output[this.#written++] = openBrace;
+    for (const start = this.#read; this.#read < end; ) {
+      if (this.#read > start) this.#output[this.#written++] = comma;
+      if (!this.#member(this.#enter(elementTag, end), depth)) return false;
+    }
+    this.#output[this.#written++] = closeBrace;
+    return this.#names.close(names);
+  }
+
+  #member(end: number, depth: number): boolean {
+    // Protobuf may omit an empty name.
+    const hasName = this.#input[this.#read] === nameTag;
+    const nameEnd = hasName ? this.#enter(nameTag, end) : this.#read;
+    if (end === noField || nameEnd === noField) return false;
+    this.#names.add(this.#input, this.#read, nameEnd);
+    this.#string(nameEnd);
+    this.#output[this.#written++] = colon;
+    return this.#enter(memberValueTag, end) === end && this.#value(end, depth + 1);
+  }
+
+  #list(end: number, depth: number): boolean {
+    this.#output[this.#written++] = openBracket;
+    for (const start = this.#read; this.#read < end; ) {
+      if (this.#read > start) this.#output[this.#written++] = comma;
+      if (!this.#value(this.#enter(elementTag, end), depth + 1)) return false;
+    }
+    this.#output[this.#written++] = closeBracket;
+    return true;
+  }
+
+  #string(end: number): void {
+    const input = this.#input;
+    const output = this.#output;
+    let written = this.#written;
+    output[written++] = quote;
+    for (let read = this.#read; read < end; read++) {
+      const byte = input[read] ?? 0;
+      if (byte >= space && byte !== quote && byte !== backslash) output[written++] = byte;
+      else written = writeAscii(output, written, escapes[byte] ?? '');
+    }
+    output[written++] = quote;
+    this.#read = end;
+    this.#written = written;
+  }
+
+  #number(end: number): boolean {
+    if (end - this.#read !== 9) return false;
+    const value = this.#inputView.getFloat64(this.#read + 1, true);
+    this.#read = end;
+    if (value > 0 && (value | 0) === value) {
+      this.#written = writeDigits(this.#output, this.#written, value | 0);
+      return true;
+    }
+    this.#written = writeAscii(this.#output, this.#written, String(value));
+    return Number.isFinite(value) && !Object.is(value, -0);
+  }
+
+  #literal(tag: number, end: number): boolean {
+    const flag = this.#input[this.#read + 1] ?? 0;
+    const word = tag === nullTag ? 'null' : flag === 0 ? 'false' : 'true';
+    this.#written = writeAscii(this.#output, this.#written, word);
+    this.#read += 2;
+    return this.#read === end && flag <= 1;
+  }
+
+  /**
+   * Consumes the tag and length of a length-delimited field.
+   *
+   * @returns the end of the field; `noField` if it has another tag or extends beyond `limit`.
+   */
+  #enter(tag: number, limit: number): number {
+    const input = this.#input;
+    let read = this.#read;
+    if (input[read++] !== tag) return noField;
+    let length = 0;
+    for (let shift = 0; shift < 28; shift += 7) {
+      const byte = input[read++] ?? 0;
+      length |= (byte & 0x7f) << shift;
+      if (byte > 0x7f) continue;
+      this.#read = read;
+      return read + length <= limit ? read + length : noField;
+    }
+    return noField;
+  }
+}
+
+/** Returns the offset after the text. */
+function writeAscii(output: Buffer, start: number, text: string): number {
+  for (let at = 0; at < text.length; at++) output[start + at] = text.charCodeAt(at);
+  return start + text.length;
+}
+
+/** Writes a positive 32-bit integer without creating a string, and returns the offset after it. */
+function writeDigits(output: Buffer, start: number, integer: number): number {
+  let end = start;
+  for (let rest = integer; rest > 0; rest = (rest / 10) | 0) end++;
+  let at = end;
+  for (let rest = integer; rest > 0; rest = (rest / 10) | 0) output[--at] = zero + (rest % 10);
+  return end;
+}
