@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { after, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { checkout, outputOf } from '../support/installation.ts';
-import { temporaryFolder } from '../support/processes.ts';
+import { samplesOf } from '../support/page-samples.ts';
+import { startCluster, temporaryFolder } from '../support/processes.ts';
 import { releaseProgram } from '../upgrade/release-build.ts';
 import { checkFailover } from './failover.ts';
 import type { ProgramCommand } from './jobs-program.ts';
@@ -33,7 +34,7 @@ const python = lazily(async () => {
   const files = ['quorate/v1/key_value.proto', 'quorate/v1/lock.proto'];
   await outputOf(cwd, [program, '-m', 'grpc_tools.protoc', ...flags, ...files]);
   const command = (script: string) => ({ program, args: [script], cwd });
-  return { jobs: command('jobs.py'), lock: command('hold.py') };
+  return { program, cwd, jobs: command('jobs.py'), lock: command('hold.py') };
 });
 
 const go = lazily(async () => {
@@ -57,6 +58,19 @@ for (const [language, examples] of Object.entries({ Python: python, Go: go })) {
   it(`${language} keeps a lock while a node is frozen, and loses it while frozen itself`, async (context) =>
     checkFreezes(context, (await examples()).lock));
 }
+
+it('the Python program in docs/grpc.md prints the output in its last comment', async (context) => {
+  const samples = samplesOf(readFileSync(join(checkout, 'docs/grpc.md'), 'utf8'));
+  const [sample, ...others] = samples.filter(({ language }) => language === 'python');
+  assert.ok(sample !== undefined && others.length === 0, 'expected exactly one Python block');
+  const { program, cwd } = await python();
+  const cluster = await startCluster({ nodes: 3 });
+  context.after(() => cluster.stop());
+  const source = sample.text.replace(/localhost:909(\d)/g, (_, index) =>
+    cluster.address(`replica${index}`),
+  );
+  assert.equal(await outputOf(cwd, [program, '-c', source]), /# (.*)\n$/.exec(sample.text)?.[1]);
+});
 
 it('Go resends the pipelined calls that a stopping node did not execute', async (context) =>
   checkPipeline(context, (await go()).pipeline, 'SIGTERM'));

@@ -25,7 +25,7 @@ import { freePorts } from '../support/processes.ts';
 import { isOnPath, skipWithoutTool } from '../support/requirements.ts';
 import { type Printed, SampleRunner } from '../support/sample-runner.ts';
 
-/** Pages whose `sh` blocks need other machines, containers or toolchains, and have their own tests. */
+/** Pages whose `sh` and `python` blocks need other machines, containers or toolchains, and have their own tests. */
 const testedElsewhere = [
   ...deploymentPages,
   'docs/containers.md',
@@ -41,7 +41,10 @@ const samples = readPages()
   .filter(({ path }) => !generatedPage.test(path))
   .flatMap(({ path, text }) => samplesOf(text).map((sample) => ({ ...sample, path })))
   .filter(({ language }) => !illustrations.includes(language))
-  .filter(({ language, path }) => !(language === 'sh' && testedElsewhere.includes(path)));
+  .filter(
+    ({ language, path }) =>
+      !(['sh', 'python'].includes(language) && testedElsewhere.includes(path)),
+  );
 
 function skipWithoutToolsOf({ text }: Sample): string | false {
   // Debian has no package for grpcurl, so it is optional even in CI.
