@@ -1,0 +1,62 @@
+/** Compares a save or a touch of a session with the stored JSON, to decide whether to write. */
+import type { KeyEntry } from '../transport/responses.ts';
+
+/** The fields of a session that determine its lifetime. */
+export interface WebSession {
+  readonly cookie: { readonly originalMaxAge?: number | null; readonly expires?: unknown };
+}
+
+/** A request's renewal of its session. */
+export interface Touch {
+  readonly session: WebSession;
+  /** The expiry time that the touch would give the key, in Unix milliseconds. */
+  readonly expireTimeMs: number | undefined;
+  /** The entry that the request loaded, if known. */
+  readonly loaded: KeyEntry<string> | undefined;
+}
+
+/** Replaces the cookie of a stored session. */
+export function withCookie(stored: string, cookie: unknown): string {
+  return JSON.stringify({ ...JSON.parse(stored), cookie });
+}
+
+/** Whether a conflicting write was another save, or left the data that `saved` would store. */
+export function isSuperseded(
+  saved: string,
+  before: string | undefined,
+  after: string | undefined,
+): boolean {
+  if (before === undefined || after === undefined) return false;
+  const data = withCookie(after, undefined);
+  if (data !== withCookie(before, undefined)) return true;
+  return data === withCookie(saved, undefined) && settingsOf(after) === settingsOf(saved);
+}
+
+/**
+ * Whether a touch would only move the expiry time, and by less than `skipMs`. For an unchanged
+ * lifetime, that distance is the time since the last write, so no stored field has to record it.
+ */
+export function isRedundant(touch: Touch, current: KeyEntry<string>, skipMs: number): boolean {
+  const never = Number.MAX_SAFE_INTEGER;
+  const distanceMs = Math.abs((touch.expireTimeMs ?? never) - (current.expireTimeMs ?? never));
+  return distanceMs < skipMs && current.value !== undefined && keepsCookie(touch, current.value);
+}
+
+/** Whether a touch would only restore the cookie that another request has since changed. */
+export function revertsCookie(touch: Touch, current: string): boolean {
+  const loaded = touch.loaded?.value;
+  if (loaded === undefined || loaded === current) return false;
+  return keepsCookie(touch, loaded) && !keepsCookie(touch, current);
+}
+
+function keepsCookie({ session: { cookie } }: Touch, stored: string): boolean {
+  return settingsOf(JSON.stringify({ cookie })) === settingsOf(stored);
+}
+
+/** The cookie of a stored session without its expiry time, which every request moves. */
+function settingsOf(stored: string): string {
+  const { cookie }: Partial<WebSession> = JSON.parse(stored);
+  // express-session recomputes `originalMaxAge`, which drifts by milliseconds.
+  const originalMaxAge = Math.round(Number(cookie?.originalMaxAge) / 1_000);
+  return JSON.stringify({ ...cookie, originalMaxAge, expires: undefined });
+}
