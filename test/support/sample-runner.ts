@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
 import type { Sample, Step } from './page-samples.ts';
 import { repositoryRoot as root } from './pages.ts';
-import { temporaryFolder, until, writeReplicas } from './processes.ts';
+import { freePorts, temporaryFolder, until, writeReplicas } from './processes.ts';
 import { seededBytes } from './seed.ts';
 
 const startsCluster = /^(npm start|quorate cluster)\b/;
@@ -40,7 +40,7 @@ export class SampleRunner {
     mkdirSync(join(modules, '.bin'), { recursive: true });
     symlinkSync(root, join(modules, 'quorate'));
     symlinkSync(join(root, 'bin', 'quorate.js'), join(modules, '.bin', 'quorate'));
-    for (const name of ['@grpc', '@types']) {
+    for (const name of ['@grpc', '@types', 'express', 'express-rate-limit', 'express-session']) {
       symlinkSync(join(root, 'node_modules', name), join(modules, name));
     }
     this.#cluster = this.#spawn('npm', ['start', '--', '--no-zookeeper']);
@@ -69,13 +69,16 @@ export class SampleRunner {
   }
 
   /** Type-checks and compiles all programs in one compiler run. */
-  compile(programs: readonly Sample[]): Promise<Printed> {
+  async compile(programs: readonly Sample[]): Promise<Printed> {
+    // Replaces 8080, on which the programs that are web services listen.
+    const [webPort] = await freePorts(1);
     const folder = join(this.#folder.path, 'programs');
     mkdirSync(folder);
     writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
     const files = programs.map((program, index) => {
       const file = `${index}.${program.language}`;
-      writeFileSync(join(folder, file), this.#toTestPorts(program.text));
+      const text = this.#toTestPorts(program.text).replace(/\b8080\b/g, String(webPort));
+      writeFileSync(join(folder, file), text);
       this.#compiled.set(program, join(folder, 'out', `${index}.js`));
       return file;
     });
