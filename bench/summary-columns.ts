@@ -24,5 +24,9 @@ export const summaryColumns: readonly Column<Summary>[] = [
 export function summaryNotes(): string {
   return `- Figures are medians over the rounds and count successful operations. Ratios are taken within each round.
 - Memory is private resident memory (Linux RssAnon) after a measurement: of the largest server process, and of all server processes including workers.
-- Servers and clients share one machine: ${availableParallelism()} cores (${cpus()[0]?.model ?? process.arch}), Node.js ${process.version}.`;
+- Servers and clients share one machine: ${describeMachine()}.`;
+}
+
+export function describeMachine(): string {
+  return `${availableParallelism()} cores (${cpus()[0]?.model ?? process.arch}), Node.js ${process.version}`;
 }

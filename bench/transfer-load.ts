@@ -8,8 +8,9 @@ import { figuresOfThreads } from './measure.ts';
 import { usageOf } from './node-usage.ts';
 import type { RunScope } from './run-scope.ts';
 import { ThreadLoad } from './thread-load.ts';
+import type { StoreClient } from './workloads/driver.ts';
 import { workloadClient } from './workloads/node-driver.ts';
-import { type StoreClient, workloads } from './workloads/workload.ts';
+import { workloads } from './workloads/workload.ts';
 
 interface LoadOptions {
   readonly cluster: Cluster;

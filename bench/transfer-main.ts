@@ -17,8 +17,8 @@ import { usageOf } from './node-usage.ts';
 import { type RunScope, withRunScope } from './run-scope.ts';
 import { joinUnderLoad, type LoadPhase, loadColumns } from './transfer-load.ts';
 import { connectClient } from './typed-client.ts';
+import { fill, keysMax } from './workloads/driver.ts';
 import { nodeDriver } from './workloads/node-driver.ts';
-import { fill, keysMax } from './workloads/workload.ts';
 
 const help = `npm run bench:transfer -- [options]: times bulk transfers on four durable nodes
 

@@ -17,7 +17,6 @@ const names = [
   'limits',
   'locks',
   'transfer',
-  'watch',
   'workloads',
 ];
 if (!names.includes(name)) fail(`name a benchmark: ${names.join(', ')}.`, 2);

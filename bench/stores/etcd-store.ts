@@ -1,7 +1,7 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { startEtcd } from '../etcd-cluster.ts';
 import type { RunScope } from '../run-scope.ts';
-import { value } from '../workloads/workload.ts';
+import { value } from '../workloads/values.ts';
 import { connectNodes } from './connect-nodes.ts';
 import { etcdMethods as methods } from './etcd-methods.ts';
 import { nodeIndexes, type Store, type StoreOptions, ttlSeconds } from './store.ts';

@@ -15,7 +15,7 @@ import { drawId } from '../../src/runtime/random.ts';
 import { durationToMs, durationToWire } from '../../src/wire/version-proto.ts';
 import { startCluster } from '../cluster.ts';
 import type { RunScope } from '../run-scope.ts';
-import { value } from '../workloads/workload.ts';
+import { value } from '../workloads/values.ts';
 import { type Call, connectNodes } from './connect-nodes.ts';
 import { type Locker, nodeIndexes, type Store, type StoreOptions, ttlSeconds } from './store.ts';
 

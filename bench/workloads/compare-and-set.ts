@@ -6,7 +6,8 @@ import type { ITxnResponse } from 'etcd3';
 import type { QuorateClient } from '../../src/client/index.ts';
 import { channelOptions } from '../../src/client/transport/channel.ts';
 import type { RunScope } from '../run-scope.ts';
-import { type Contender, value } from './workload.ts';
+import type { Contender } from './driver.ts';
+import { value } from './values.ts';
 
 type CompareAndSet = Contender['compareAndSet'];
 

@@ -3,28 +3,41 @@ import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
 import { Etcd3 } from 'etcd3';
-import { QuorateError } from '../../src/base/quorate-error.ts';
-import { usageError } from '../../src/cli/framework/exit-code.ts';
+import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
+import { sleep } from '../../src/runtime/clock.ts';
 import { type Certificates, issueCertificates } from '../certificates.ts';
 import { startCluster, thisBuild } from '../cluster.ts';
 import { startEtcd } from '../etcd-cluster.ts';
-import { measure } from '../measure.ts';
+import { usageOf } from '../node-usage.ts';
 import type { RunScope } from '../run-scope.ts';
 import { connectClient } from '../typed-client.ts';
 import { etcdCompareAndSet, quorateCompareAndSet } from './compare-and-set.ts';
+import { type Contender, type Driver, fill, scatteredKeys } from './driver.ts';
 import { goDrivers } from './go-driver.ts';
+import { measureTurns } from './measure-turns.ts';
 import { nodeDriver } from './node-driver.ts';
-import { type WorkloadResult, type WorkloadSettings, workloadResults } from './report.ts';
+import { titleOf, type WorkloadResult, type WorkloadSettings, workloadResults } from './report.ts';
 import type { Scenario } from './scenarios.ts';
-import { type Contender, fill, type Job, scatteredKeys, workloads } from './workload.ts';
+import { type Workload, workloads } from './workload.ts';
 
-const pageKeysMax = 1_000;
 /**
- * Warm-up time as a multiple of `--seconds`. The mix warms up the code that all calls share, which
- * Node.js 24 keeps optimizing for about 100,000 calls. Locks make few calls, so they also need longer.
+ * Warm-up times are multiples of `--seconds`. Node.js 24 keeps optimizing the code that all calls
+ * share for about 100,000 calls, which loading the keys and this first warm-up provide.
  */
-const warmUpFactors = { mix: 30, cas: 3, create: 3, increment: 3, list: 3, lock: 15 };
+const firstWarmUpFactor = 20;
+/** Quorate's warm-up before each row. Operations with a low rate need longer. */
+const warmUpFactors: Readonly<Record<Workload['operation'], number>> = {
+  mix: 3,
+  'put-ttl': 3,
+  cas: 4,
+  create: 4,
+  increment: 4,
+  list: 6,
+  touch: 6,
+  watch: 6,
+  lock: 10,
+};
 
 /** Runs the comparison. @throws QuorateError */
 export async function compareWorkloads(
@@ -32,69 +45,71 @@ export async function compareWorkloads(
   settings: WorkloadSettings,
 ): Promise<readonly WorkloadResult[]> {
   const { signal, random } = scope;
-  const { keys, seconds, rounds, nodes, etcdNodes } = settings;
-  const skipMissing = (error: unknown): undefined => {
-    if (!settings.skipsMissingTools) throw error;
-    say(`bench: omitting some rows: ${QuorateError.from(error).message}`);
-  };
+  const { keys, seconds, nodes, scenarios } = settings;
   say('bench: preparing the clients');
-  const certificates = settings.tls
-    ? issueCertificates(scope, Math.max(nodes, etcdNodes))
-    : undefined;
-  const needsGo = settings.scenarios.some(({ client }) => client !== 'node');
-  const go = needsGo ? await goDrivers(scope, certificates?.client).catch(skipMissing) : undefined;
-  const drivers = { ...go, node: nodeDriver(scope) };
-  const scenarios = settings.scenarios.flatMap((scenario) => {
-    const driver = drivers[scenario.client];
-    return driver === undefined ? [] : [{ ...scenario, driver }];
-  });
+  const certificates = settings.tls ? issueCertificates(scope, nodes) : undefined;
+  const needsGo = scenarios.some(({ client }) => client !== 'node');
+  const go = needsGo ? await goDrivers(scope, certificates?.client) : undefined;
+  const node = nodeDriver(scope);
+  const driverOf = ({ client }: Scenario) => (go && client !== 'node' ? go[client] : node);
   say('bench: starting the clusters');
-  const etcd = await startEtcdContender(scope, etcdNodes, certificates).catch(skipMissing);
+  const etcd = await startEtcdContender(scope, nodes, certificates);
   const quorate = await startQuorateContenders(scope, settings, certificates);
   const contenders = etcd === undefined ? quorate : [...quorate, etcd];
-  for (const store of contenders)
-    await fill(drivers['grpc-go'] ?? drivers.node, store, keys, signal);
-  const choosers = {
-    uniform: scatteredKeys(random, 'uniform', keys),
-    zipf: scatteredKeys(random, 'zipf', keys),
-    'one-key': () => 0,
-  };
-  const jobOf = ({ workload: name, callers }: Scenario): Job => {
-    const workload = workloads[name];
-    const nextKey = choosers[workload.distribution];
-    return { workload, callers, seconds, nextKey, pageKeys: Math.min(keys, pageKeysMax) };
-  };
-  say('bench: warming up');
-  for (const { driver, ...scenario } of warmUpsOf(scenarios)) {
-    const job = jobOf(scenario);
-    const warmUp = { ...job, seconds: seconds * warmUpFactors[job.workload.operation] };
-    for (const contender of contenders) if (!signal.aborted) await driver.run(contender, warmUp);
+  const loader = go?.['grpc-go'] ?? node;
+  for (const store of contenders) await fill(loader, store, keys, signal);
+  const nextKey = scatteredKeys(random, 'uniform', keys);
+  for (const contender of quorate) {
+    if (signal.aborted) break;
+    say(`bench: warming up ${contender.name}`);
+    const job = { callers: 64, seconds: seconds * firstWarmUpFactor, nextKey };
+    await loader.run(contender, { ...job, workload: 'ycsb-a' });
   }
-  const phases = scenarios.flatMap((scenario) =>
-    contenders.map((contender) => ({ ...scenario, contender })),
-  );
-  const rows = await measure(phases, {
-    ...{ rounds, signal, say, reversesEvenRounds: true },
-    describe: ({ contender, client, workload, callers }) =>
-      `${contender.name}, ${client}, ${workload}, ${callers} in flight`,
-    pidsOf: ({ contender }) => contender.pids(),
-    mainPidsOf: ({ contender }) => contender.mainPids?.() ?? [],
-    load: (phase) => phase.driver.run(phase.contender, jobOf(phase)),
-  });
-  return workloadResults(rows);
+  const results: WorkloadResult[] = [];
+  for (const [index, scenario] of scenarios.entries()) {
+    if (signal.aborted) break;
+    const callers = `${scenario.callers} in flight`;
+    say(`bench: row ${index + 1} of ${scenarios.length}: ${titleOf(scenario)}, ${callers}`);
+    const measured = await measureScenario(
+      scope,
+      settings,
+      scenario,
+      driverOf(scenario),
+      contenders,
+    );
+    const rates = measured.map((row) => `${row.cluster} ${formatCount(row.callsPerSecond)}/s`);
+    say(`bench:   ${rates.join(', ')}`);
+    results.push(...measured);
+  }
+  return results;
 }
 
-/** Each client warms up with gets and puts, and then with each other operation that it measures. */
-function warmUpsOf<Item extends Scenario>(scenarios: readonly Item[]): readonly Item[] {
-  const warmUps = new Map<string, Item>();
-  for (const scenario of scenarios) {
-    const { client, workload, callers } = scenario;
-    const { operation } = workloads[workload];
-    warmUps.set(client, { ...scenario, workload: 'ycsb-a', callers: 64 });
-    const key = `${client} ${operation} ${callers}`;
-    if (operation !== 'mix' && !warmUps.has(key)) warmUps.set(key, scenario);
+async function measureScenario(
+  scope: RunScope,
+  { keys, seconds, rounds }: WorkloadSettings,
+  scenario: Scenario,
+  driver: Driver,
+  contenders: readonly Contender[],
+): Promise<readonly WorkloadResult[]> {
+  const { operation, distribution, ownKeys = keys } = workloads[scenario.workload];
+  const nextKey =
+    distribution === 'one-key' ? () => 0 : scatteredKeys(scope.random, distribution, ownKeys);
+  const run = (contender: Contender, factor = 1) =>
+    driver.run(contender, { ...scenario, nextKey, seconds: seconds * factor });
+  for (const contender of contenders) await driver.prepare?.(contender, scenario.workload);
+  for (const contender of contenders) {
+    if (scope.signal.aborted) return [];
+    await run(contender, contender.store === 'etcd' ? 1 : warmUpFactors[operation]);
   }
-  return [...warmUps.values()];
+  const rows = await measureTurns(contenders, {
+    rounds,
+    signal: scope.signal,
+    run,
+    settle: () => sleep(scope.clock, seconds * 1_000),
+    cpuMsOf: (contender) => usageOf(contender.pids())?.cpuMs,
+  });
+  driver.disconnect?.();
+  return workloadResults(scenario, rows);
 }
 
 async function startQuorateContenders(
@@ -114,7 +129,6 @@ async function startQuorateContenders(
       name: `Quorate ${label}`.trim(),
       store: 'quorate',
       addresses: cluster.addresses,
-      coordinator: cluster.addresses[0] ?? '',
       client,
       compareAndSet: quorateCompareAndSet(client),
       pids: () => cluster.pids(),
@@ -128,9 +142,12 @@ async function startEtcdContender(
   scope: RunScope,
   nodes: number,
   certificates: Certificates | undefined,
-): Promise<Contender> {
+): Promise<Contender | undefined> {
   const etcd = await startEtcd(scope.clock, scope.folder, nodes, { certificates });
-  if (typeof etcd === 'string') throw usageError(etcd);
+  if (typeof etcd === 'string') {
+    say(`bench: measuring without etcd: ${etcd}`);
+    return undefined;
+  }
   scope.defer(() => etcd.stop());
   const tls = certificates && {
     rootCertificate: readFileSync(certificates.ca),
@@ -147,7 +164,6 @@ async function startEtcdContender(
     name: `etcd ${etcd.version}`,
     store: 'etcd',
     addresses: etcd.addresses,
-    coordinator: etcd.leader,
     client: {
       get: (key) => etcd3.get(key).string(),
       put: (key, value) => etcd3.put(key).value(value).exec(),

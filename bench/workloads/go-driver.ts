@@ -9,60 +9,77 @@ import { sleep } from '../../src/runtime/clock.ts';
 import { thisBuild } from '../cluster.ts';
 import type { Figures } from '../measure.ts';
 import type { RunScope } from '../run-scope.ts';
-import {
-  type ClientName,
-  type Driver,
-  fillCallers,
-  type Store,
-  value,
-  workloads,
-} from './workload.ts';
+import { type Driver, fillCallers, type Store } from './driver.ts';
+import { type ClientName, type WorkloadName, workloads } from './workload.ts';
 
 const keysDrawnPerSecond = 100_000;
 const fillAttemptsMax = 5;
 const fillBackoffMs = 1_000;
+/** Own keys may have large values, which would overload a cluster with `fillCallers` callers. */
+const prepareCallers = 32;
 
-/** Starts the generator, which serves both Go clients. @throws QuorateError if it cannot be built. */
+/** Builds the generator, which serves both Go clients. @throws QuorateError if that fails. */
 export async function goDrivers(
   scope: RunScope,
   certificate: string | undefined,
 ): Promise<Record<Exclude<ClientName, 'node'>, Driver>> {
-  const child = spawn(await build(scope), { stdio: ['pipe', 'pipe', 'inherit'], detached: true });
-  scope.defer(() => child.kill('SIGKILL'));
+  const program = await build(scope);
+  let generator: ReturnType<typeof startGenerator> | undefined;
+  const disconnect = () => {
+    generator?.stop();
+    generator = undefined;
+  };
+  scope.defer(disconnect);
+  const send = ({ store, addresses }: Store, name: WorkloadName, job: object) => {
+    generator ??= startGenerator(program);
+    const workload = workloads[name];
+    const prefix = workload.ownKeys === undefined ? 'bench:' : `${name}/`;
+    return generator.send({ store, addresses, certificate, ...workload, prefix, ...job });
+  };
+  const write = async (store: Store, name: WorkloadName, sequence: number[], callers: number) => {
+    for (let attempt = 1; !scope.signal.aborted; attempt++) {
+      const { answers, errors } = await send(store, name, { isFill: true, callers, sequence });
+      if (answers === sequence.length) return;
+      if (attempt === fillAttemptsMax) {
+        const message = `cannot load keys into ${store.name}: ${formatErrors(errors)}`;
+        throw new QuorateError('INTERNAL', {}, message);
+      }
+      await sleep(scope.clock, fillBackoffMs);
+    }
+  };
+  const driver = (isPipelining: boolean): Driver => ({
+    fill: (store, firstKey, count) => write(store, 'put', range(firstKey, count), fillCallers),
+    prepare: (store, name) =>
+      write(store, name, range(0, workloads[name].ownKeys ?? 0), prepareCallers),
+    run(contender, { workload, callers, seconds, nextKey }) {
+      const sequence = Array.from({ length: Math.ceil(seconds * keysDrawnPerSecond) }, nextKey);
+      const isPipelined = isPipelining && contender.store === 'quorate';
+      return send(contender, workload, { callers, seconds, sequence, isPipelined });
+    },
+    disconnect,
+  });
+  return { 'grpc-go': driver(false), 'grpc-go-pipeline': driver(true) };
+}
+
+function range(first: number, length: number): number[] {
+  return Array.from({ length }, (_none, index) => first + index);
+}
+
+function startGenerator(program: string) {
+  const child = spawn(program, { stdio: ['pipe', 'pipe', 'inherit'], detached: true });
   // A failure of the generator is reported below, when its output ends.
   child.on('error', () => undefined);
   child.stdin.on('error', () => undefined);
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  const send = async ({ store, addresses }: Store, job: object): Promise<Figures> => {
-    child.stdin.write(`${JSON.stringify({ store, addresses, certificate, value, ...job })}\n`);
-    const line = await lines.next();
-    if (line.done) throw new QuorateError('INTERNAL', {}, 'the grpc-go load generator exited');
-    return JSON.parse(line.value) as Figures;
+  return {
+    async send(job: object): Promise<Figures> {
+      child.stdin.write(`${JSON.stringify(job)}\n`);
+      const line = await lines.next();
+      if (line.done) throw new QuorateError('INTERNAL', {}, 'the grpc-go load generator exited');
+      return JSON.parse(line.value) as Figures;
+    },
+    stop: () => child.kill('SIGKILL'),
   };
-  const driver = (isPipelining: boolean): Driver => ({
-    async fill(store, firstKey, count) {
-      const sequence = Array.from({ length: count }, (_none, index) => firstKey + index);
-      const job = { ...workloads.put, callers: fillCallers, seconds: 0, sequence };
-      for (let attempt = 1; !scope.signal.aborted; attempt++) {
-        const { answers, errors } = await send(store, job);
-        if (answers === count) return;
-        if (attempt === fillAttemptsMax) {
-          const message = `cannot load keys into ${store.name}: ${formatErrors(errors)}`;
-          throw new QuorateError('INTERNAL', {}, message);
-        }
-        await sleep(scope.clock, fillBackoffMs);
-      }
-    },
-    run(contender, { workload, callers, seconds, nextKey, pageKeys }) {
-      const sequence = Array.from({ length: Math.ceil(seconds * keysDrawnPerSecond) }, nextKey);
-      const isPipelined = isPipelining && contender.store === 'quorate';
-      const addresses =
-        workload.routing === 'coordinator' ? [contender.coordinator] : contender.addresses;
-      const job = { ...workload, callers, seconds, sequence, isPipelined, pageKeys };
-      return send({ ...contender, addresses }, job);
-    },
-  });
-  return { 'grpc-go': driver(false), 'grpc-go-pipeline': driver(true) };
 }
 
 async function build({ folder, signal }: RunScope): Promise<string> {

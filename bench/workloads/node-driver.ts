@@ -2,14 +2,8 @@ import { loadStatsOf } from '../../src/cli/bench/cluster-bench.ts';
 import { Load, type LoadClient } from '../../src/cli/bench/load.ts';
 import type { Random } from '../../src/runtime/random.ts';
 import type { RunScope } from '../run-scope.ts';
-import {
-  type Driver,
-  fillCallers,
-  type StoreClient,
-  value,
-  type Workload,
-  workloads,
-} from './workload.ts';
+import { type Driver, fillCallers, type StoreClient } from './driver.ts';
+import { type Workload, workloads } from './workload.ts';
 
 /** Generates load as a Node.js service does: all callers share one client on one thread. */
 export function nodeDriver({ clock, random, signal }: RunScope): Driver {
@@ -25,7 +19,8 @@ export function nodeDriver({ clock, random, signal }: RunScope): Driver {
       // Throws if a key could not be written.
       load.outcome();
     },
-    async run({ client, compareAndSet }, { workload, callers, seconds, nextKey }) {
+    async run({ client, compareAndSet }, { workload: name, callers, seconds, nextKey }) {
+      const workload = workloads[name];
       const load = new Load(clock, { signal });
       const loadClient: LoadClient =
         workload.operation === 'cas'
@@ -41,7 +36,7 @@ export function nodeDriver({ clock, random, signal }: RunScope): Driver {
 export function workloadClient(
   random: Pick<Random, 'fraction'>,
   client: StoreClient,
-  { readShare, readBeforeWrite }: Workload,
+  { value, readShare, readBeforeWrite }: Workload,
 ): LoadClient {
   return {
     async call(rawKey) {

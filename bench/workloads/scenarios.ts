@@ -2,52 +2,71 @@
 import { usageError } from '../../src/cli/framework/exit-code.ts';
 import { type ClientName, type WorkloadName, workloads } from './workload.ts';
 
+/** One row of the table. */
 export interface Scenario {
   readonly client: ClientName;
   readonly workload: WorkloadName;
   readonly callers: number;
 }
 
-/**
- * Combines each client with the workloads that it supports.
- *
- * @throws QuorateError CONFIGURATION if no combination is supported.
- */
-export function scenariosOf(
-  clients: readonly ClientName[],
-  names: readonly WorkloadName[],
-  callerCounts: readonly number[],
-): readonly Scenario[] {
-  const scenarios = clients.flatMap((client) =>
-    names
-      .filter((workload) => workloads[workload].clients.includes(client))
-      .flatMap((workload) => callerCounts.map((callers) => ({ client, workload, callers }))),
-  );
-  const [first] = names;
-  if (scenarios.length > 0 || first === undefined) return scenarios;
-  throw usageError(`${first} needs --clients ${workloads[first].clients.join(' or ')}`);
+function row(workload: WorkloadName, callers = 16, client?: ClientName): Scenario {
+  return { client: client ?? workloads[workload].clients[0] ?? 'node', workload, callers };
 }
 
-/** The values of `--tools`. */
-export const presetNames = ['h2load', 'lists', 'grpc-js', 'typed client', 'conditional'] as const;
+/** The table in docs/performance.md. Watches come last, because subscriptions outlive them. */
+const defaults: readonly Scenario[] = [
+  row('put'),
+  row('get'),
+  row('put', 256),
+  row('get', 256),
+  row('put', 256, 'grpc-go-pipeline'),
+  row('get', 256, 'grpc-go-pipeline'),
+  row('put', 256, 'node'),
+  row('get', 256, 'node'),
+  row('put-json-1k'),
+  row('get-json-1k'),
+  row('put-64k'),
+  row('get-64k'),
+  row('put-json-64k'),
+  row('get-json-64k'),
+  row('get-512k'),
+  row('list-10'),
+  row('list', 4),
+  row('put-ttl'),
+  row('touch'),
+  row('cas'),
+  row('increment-one-key'),
+  row('increment-with-id'),
+  row('lock-any-node'),
+  row('lock-any-node', 1),
+  row('watch', 1),
+];
 
-/** `--in-flight` counts the calls on each of this many connections. */
-const connections = 4;
+interface Selection {
+  readonly names?: readonly WorkloadName[] | undefined;
+  readonly clients?: readonly ClientName[] | undefined;
+  readonly callers?: readonly number[] | undefined;
+}
 
-/** The scenarios of one value of `--tools`. */
-export function presetScenarios(
-  name: (typeof presetNames)[number],
-  inFlights: readonly number[],
-): readonly Scenario[] {
-  const callers = inFlights.map((inFlight) => inFlight * connections);
-  return {
-    h2load: scenariosOf(['grpc-go'], ['put-one-key', 'get-one-key'], callers),
-    lists: scenariosOf(['grpc-go'], ['list'], [4, 16]),
-    'grpc-js': scenariosOf(['grpc-go'], ['put', 'get'], callers),
-    'typed client': scenariosOf(['node'], ['put', 'get'], [1_024]),
-    conditional: [
-      ...scenariosOf(['node'], ['cas-one-key'], [1, 3, 9]),
-      ...scenariosOf(['node'], ['cas'], [64, 256]),
-    ],
-  }[name];
+/**
+ * Returns the default rows of the named workloads, with their clients and callers replaced if given.
+ *
+ * @throws QuorateError CONFIGURATION if no client supports any of the workloads.
+ */
+export function selectScenarios({ names, clients, callers }: Selection): readonly Scenario[] {
+  const rows =
+    names?.flatMap((name) => {
+      const known = defaults.filter(({ workload }) => workload === name);
+      return known.length > 0 ? known : [row(name)];
+    }) ?? defaults;
+  const scenarios = rows.flatMap(({ workload, ...given }) =>
+    (clients ?? [given.client])
+      .filter((client) => workloads[workload].clients.includes(client))
+      .flatMap((client) => (callers ?? [given.callers]).map((n) => row(workload, n, client))),
+  );
+  const [first] = names ?? [];
+  if (scenarios.length === 0 && first !== undefined) {
+    throw usageError(`${first} needs --clients ${workloads[first].clients.join(' or ')}`);
+  }
+  return [...new Map(scenarios.map((scenario) => [JSON.stringify(scenario), scenario])).values()];
 }

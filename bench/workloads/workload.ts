@@ -1,148 +1,115 @@
-/** The operation mixes of the etcd comparison, and the interface of the clients that run them. */
-
-import { formatCount } from '../../src/cli/framework/progress-line.ts';
-import { say } from '../../src/cli/framework/terminal.ts';
-import type { Random } from '../../src/runtime/random.ts';
-import { chooseKeys, type Distribution } from '../key-choice.ts';
-import type { Figures } from '../measure.ts';
-
-export const defaultWorkloadNames = ['put', 'get', 'ycsb-a', 'ycsb-b', 'ycsb-f'] as const;
-export const workloadNames = [
-  ...defaultWorkloadNames,
-  'put-one-key',
-  'get-one-key',
-  'cas',
-  'cas-one-key',
-  'create',
-  'increment',
-  'increment-one-key',
-  'list',
-  'lock',
-  'lock-any-node',
-  'lock-one-node',
-] as const;
-export type WorkloadName = (typeof workloadNames)[number];
+/** The workloads of the etcd comparison. */
+import type { Distribution } from '../key-choice.ts';
+import { jsonValue, textValue, value } from './values.ts';
 
 export const clientNames = ['grpc-go', 'grpc-go-pipeline', 'node'] as const;
 export type ClientName = (typeof clientNames)[number];
 
 export interface Workload {
+  readonly title: string;
   /** The clients that implement the workload. */
   readonly clients: readonly ClientName[];
-  /** `mix` consists of gets and puts. `lock` acquires and releases a single lock. */
-  readonly operation: 'mix' | 'cas' | 'create' | 'increment' | 'list' | 'lock';
+  /** `mix` consists of gets and puts. The Go generator documents the other operations. */
+  readonly operation:
+    | 'mix'
+    | 'cas'
+    | 'create'
+    | 'put-ttl'
+    | 'touch'
+    | 'increment'
+    | 'list'
+    | 'lock'
+    | 'watch';
+  readonly distribution: Distribution | 'one-key';
+  /** Quorate receives the value as JSON if `isJson` is set. etcd always stores its text. */
+  readonly value: string;
+  readonly isJson?: boolean;
+  /** The number of keys, if the workload has its own instead of the `--keys` shared ones. */
+  readonly ownKeys?: number;
   readonly readShare: number;
   /** YCSB's read-modify-write: a get and an unconditional put, counted as one operation. */
-  readonly readBeforeWrite: boolean;
-  readonly distribution: Distribution | 'one-key';
-  /**
-   * Where a Go caller sends its calls: to a random node each time, to a node assigned to the
-   * caller, to the first node, or to the contender's `coordinator`.
-   */
-  readonly routing: 'any-node' | 'own-node' | 'first-node' | 'coordinator';
+  readonly readBeforeWrite?: boolean;
+  /** The keys that a list reads, or the watchers that a put must reach. */
+  readonly fanOut?: number;
+  readonly hasRequestId?: boolean;
+  /** Where lock calls go: to a random node, to a node assigned to the caller, or to the first node. */
+  readonly routing?: 'any-node' | 'own-node' | 'first-node';
 }
 
 const put: Workload = {
+  title: 'Put',
   clients: clientNames,
   operation: 'mix',
-  readShare: 0,
-  readBeforeWrite: false,
   distribution: 'uniform',
-  routing: 'any-node',
+  value,
+  readShare: 0,
 };
 const ycsb: Workload = { ...put, clients: ['grpc-go', 'node'], distribution: 'zipf' };
-const goOnly: Workload = { ...put, clients: ['grpc-go'], routing: 'coordinator' };
 const cas: Workload = { ...put, clients: ['node'], operation: 'cas' };
-const increment: Workload = { ...goOnly, operation: 'increment', routing: 'any-node' };
+const goOnly: Workload = { ...put, clients: ['grpc-go'] };
+const counter: Workload = { ...goOnly, operation: 'increment', distribution: 'one-key' };
+const lock: Workload = { ...goOnly, operation: 'lock' };
+const session: Workload = { ...goOnly, value: textValue(1_024) };
 
-export const workloads: Readonly<Record<WorkloadName, Workload>> = {
+/** Puts or gets of larger values. The keys hold at most 8 MiB together. */
+function sized(call: 'Put' | 'Get', kibibytes: number, format: 'text' | 'JSON'): Workload {
+  const isJson = format === 'JSON';
+  return {
+    ...goOnly,
+    title: `${call}, ${kibibytes} KiB${isJson ? ' of JSON' : ''}`,
+    value: (isJson ? jsonValue : textValue)(kibibytes * 1_024),
+    isJson,
+    ownKeys: Math.min(1_000, 8_192 / kibibytes),
+    readShare: call === 'Get' ? 1 : 0,
+  };
+}
+
+/** Callers list random prefixes, so that concurrent calls can rarely share a response. */
+function list(fanOut: number, prefixes: number): Workload {
+  const title = `List ${fanOut.toLocaleString('en-US')} keys`;
+  return { ...goOnly, title, operation: 'list', fanOut, ownKeys: fanOut * prefixes };
+}
+
+const definitions = {
   put,
-  get: { ...put, readShare: 1 },
-  'ycsb-a': { ...ycsb, readShare: 0.5 },
-  'ycsb-b': { ...ycsb, readShare: 0.95 },
-  'ycsb-f': { ...ycsb, readShare: 0.5, readBeforeWrite: true },
-  'put-one-key': { ...goOnly, distribution: 'one-key' },
-  'get-one-key': { ...goOnly, distribution: 'one-key', readShare: 1 },
-  cas,
-  'cas-one-key': { ...cas, distribution: 'one-key' },
-  create: { ...goOnly, operation: 'create', routing: 'any-node' },
-  increment,
-  'increment-one-key': { ...increment, distribution: 'one-key' },
-  list: { ...goOnly, operation: 'list' },
-  lock: { ...goOnly, operation: 'lock', routing: 'own-node' },
-  'lock-any-node': { ...goOnly, operation: 'lock', routing: 'any-node' },
-  'lock-one-node': { ...goOnly, operation: 'lock', routing: 'first-node' },
-};
+  get: { ...put, title: 'Get', readShare: 1 },
+  'ycsb-a': { ...ycsb, title: 'YCSB A (50% gets)', readShare: 0.5 },
+  'ycsb-b': { ...ycsb, title: 'YCSB B (95% gets)', readShare: 0.95 },
+  'ycsb-f': {
+    ...ycsb,
+    title: 'YCSB F (get, then 50% puts)',
+    readShare: 0.5,
+    readBeforeWrite: true,
+  },
+  'put-64k': sized('Put', 64, 'text'),
+  'get-64k': sized('Get', 64, 'text'),
+  'get-512k': sized('Get', 512, 'text'),
+  'put-json-1k': sized('Put', 1, 'JSON'),
+  'get-json-1k': sized('Get', 1, 'JSON'),
+  'put-json-64k': sized('Put', 64, 'JSON'),
+  'get-json-64k': sized('Get', 64, 'JSON'),
+  'list-10': list(10, 200),
+  list: list(1_000, 10),
+  'put-ttl': { ...session, title: 'Create with a TTL, 1 KiB', operation: 'put-ttl' },
+  touch: { ...session, title: 'Get and Expire, 1 KiB', operation: 'touch', ownKeys: 500 },
+  create: { ...goOnly, title: 'Create if absent, with a TTL', operation: 'create' },
+  cas: { ...cas, title: 'CAS' },
+  'cas-one-key': { ...cas, title: 'CAS of a shared key', distribution: 'one-key' },
+  increment: { ...counter, title: 'Increment', distribution: 'uniform' },
+  'increment-one-key': { ...counter, title: 'Shared counter' },
+  'increment-with-id': { ...counter, title: 'Shared counter, `request_id`', hasRequestId: true },
+  lock: { ...lock, title: 'Lock, one node per caller', routing: 'own-node' },
+  'lock-any-node': { ...lock, title: 'Lock', routing: 'any-node' },
+  'lock-one-node': { ...lock, title: 'Lock, one node', routing: 'first-node' },
+  watch: {
+    ...goOnly,
+    title: 'Put seen by 100 watchers',
+    operation: 'watch',
+    ownKeys: 100,
+    fanOut: 100,
+  },
+} satisfies Record<string, Workload>;
 
-export const value: string = 'v'.repeat(100);
-
-/** The calls that a workload makes through a Node.js client. */
-export interface StoreClient {
-  get(key: string): Promise<unknown>;
-  put(key: string, value: string): Promise<unknown>;
-}
-
-/** A running cluster that keys can be loaded into. */
-export interface Store {
-  readonly name: string;
-  readonly store: 'quorate' | 'etcd';
-  readonly addresses: readonly string[];
-  readonly client: StoreClient;
-}
-
-/** A cluster under test. */
-export interface Contender extends Store {
-  /** The node that receives single-node workloads: Quorate's first node, or etcd's leader. */
-  readonly coordinator: string;
-  /** Writes a key conditionally, and retries until the write is applied. */
-  readonly compareAndSet: (key: string) => Promise<void>;
-  readonly pids: () => readonly number[];
-  /** The processes whose main threads are measured; absent for etcd, which has no main thread. */
-  readonly mainPids?: () => readonly number[];
-}
-
-/** Generates load with one kind of client. */
-export interface Driver {
-  /** Writes `count` consecutive keys. @throws QuorateError if a key cannot be written. */
-  fill(store: Store, firstKey: number, count: number): Promise<void>;
-  run(contender: Contender, job: Job): Promise<Figures>;
-}
-
-export interface Job {
-  readonly workload: Workload;
-  readonly callers: number;
-  readonly seconds: number;
-  readonly nextKey: () => number;
-  /** The number of keys that a list reads. */
-  readonly pageKeys: number;
-}
-
-export const fillCallers = 256;
-export const keysMax = 10_000_000;
-/** A prime above `keysMax`, so multiplying by it permutes the keys. */
-const scatterPrime = 179_424_673;
-
-/** Chooses key numbers. As in YCSB, popular keys are scattered instead of sharing a storage page. */
-export function scatteredKeys(
-  random: Random,
-  distribution: Distribution,
-  keys: number,
-): () => number {
-  const nextRank = chooseKeys(random, distribution, keys);
-  return () => (nextRank() * scatterPrime) % keys;
-}
-
-const fillBatchKeys = 25_000;
-
-/** Writes all keys and reports progress. */
-export async function fill(
-  driver: Driver,
-  store: Store,
-  keys: number,
-  signal: AbortSignal,
-): Promise<void> {
-  for (let done = 0; done < keys && !signal.aborted; done += fillBatchKeys) {
-    say(`bench: loading ${store.name}: ${formatCount(done)} of ${formatCount(keys)} keys`);
-    await driver.fill(store, done, Math.min(fillBatchKeys, keys - done));
-  }
-}
+export type WorkloadName = keyof typeof definitions;
+export const workloads: Readonly<Record<WorkloadName, Workload>> = definitions;
+export const workloadNames = Object.keys(definitions) as readonly WorkloadName[];

@@ -7,12 +7,13 @@ import { markdownTable } from '../../bench/markdown-table.ts';
 import { measure } from '../../bench/measure.ts';
 import { mainThreadCpuMsOf, usageOf } from '../../bench/node-usage.ts';
 import { withRunScope } from '../../bench/run-scope.ts';
-import { drawChart } from '../../bench/workloads/chart.ts';
 import { retryUntilApplied } from '../../bench/workloads/compare-and-set.ts';
+import { measureTurns } from '../../bench/workloads/measure-turns.ts';
 import { workloadClient } from '../../bench/workloads/node-driver.ts';
 import { formatWorkloads, workloadResults } from '../../bench/workloads/report.ts';
-import { presetScenarios, type Scenario, scenariosOf } from '../../bench/workloads/scenarios.ts';
-import { defaultWorkloadNames, value, workloads } from '../../bench/workloads/workload.ts';
+import { type Scenario, selectScenarios } from '../../bench/workloads/scenarios.ts';
+import { jsonValue, textValue, value } from '../../bench/workloads/values.ts';
+import { workloads } from '../../bench/workloads/workload.ts';
 import { benchKey } from '../../src/cli/bench/load.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
 
@@ -44,55 +45,107 @@ describe('the workload benchmark', () => {
     assert.deepEqual(store.get.mock.calls[0]?.arguments, ['bench:000007']);
   });
 
-  it('alternates the order, takes ratios within rounds, and charts them to scale', async () => {
-    const contenders = [
-      { name: 'Quorate <a>', store: 'quorate' },
-      { name: 'etcd', store: 'etcd' },
-    ] as const;
-    const rates = [100, 200, 600, 300];
-    const phases = contenders.map(
-      (contender) => ({ client: 'node', workload: 'put', callers: 1, contender }) as const,
-    );
-    const rows = await measure(phases, {
-      rounds: 2,
+  it('reverses the order of every second round on request', async () => {
+    const order: string[] = [];
+    await measure(['a', 'b'], {
+      rounds: 3,
       reversesEvenRounds: true,
       signal: new AbortController().signal,
       say: () => undefined,
-      describe: () => '',
+      describe: String,
       pidsOf: () => [],
-      load: async () => ({ answers: 1, callsPerSecond: rates.shift() ?? 0, errors: {}, wrong: 0 }),
+      load: async (phase) => ({
+        answers: order.push(phase),
+        callsPerSecond: 1,
+        errors: {},
+        wrong: 0,
+      }),
     });
-    const results = workloadResults(rows);
+    assert.equal(order.join(''), 'abbaab');
+  });
+
+  const scenario = { client: 'node', workload: 'put', callers: 1 } as const;
+  const sizes = { keys: 1, nodes: 3, rounds: 3, seconds: 1 };
+  const settings = { ...sizes, scenarios: [scenario], tls: false, variants: [''], baselines: [] };
+
+  it('charges deferred CPU time to the turn before it, and prints per-round ratios', async () => {
+    const clusterOf = (name: string, store: 'quorate' | 'etcd', rates: number[]) => ({
+      ...{ name, store, rates, cpuMs: 0, deferredMs: 0 },
+      pids: () => [],
+    });
+    const clusters = [
+      clusterOf('Quorate', 'quorate', [100, 200, 400]),
+      clusterOf('etcd', 'etcd', [400, 500, 1_600]),
+    ];
+    const doDeferredWork = async () => {
+      for (const cluster of clusters) cluster.cpuMs += cluster.deferredMs;
+      for (const cluster of clusters) cluster.deferredMs = 0;
+    };
+    const rows = await measureTurns(clusters, {
+      rounds: 3,
+      signal: new AbortController().signal,
+      settle: doDeferredWork,
+      cpuMsOf: ({ cpuMs }) => cpuMs,
+      async run(cluster) {
+        await doDeferredWork();
+        cluster.cpuMs += 600;
+        cluster.deferredMs = 400;
+        const answers = cluster.rates.shift() ?? 0;
+        return { answers, callsPerSecond: answers, p99Ms: 7, errors: {}, wrong: 0 };
+      },
+    });
+    const cpuTimes = rows.flatMap(({ samples }) => samples.map(({ serverCpuMs }) => serverCpuMs));
+    assert.deepEqual(cpuTimes, Array(6).fill(1_000));
+    const [head, , line, end] = formatWorkloads(settings, workloadResults(scenario, rows))
+      .replace(/ +/g, ' ')
+      .split('\n');
     assert.deepEqual(
-      results.map(({ ratio }) => ratio),
-      [0.5, undefined],
+      [head, line, end],
+      [
+        '| Workload | Callers | Calls/s: Quorate | etcd | CPU µs: Quorate | etcd | p99 ms: Quorate | etcd |',
+        '| Put, typed client | 1 | 200 (0.25) | 500 | 5,000 (4.00) | 2,000 | 7 | 7 |',
+        '',
+      ],
     );
-    assert.match(
-      drawChart(results),
-      /Quorate &#60;a&#62;.*width="65".*>200 \(0\.50×\)<.*width="130".*>400</s,
-    );
+  });
+
+  it('states failed calls, wrong results and the use of TLS below the table', () => {
+    const usage = { clientCpuMs: 0, serverCpuMs: 1, bytesMax: 1, privateBytes: 1 };
+    const samples = [{ ...usage, answers: 0, callsPerSecond: 0, errors: { Aborted: 3 }, wrong: 2 }];
+    const phase = { name: 'Quorate', store: 'quorate' } as const;
+    const results = workloadResults(scenario, [{ phase, samples }]);
+    assert.match(formatWorkloads(settings, results), /no TLS.*Aborted 3, wrong results 2/s);
+    assert.match(formatWorkloads({ ...settings, tls: true }, results), /mutual TLS/);
   });
 
   const labelsOf = (scenarios: readonly Scenario[]) =>
     scenarios.map(({ client, workload, callers }) => `${client} ${workload} ${callers}`);
 
   it('runs each workload only through the clients that implement it', () => {
-    assert.deepEqual(labelsOf(scenariosOf(['grpc-go-pipeline'], defaultWorkloadNames, [1])), [
+    assert.deepEqual(labelsOf(selectScenarios({ clients: ['grpc-go-pipeline'], callers: [1] })), [
       'grpc-go-pipeline put 1',
       'grpc-go-pipeline get 1',
     ]);
-    assert.deepEqual(labelsOf(scenariosOf(['grpc-go', 'node'], ['cas', 'list'], [1])), [
-      'grpc-go list 1',
-      'node cas 1',
-    ]);
-    assert.throws(() => scenariosOf(['node'], ['lock'], [1]), /lock needs --clients grpc-go/);
+    assert.throws(
+      () => selectScenarios({ clients: ['node'], names: ['lock'] }),
+      /lock needs --clients grpc-go/,
+    );
   });
 
-  it('counts --in-flight for each of four connections in a preset', () => {
-    assert.deepEqual(labelsOf(presetScenarios('h2load', [16])), [
-      'grpc-go put-one-key 64',
-      'grpc-go get-one-key 64',
+  it('gives a named workload its default client and callers', () => {
+    assert.deepEqual(labelsOf(selectScenarios({ names: ['cas-one-key', 'list', 'watch'] })), [
+      'node cas-one-key 16',
+      'grpc-go list 4',
+      'grpc-go watch 1',
     ]);
+  });
+
+  it('generates values of the stated size', () => {
+    assert.match(textValue(1_024), /^[a-z]{1024}$/);
+    for (const bytes of [1_024, 65_536]) {
+      const { length } = jsonValue(bytes);
+      assert.ok(length > 0.9 * bytes && length < 1.05 * bytes, `${length} of ${bytes} bytes`);
+    }
   });
 
   it('retries a compare-and-set with the version of each conflict, and remembers it', async () => {
@@ -123,14 +176,6 @@ describe('the workload benchmark', () => {
     const mainMs = mainThreadCpuMsOf([process.pid]) ?? 0;
     assert.ok(mainMs > 0 && mainMs <= (usageOf([process.pid])?.cpuMs ?? 0));
     assert.equal(mainThreadCpuMsOf([]), undefined);
-  });
-
-  it('explains the ratios above the tables, and states whether TLS is used', () => {
-    const sizes = { keys: 1, nodes: 3, rounds: 1, seconds: 1, etcdNodes: 3 };
-    const choices = { scenarios: [], skipsMissingTools: false, variants: [''], baselines: [] };
-    const format = (tls: boolean) => formatWorkloads({ ...sizes, ...choices, tls }, []);
-    assert.match(format(true), /^Each ratio is taken within a round.*## Method.*mutual TLS/s);
-    assert.match(format(false), /Neither store uses TLS/);
   });
 
   it('escapes pipes in Markdown cells', () => {

@@ -6,7 +6,9 @@ import { once } from 'node:events';
 import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { workloadNames, workloads } from '../../bench/workloads/workload.ts';
 import { skipUnlessLong } from '../support/long-suite.ts';
+import { isOnPath } from '../support/requirements.ts';
 
 const mainOf = (name: string) =>
   fileURLToPath(new URL(`../../bench/${name}-main.js`, import.meta.url));
@@ -89,16 +91,27 @@ describe('npm run bench', { skip: skipUnlessLong }, () => {
     );
   });
 
-  it('measures compare-and-set without errors, with or without etcd installed', async () => {
-    const args = ['--tools', 'conditional', '--keys', '1000', '--rounds', '1', '--seconds', '0.2'];
+  async function countCleanRows(args: readonly string[]): Promise<number> {
     const { results } = await run<{
       readonly results: readonly {
         readonly cluster: string;
         readonly callsPerSecond: number;
         readonly errors: number;
       }[];
-    }>('workloads', args);
-    assert.equal(results.filter(({ cluster }) => cluster === 'Quorate').length, 5);
+    }>('workloads', [...args, '--keys', '1000', '--rounds', '1', '--seconds', '0.1']);
     assert.ok(results.every(({ callsPerSecond, errors }) => callsPerSecond > 0 && errors === 0));
+    return results.filter(({ cluster }) => cluster === 'Quorate').length;
+  }
+
+  it('measures compare-and-set without errors, with or without etcd installed', async () => {
+    assert.equal(await countCleanRows(['--workloads', 'cas,cas-one-key', '--callers', '1,9']), 4);
+  });
+
+  it('measures every grpc-go workload without errors or wrong results', {
+    skip: !isOnPath('go') && 'needs go',
+  }, async () => {
+    const names = workloadNames.filter((name) => workloads[name].clients.includes('grpc-go'));
+    const args = ['--workloads', names.join(), '--clients', 'grpc-go', '--callers', '2'];
+    assert.equal(await countCleanRows(args), names.length);
   });
 });

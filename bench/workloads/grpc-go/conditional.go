@@ -10,16 +10,11 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Long enough that no key expires during a run.
-const createTTLSeconds = 3600
-
 // create writes a new key with a TTL, on condition that the key is absent.
-func (j *job) create(conn *grpc.ClientConn) error {
-	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
-	defer cancel()
+func (j *job) create(ctx context.Context, conn *grpc.ClientConn, _ int) error {
 	id := rand.Uint64() >> 1
-	key, ttl := fmt.Sprintf("create:%016x", id), appendNumber(nil, 1, createTTLSeconds)
-	method, appliedField := apis["quorate"].put, protowire.Number(4)
+	key, ttl := fmt.Sprintf("create:%016x", id), appendNumber(nil, 1, ttlSeconds)
+	method, appliedField := keyValue+"Put", protowire.Number(4)
 	request := appendField(appendField(nil, 2, key), 4, j.Value)
 	request = appendNumber(appendField(request, 8, string(ttl)), 11, 1)
 	if j.Store == "etcd" {
@@ -30,22 +25,21 @@ func (j *job) create(conn *grpc.ClientConn) error {
 	}
 	var response []byte
 	err := conn.Invoke(ctx, method, request, &response)
-	if err == nil && numberField(response, appliedField) == 0 {
-		return errWrongValue
-	}
-	return err
+	return check(err, numberField(response, appliedField) != 0)
 }
 
 // increment adds one to a counter. For etcd, it reads the counter and retries a compare-and-set.
-func (j *job) increment(conn *grpc.ClientConn, keyNumber int) error {
-	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
-	defer cancel()
+func (j *job) increment(ctx context.Context, conn *grpc.ClientConn, keyNumber int) error {
 	key := fmt.Sprintf("counter:%06d", keyNumber)
 	var response []byte
 	if j.Store != "etcd" {
-		return conn.Invoke(ctx, "/quorate.v1.KeyValueService/Increment", appendField(nil, 2, key), &response)
+		request := appendField(nil, 2, key)
+		if j.HasRequestID {
+			request = appendField(request, 7, strconv.FormatUint(rand.Uint64(), 16))
+		}
+		return conn.Invoke(ctx, keyValue+"Increment", request, &response)
 	}
-	err := conn.Invoke(ctx, apis["etcd"].get, appendField(nil, 1, key), &response)
+	err := conn.Invoke(ctx, etcdRange, appendField(nil, 1, key), &response)
 	for entry := field(response, 2); err == nil; entry = field(field(field(response, 3), 1), 2) {
 		// An absent counter has the count 0 and the revision 0.
 		count, _ := strconv.Atoi(string(field(entry, 5)))

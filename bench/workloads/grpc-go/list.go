@@ -3,37 +3,40 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// list reads the first PageKeys keys with their values, and checks the size of the page.
-func (j *job) list(conn *grpc.ClientConn) error {
-	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
-	defer cancel()
-	method, request := "/quorate.v1.KeyValueService/List", appendNumber(nil, 4, uint64(j.PageKeys))
+// listPrefix divides the keys into groups of FanOut.
+func (j *job) listPrefix(keyNumber int) string {
+	return fmt.Sprintf("%s%d/", j.Prefix, keyNumber%(j.OwnKeys/j.FanOut))
+}
+
+// list reads one group of keys, and checks their number and values.
+func (j *job) list(ctx context.Context, conn *grpc.ClientConn, keyNumber int) error {
+	prefix := j.listPrefix(keyNumber)
+	method, request, entryField := keyValue+"List", appendField(nil, 1, prefix), protowire.Number(1)
 	if j.Store == "etcd" {
-		// A key and a range end of "\x00" select all keys.
-		allKeys := appendField(appendField(nil, 1, "\x00"), 2, "\x00")
-		method, request = apis["etcd"].get, appendNumber(allKeys, 3, uint64(j.PageKeys))
+		method, request, entryField = etcdRange, etcdPrefix(prefix), 2
 	}
-	// On the wire, etcd's unary response is a stream of one message.
-	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method)
-	if err != nil {
-		return err
-	}
-	pageBytes := 0
-	for err = stream.SendMsg(request); err == nil; {
+	entries := 0
+	stream, err := openStream(ctx, conn, method, request, false)
+	for err == nil {
 		var response []byte
 		err = stream.RecvMsg(&response)
-		pageBytes += len(response)
+		for entry := range fields(response, entryField) {
+			// The value is field 5 in both stores.
+			if string(field(entry, 5)) != j.Value {
+				return errWrongValue
+			}
+			entries++
+		}
 	}
 	if !errors.Is(err, io.EOF) {
 		return err
 	}
-	if pageBytes < j.PageKeys*len(j.Value) {
-		return errWrongValue
-	}
-	return nil
+	return check(nil, entries == j.FanOut)
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
 const (
@@ -22,7 +21,7 @@ const (
 var holders atomic.Int64
 
 // locker returns the operation of one caller: acquire the lock and release it at once.
-func (j *job) locker(conns []*grpc.ClientConn, caller int) func(int) error {
+func (j *job) locker(conns []*grpc.ClientConn, caller int) func(context.Context, int) error {
 	next := func() *grpc.ClientConn {
 		switch j.Routing {
 		case "any-node":
@@ -36,9 +35,7 @@ func (j *job) locker(conns []*grpc.ClientConn, caller int) func(int) error {
 	if j.Store == "etcd" {
 		acquire, release = etcdAcquirer(next()), "/v3lockpb.Lock/Unlock"
 	}
-	return func(int) error {
-		ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
-		defer cancel()
+	return func(ctx context.Context, _ int) error {
 		handle, err := acquire(ctx, next)
 		if err != nil {
 			return err
@@ -91,32 +88,4 @@ func etcdAcquirer(conn *grpc.ClientConn) acquirer {
 		err := next().Invoke(ctx, "/v3lockpb.Lock/Lock", request, &response)
 		return field(response, 2), err
 	}
-}
-
-func appendNumber(to []byte, number protowire.Number, value uint64) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(to, number, protowire.VarintType), value)
-}
-
-// field returns the content of a length-delimited field, or nil if the message has none.
-func field(message []byte, wanted protowire.Number) []byte {
-	content, _ := protowire.ConsumeBytes(encodedField(message, wanted))
-	return content
-}
-
-// numberField returns the value of a varint field, or 0 if the message has none.
-func numberField(message []byte, wanted protowire.Number) uint64 {
-	value, _ := protowire.ConsumeVarint(encodedField(message, wanted))
-	return value
-}
-
-func encodedField(message []byte, wanted protowire.Number) []byte {
-	for len(message) > 0 {
-		number, _, length := protowire.ConsumeField(message)
-		must(protowire.ParseError(length))
-		if number == wanted {
-			return message[protowire.SizeTag(number):length]
-		}
-		message = message[length:]
-	}
-	return nil
 }

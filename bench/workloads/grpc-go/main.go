@@ -3,13 +3,11 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"math/rand/v2"
@@ -23,23 +21,30 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
 type job struct {
-	Store           string
-	Addresses       []string
-	Certificate     string // If set, a PEM file with the key, certificate and CA certificate for mutual TLS.
-	IsPipelined     bool   // Whether callers share Pipeline streams instead of making unary calls.
-	Callers         int
-	Seconds         float64 // Zero visits each entry of Sequence once.
-	Sequence        []int   // Key numbers, repeated if the job outlasts them.
+	Store       string
+	Addresses   []string
+	Certificate string // If set, a PEM file with the key, certificate and CA certificate for mutual TLS.
+	IsPipelined bool   // Whether callers share Pipeline streams instead of making unary calls.
+	Callers     int
+	IsFill      bool // Whether to write each key of Sequence once, instead of measuring.
+	Seconds     float64
+	Sequence    []int // Key numbers, repeated if the job outlasts them.
+	Prefix      string
+	// The remaining fields are those of Workload in ../workload.ts.
+	Operation       string
 	Value           string
+	IsJSON          bool
+	OwnKeys         int
 	ReadShare       float64
 	ReadBeforeWrite bool
-	Operation       string // "mix", "list", "lock", "create" or "increment".
-	Routing         string // Where lock calls go: "own-node", "any-node" or "first-node".
-	PageKeys        int    // The number of keys that a list reads.
+	FanOut          int
+	HasRequestID    bool
+	Routing         string
+
+	json []byte // Value as a google.protobuf.Value, if Quorate receives it as JSON.
 }
 
 type result struct {
@@ -51,20 +56,11 @@ type result struct {
 	Wrong          int            `json:"wrong"`
 }
 
-type api struct {
-	put, get   string
-	key, value protowire.Number
-}
-
-// Requests set only the key and value, so both stores use their default consistency.
-var apis = map[string]api{
-	"quorate": {"/quorate.v1.KeyValueService/Put", "/quorate.v1.KeyValueService/Get", 2, 4},
-	"etcd":    {"/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range", 1, 2},
-}
-
 const (
 	connectionsPerNode = 2
 	operationTimeout   = 10 * time.Second
+	keyValue           = "/quorate.v1.KeyValueService/"
+	etcdRange          = "/etcdserverpb.KV/Range"
 	etcdTxn            = "/etcdserverpb.KV/Txn"
 	etcdLeaseGrant     = "/etcdserverpb.Lease/LeaseGrant"
 )
@@ -107,62 +103,35 @@ func (j *job) connect() (all []*grpc.ClientConn) {
 	return all
 }
 
-func appendField(to []byte, number protowire.Number, text string) []byte {
-	return protowire.AppendString(protowire.AppendTag(to, number, protowire.BytesType), text)
-}
-
-type store interface {
-	// holds reads a key and reports whether it has this value.
-	holds(ctx context.Context, key, value string) (bool, error)
-	put(ctx context.Context, key, value string) error
-}
-
-type unaryStore struct {
-	conn *grpc.ClientConn
-	api  api
-}
-
-func (s *unaryStore) holds(ctx context.Context, key, value string) (bool, error) {
-	var response []byte
-	err := s.conn.Invoke(ctx, s.api.get, appendField(nil, s.api.key, key), &response)
-	return bytes.Contains(response, []byte(value)), err
-}
-
-func (s *unaryStore) put(ctx context.Context, key, value string) error {
-	return s.conn.Invoke(ctx, s.api.put, appendField(appendField(nil, s.api.key, key), s.api.value, value), new([]byte))
-}
-
-// stores returns one store per connection. Each operation picks one at random.
-func (j *job) stores() (all []store) {
+// operation returns the calls that one caller repeats. Except for locks, each repetition uses a
+// random connection.
+func (j *job) operation(caller int) func(ctx context.Context, keyNumber int) error {
 	if j.IsPipelined {
-		return []store{j.pipelineStore()}
+		pipeline := j.pipelineStore()
+		return func(ctx context.Context, keyNumber int) error { return j.mix(ctx, pipeline, keyNumber) }
 	}
-	for _, conn := range j.connect() {
-		all = append(all, &unaryStore{conn, apis[j.Store]})
+	conns := j.connect()
+	var call func(context.Context, *grpc.ClientConn, int) error
+	switch {
+	case j.IsFill:
+		call = j.fill
+	case j.Operation == "lock":
+		return j.locker(conns, caller)
+	case j.Operation == "watch":
+		call = j.watchers(conns, caller).putAndAwait
+	default:
+		call = map[string]func(context.Context, *grpc.ClientConn, int) error{
+			"mix": j.unaryMix, "list": j.list, "create": j.create, "increment": j.increment,
+			"put-ttl": j.putNewWithTTL, "touch": j.touch,
+		}[j.Operation]
 	}
-	return all
-}
-
-func (j *job) operate(target store, keyNumber int) error {
-	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
-	defer cancel()
-	key := fmt.Sprintf("bench:%06d", keyNumber)
-	isRead := rand.Float64() < j.ReadShare
-	if isRead || j.ReadBeforeWrite {
-		if isExpected, err := target.holds(ctx, key, j.Value); err != nil {
-			return err
-		} else if !isExpected {
-			return errWrongValue
-		}
-	}
-	if isRead {
-		return nil
-	}
-	return target.put(ctx, key, j.Value)
+	return func(ctx context.Context, keyNumber int) error { return call(ctx, conns[rand.N(len(conns))], keyNumber) }
 }
 
 func (j *job) run() result {
-	stores := j.stores()
+	if j.IsJSON && j.Store != "etcd" {
+		j.json = encodeJSON(j.Value)
+	}
 	total := result{Errors: map[string]int{}}
 	var latenciesMs []float64
 	var mutex sync.Mutex
@@ -178,27 +147,13 @@ func (j *job) run() result {
 			total.Errors[status.Code(err).String()]++
 		}
 	}
-	operations := make([]func(key int) error, j.Callers)
+	operations := make([]func(context.Context, int) error, j.Callers)
 	for caller := range operations {
-		switch j.Operation {
-		case "lock":
-			operations[caller] = j.locker(j.connect(), caller)
-		case "list":
-			conns := j.connect()
-			operations[caller] = func(int) error { return j.list(conns[caller%len(conns)]) }
-		case "create":
-			conns := j.connect()
-			operations[caller] = func(int) error { return j.create(conns[rand.N(len(conns))]) }
-		case "increment":
-			conns := j.connect()
-			operations[caller] = func(key int) error { return j.increment(conns[rand.N(len(conns))], key) }
-		default:
-			operations[caller] = func(key int) error { return j.operate(stores[rand.N(len(stores))], key) }
-		}
+		operations[caller] = j.operation(caller)
 	}
 	begin := time.Now()
 	isDone := func(index int64) bool {
-		if j.Seconds == 0 {
+		if j.IsFill {
 			return int(index) >= len(j.Sequence)
 		}
 		return time.Since(begin).Seconds() >= j.Seconds
@@ -209,7 +164,9 @@ func (j *job) run() result {
 		group.Go(func() {
 			for index := next.Add(1) - 1; !isDone(index); index = next.Add(1) - 1 {
 				start := time.Now()
-				err := operate(j.Sequence[int(index)%len(j.Sequence)])
+				ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
+				err := operate(ctx, j.Sequence[int(index)%len(j.Sequence)])
+				cancel()
 				record(time.Since(start), err)
 			}
 		})

@@ -15,7 +15,10 @@ import (
 var pipelines = map[string]*batch.Client{}
 
 // pipelineStore calls Quorate through the Pipeline client of examples/go.
-type pipelineStore struct{ *batch.Client }
+type pipelineStore struct {
+	*batch.Client
+	value string
+}
 
 func (j *job) pipelineStore() store {
 	cluster := strings.Join(j.Addresses, ",")
@@ -26,19 +29,19 @@ func (j *job) pipelineStore() store {
 		}
 		pipelines[cluster] = batch.New(context.Background(), nodes...)
 	}
-	return pipelineStore{pipelines[cluster]}
+	return pipelineStore{pipelines[cluster], j.Value}
 }
 
 const operationTimeoutMs = uint32(operationTimeout / time.Millisecond)
 
-func (s pipelineStore) holds(ctx context.Context, key, value string) (bool, error) {
+func (s pipelineStore) holds(ctx context.Context, key string) (bool, error) {
 	request := &kv.GetRequest{KeyForm: &kv.GetRequest_TextKey{TextKey: key}}
 	answer, err := s.Do(ctx, &kv.PipelineCall{Request: &kv.PipelineCall_Get{Get: request}, TimeoutMs: operationTimeoutMs})
-	return answer.GetGet().GetValue() == value, err
+	return answer.GetGet().GetValue() == s.value, err
 }
 
-func (s pipelineStore) put(ctx context.Context, key, value string) error {
-	request := &kv.PutRequest{KeyForm: &kv.PutRequest_TextKey{TextKey: key}, ValueForm: &kv.PutRequest_Value{Value: value}}
+func (s pipelineStore) put(ctx context.Context, key string) error {
+	request := &kv.PutRequest{KeyForm: &kv.PutRequest_TextKey{TextKey: key}, ValueForm: &kv.PutRequest_Value{Value: s.value}}
 	_, err := s.Do(ctx, &kv.PipelineCall{Request: &kv.PipelineCall_Put{Put: request}, TimeoutMs: operationTimeoutMs})
 	return err
 }
