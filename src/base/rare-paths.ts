@@ -9,6 +9,7 @@ export const rarePaths = [
   'cas: increment joins a batch',
   'cas: late increment leaves its batch',
   'cas: batch member is retried',
+  'cas: read answers the loser of a race',
   'cas: completes the proposal of another request',
   'cas: repeats an earlier attempt',
   'cas: outcome of an attempt is forgotten',

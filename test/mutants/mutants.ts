@@ -1084,6 +1084,17 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: [conditionalTest, 'after the last write became visible'],
   },
   {
+    name: 'answers the loser of a race from the local replica',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/cas-scheduler.js',
+        find: 'this.#host.get({ key, level, isExplained, timeoutMs })',
+        replace: 'Promise.resolve(guessLocally(this.#context, key))',
+      },
+    ],
+    test: ['test/scenarios/cas-races.slow.test.js', 'that their coordinator has missed'],
+  },
+  {
     name: 'marks no token dirty when a decisive reply is lost',
     edits: [
       {

@@ -20,13 +20,17 @@ describe('a contended lock', () => {
   });
 
   it('is served by the other nodes while the disk of its first replica hangs', async () => {
-    const { cluster, time, first, second, third, rateThrough } = await start();
-    const healthy = await rateThrough([second, third], 4);
-    const running = rateThrough([second, third], 4, 4_500);
-    time.at(time.nowMs + 10, () => {
-      cluster.disk(first).fileSystem.slownessMs = 60_000;
-    });
-    assert.ok((await running) > healthy);
+    // Each advisory lease that the hung node takes stalls its key for a second. Whether it takes one
+    // depends on the step of the handoff at which the disk hangs.
+    for (const hangsAfterMs of [10, 12, 16]) {
+      const { cluster, time, first, second, third, rateThrough } = await start();
+      const healthy = await rateThrough([second, third], 4);
+      const running = rateThrough([second, third], 4, 4_500);
+      time.at(time.nowMs + hangsAfterMs, () => {
+        cluster.disk(first).fileSystem.slownessMs = 60_000;
+      });
+      assert.ok((await running) > healthy);
+    }
   });
 
   it('is not left without a holder by a forwarding node that stops', async () => {

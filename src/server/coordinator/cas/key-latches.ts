@@ -67,6 +67,11 @@ export class KeyLatches {
     return true;
   }
 
+  /** Whether a write is waiting for the latch of a key. */
+  hasWaiters(key: Uint8Array): boolean {
+    return (this.#queues.get(bytesToMapKey(key))?.waiters.length ?? 0) > 0;
+  }
+
   #release(mapKey: string): void {
     this.#released.push(mapKey);
     if (this.#released.length > 1) return;

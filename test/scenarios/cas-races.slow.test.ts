@@ -1,0 +1,100 @@
+/** The losers of a compare-and-set race are answered by a read, outside the key's queue. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { encodeText } from '../../src/base/bytes.ts';
+import { takeReachedPaths } from '../../src/base/rare-paths.ts';
+import type { ConditionalRequest } from '../../src/model/request.ts';
+import { formatVersion, type Version } from '../../src/model/version.ts';
+import { connectClient } from '../support/simulated-client.ts';
+import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
+
+const key = encodeText('shared');
+const request = { key, level: 'QUORUM', timeoutMs: 2_000, isExplained: false } as const;
+const answeredByRead = 'cas: read answers the loser of a race';
+
+async function start() {
+  const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, mode: 'NONE' });
+  const { time } = cluster;
+  const at = (node: string) => cluster.engine(node).parts.coordinator;
+  const put = async (node: string, text: string) =>
+    (await time.settle(at(node).write({ ...request, value: textValue(text) }))).version;
+  const swap = (node: string, version: Version, text: string, more?: Partial<ConditionalRequest>) =>
+    at(node).writeIf({
+      ...request,
+      change: { kind: 'write', condition: { kind: 'version', version }, value: textValue(text) },
+      ...more,
+    });
+  takeReachedPaths();
+  return { cluster, time, at, put, swap };
+}
+
+describe('a compare-and-set race', () => {
+  for (const [where, nodeCount, callers] of [
+    ['every node', 3, 30],
+    ['one node', 1, 80],
+  ] as const) {
+    it(`fails none of ${callers} callers of ${where} at a round trip of 40 ms`, async () => {
+      const { cluster, time, at, put, swap } = await start();
+      await put('replica0', '0');
+      cluster.network.delayMs = () => 20;
+      const endMs = time.nowMs + 5_000;
+      let [calls, applied] = [0, 0];
+      const next = () => `replica${calls++ % nodeCount}`;
+      const loop = async () => {
+        let { record } = await at(next()).get(request);
+        while (record?.value !== undefined && time.nowMs < endMs) {
+          await time.sleep(1);
+          const result = await swap(next(), record.version, `${Number(textOf(record.value)) + 1}`);
+          if (result.isApplied) applied++;
+          ({ record } = result.isApplied ? await at(next()).get(request) : result.current);
+        }
+      };
+      await time.settle(Promise.all(Array.from({ length: callers }, loop)));
+      const { record } = await time.settle(at('replica0').get(request));
+      assert.equal(textOf(record?.value ?? assert.fail()), `${applied}`);
+      assert.ok(applied >= 25, `${applied} writes in 5 s`);
+    });
+  }
+
+  it('shows its losers a write that their coordinator has missed', async () => {
+    const { cluster, time, put, swap } = await start();
+    const expected = await put('replica0', 'first');
+    await put('replica0', 'second');
+    cluster.network.delayMs = (_from, to) => (to === 'replica0' ? 100 : 1);
+    // This write holds the latch until just before replica0 receives the put.
+    void swap('replica0', expected, 'head');
+    await time.advance(10);
+    await put('replica1', 'third');
+    const losers = ['a', 'b'].map((text) => swap('replica0', expected, text));
+    for (const result of await time.settle(Promise.all(losers))) {
+      assert.equal(
+        result.isApplied || textOf(result.current.record?.value ?? assert.fail()),
+        'third',
+      );
+    }
+    assert.equal(takeReachedPaths().get(answeredByRead), 1);
+  });
+
+  it('reports a repeated request as applied, although its condition no longer holds', async () => {
+    const { time, put, swap } = await start();
+    const expected = await put('replica0', 'first');
+    const copies = [1, 2, 3, 4].map(() => swap('replica0', expected, 'once', { requestId: 'id' }));
+    const results = await time.settle(Promise.all(copies));
+    const versions = results.map((one) => one.isApplied && formatVersion(one.record.version));
+    assert.equal(typeof versions[0], 'string');
+    assert.equal(new Set(versions).size, 1);
+  });
+
+  it('starves no typed client if the first replica is far from the others', async () => {
+    const { cluster, time } = await start();
+    const [far] = cluster.replicasOf(key);
+    const clients = await time.settle(Promise.all([1, 2, 3].map(() => connectClient(cluster))));
+    cluster.network.delayMs = (from, to) => (from === far || to === far ? 35 : 1);
+    const loops = clients.map(async (client) => {
+      for (let round = 0; round < 30; round++)
+        await client.update('shared', (count) => Number(count ?? 0) + 1);
+    });
+    await time.settle(Promise.all(loops));
+    assert.equal(await time.settle(clients[0]?.get('shared') ?? assert.fail()), 90);
+  });
+});
