@@ -16,6 +16,7 @@ const names = [
   'latency',
   'limits',
   'locks',
+  'sessions',
   'transfer',
   'workloads',
 ];
