@@ -5,12 +5,17 @@ import { promisify } from 'node:util';
 
 const moduleUrl = new URL('../../src/runtime/heap-growth.js', import.meta.url);
 
+/** Applies the settings of a node. */
+const settings = `
+  import * as heap from '${moduleUrl.href}';
+  heap.limitHeapGrowth();
+  heap.limitYoungGeneration();
+  heap.scavengeBuffersEarly();`;
+
 /** Allocates objects that survive, and prints the largest capacity of a semi-space in MiB. */
-const program = `
+const survivors = `
   import { setImmediate } from 'node:timers/promises';
   import { getHeapSpaceStatistics } from 'node:v8';
-  import { limitYoungGeneration } from '${moduleUrl.href}';
-  limitYoungGeneration();
   const kept = [];
   let bytesMax = 0;
   for (let turn = 0; turn < 300; turn++) {
@@ -21,20 +26,64 @@ const program = `
   }
   console.log(Math.round(bytesMax / 2 ** 20));`;
 
-async function semiSpaceMib(nodeOptions: string): Promise<number> {
+/** Allocates 1 GiB of short-lived buffers, and prints the number of full collections. */
+const buffers = `
+  import { constants, PerformanceObserver } from 'node:perf_hooks';
+  import { setImmediate } from 'node:timers/promises';
+  let count = 0;
+  new PerformanceObserver((list) => {
+    for (const { detail } of list.getEntries()) {
+      if (detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR) count++;
+    }
+  }).observe({ type: 'gc' });
+  const inFlight = [];
+  for (let turn = 0; turn < 4096; turn++) {
+    for (let index = 0; index < 4; index++) inFlight[index] = Buffer.allocUnsafe(65536);
+    await setImmediate();
+  }
+  console.log(count);`;
+
+/** Runs a program with the settings of a node, and returns the number that it prints. */
+async function run(program: string, flags: string[] = [], nodeOptions = ''): Promise<number> {
   const env = { ...process.env, NODE_OPTIONS: nodeOptions };
-  const args = ['--input-type=module', '--eval', program];
-  return Number((await promisify(execFile)(process.execPath, args, { env })).stdout);
+  const args = [...flags, '--input-type=module', '--eval', settings + program];
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env });
+  assert.equal(stderr, '');
+  return Number(stdout);
 }
 
+describe('the heap settings', () => {
+  it('use only flags that this version of V8 knows', async () => {
+    assert.equal(await run('console.log(1);'), 1);
+  });
+});
+
 describe('limitYoungGeneration', () => {
+  /** A semi-space overflows for as long as incremental marking runs, which depends on CPU load. */
+  const atomicMarking = '--no-incremental-marking';
+
   it('stops a semi-space at about 16 MiB', async () => {
-    const mib = await semiSpaceMib('');
+    const mib = await run(survivors, [atomicMarking]);
     assert.ok(mib > 12 && mib <= 24, `${mib} MiB`);
   });
 
   it('yields to --max-semi-space-size', async () => {
-    const mib = await semiSpaceMib('--max-semi-space-size=64');
+    const mib = await run(survivors, [atomicMarking], '--max-semi-space-size=64');
     assert.ok(mib > 24, `${mib} MiB`);
+  });
+});
+
+const major = Number.parseInt(process.versions.node, 10);
+const skip = (major < 22 || major > 24) && 'only Node.js 22 to 24 have the V8 flag';
+
+describe('scavengeBuffersEarly', { skip }, () => {
+  it('frees short-lived buffers without full collections', async () => {
+    const count = await run(buffers);
+    assert.ok(count <= 2, `${count} full collections`);
+  });
+
+  it('yields to --scavenger-max-new-space-capacity-mb', async () => {
+    const count = await run(buffers, ['--scavenger-max-new-space-capacity-mb=32']);
+    assert.ok(count >= 8, `${count} full collections`);
   });
 });

@@ -4,7 +4,7 @@
  */
 
 import { Socket } from 'node:net';
-import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
+import { limitYoungGeneration, scavengeBuffersEarly } from '../../runtime/heap-growth.ts';
 import { type Logger, silentLogger } from '../../runtime/logger.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { decodeIdentity, type TlsIdentity } from '../../tls/tls-identity.ts';
@@ -30,6 +30,7 @@ import {
 const reservedFiles = 32;
 
 limitYoungGeneration();
+scavengeBuffersEarly();
 const clock = new SystemClock();
 const sendToEngine = (message: FromWorker) => process.send?.(message);
 const warn: Logger['warn'] = (event, data) => sendToEngine({ kind: 'warning', event, data });
