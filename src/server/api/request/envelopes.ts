@@ -18,6 +18,14 @@ export function envelope(message: Uint8Array, flags = 0): Buffer {
   return framed;
 }
 
+/** The head of an envelope whose message is written separately. */
+export function envelopeHead(message: Uint8Array): Buffer {
+  const head = Buffer.allocUnsafe(headBytes);
+  head[0] = 0;
+  head.writeUInt32BE(message.length, 1);
+  return head;
+}
+
 /** The final envelope of a Connect stream, with `error` if the stream failed. */
 export function endOfStream(error?: unknown): Uint8Array {
   return envelope(Buffer.from(JSON.stringify({ error })), endFlag);

@@ -11,6 +11,13 @@ export function withLength(frame: Uint8Array): Buffer {
   return bytes;
 }
 
+/** The length that precedes a frame. */
+export function lengthOf(frame: Uint8Array): Buffer {
+  const bytes = Buffer.allocUnsafe(lengthBytes);
+  bytes.writeUInt32BE(frame.length);
+  return bytes;
+}
+
 /**
  * Splits a byte stream into encoded frames. Each byte is copied once, into a buffer for its frame.
  * Decoded keys and values are views of that buffer, and would otherwise retain a whole chunk.

@@ -58,6 +58,7 @@ const calls: Readonly<Record<string, Sent>> = {
     pieces: [envelope(putOf('long '.repeat(50_000)))],
     status: '0',
   },
+  'a get of that long value': { pieces: [get], status: '0' },
   'a message that is too long': {
     pieces: [envelope(Buffer.alloc(requestBytesMax + 1))],
     status: '8',
