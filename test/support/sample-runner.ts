@@ -77,8 +77,9 @@ export class SampleRunner {
     writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
     const files = programs.map((program, index) => {
       const file = `${index}.${program.language}`;
-      const text = this.#toTestPorts(program.text).replace(/\b8080\b/g, String(webPort));
-      writeFileSync(join(folder, file), text);
+      const text = this.#toTestPorts(program.text);
+      const listens = text.includes('.listen(8080');
+      writeFileSync(join(folder, file), listens ? text.replaceAll('8080', `${webPort}`) : text);
       this.#compiled.set(program, join(folder, 'out', `${index}.js`));
       return file;
     });
