@@ -14,7 +14,7 @@ import type { QuorateClient } from '../../src/client/index.ts';
 type Handler = (request: Request) => unknown;
 
 /** A browser's session. */
-export interface Login {
+interface Login {
   readonly key: string;
   readonly cookie: string;
 }
