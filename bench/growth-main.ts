@@ -16,10 +16,11 @@ import { type RunScope, withRunScope } from './run-scope.ts';
 
 const help = `npm run bench:growth -- [options]: repeats npm run bench for clusters of different sizes
 
-Each number is one run, in which the other size is 1,000 keys or 4 nodes.
+Each number is one run, in which the other two sizes are 1,000 keys, 4 nodes or 100-byte values.
 
-  --keys N,N   10000,100000,1000000
-  --nodes N,N  3,4,8,16
+  --keys N,N         10000,100000,1000000
+  --nodes N,N        3,4,8,16
+  --value-bytes N,N  10,100,1024,16384,65536
 
 The load and report flags of npm run bench apply, with these defaults: --seconds 3 --rounds 1
 --storage disk --levels QUORUM --path pipelined --coordinators all --in-flight 256 --no-echo.
@@ -30,6 +31,7 @@ const options = {
   ...getPutOptions,
   keys: { type: 'string', default: '10000,100000,1000000' },
   nodes: { type: 'string', default: '3,4,8,16' },
+  'value-bytes': { type: 'string', default: '10,100,1024,16384,65536' },
   seconds: { type: 'string', default: '3' },
   rounds: { type: 'string', default: '1' },
   storage: { type: 'string', default: 'disk' },
@@ -40,7 +42,7 @@ const options = {
   'no-echo': { type: 'boolean', default: true },
 } as const;
 
-const baseSize = { keys: 1_000, nodes: 4 };
+const baseSize = { keys: 1_000, nodes: 4, valueBytes: 100 };
 type Size = typeof baseSize;
 /** The warm-up grows with the cluster, because each node needs thousands of calls for its JIT. */
 const warmUpMsPerNode = 1_000;
@@ -57,6 +59,7 @@ const secondsOf = (ms: number | undefined) => ms && ms / 1_000;
 const columns: readonly Column<Size & Recovery & GetPutResult>[] = [
   { head: 'keys', cell: ({ keys }) => keys },
   { head: 'nodes', cell: ({ nodes }) => nodes },
+  { head: 'value bytes', cell: ({ valueBytes }) => valueBytes },
   { head: 'in flight', cell: ({ inFlight }) => inFlight },
   { head: 'operation', cell: ({ operation }) => operation, isText: true },
   { head: 'calls/s', cell: ({ callsPerSecond }) => callsPerSecond },
@@ -75,9 +78,13 @@ await runMain(help, options, async (values, { signal }) => {
   const sizes = [
     ...readNumbers(values.keys, '--keys', 10_000_000).map((keys) => ({ ...baseSize, keys })),
     ...readNumbers(values.nodes, '--nodes', 16).map((nodes) => ({ ...baseSize, nodes })),
+    ...readNumbers(values['value-bytes'], '--value-bytes', 1024 * 1024).map((valueBytes) => ({
+      ...baseSize,
+      valueBytes,
+    })),
   ];
-  // Each run replaces these two sizes.
-  const settings = readSettings({ ...values, keys: '1', nodes: '3' });
+  // Each run replaces these three sizes.
+  const settings = readSettings({ ...values, keys: '1', nodes: '3', 'value-bytes': '0' });
   const runs = [];
   for (const size of sizes) {
     try {
@@ -96,11 +103,11 @@ await runMain(help, options, async (values, { signal }) => {
 });
 
 async function measureSize(scope: RunScope, common: GetPutSettings, size: Size) {
-  const { keys, nodes } = size;
+  const { keys, nodes, valueBytes } = size;
   scope.signal.throwIfAborted();
-  say(`bench: ${keys} keys, ${nodes} nodes`);
+  say(`bench: ${keys} keys, ${nodes} nodes, ${valueBytes} bytes`);
   const warmUp = { inFlight: 256, durationMs: nodes * warmUpMsPerNode };
-  const settings = { ...common, nodes, load: { ...common.load, keys, warmUp } };
+  const settings = { ...common, nodes, load: { ...common.load, keys, valueBytes, warmUp } };
   const servers = await startServers(scope, settings);
   const results = await measureGetPut(scope, settings, servers);
   const durable = servers.clusters.get('disk');

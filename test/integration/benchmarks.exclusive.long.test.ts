@@ -77,10 +77,16 @@ describe('npm run bench', { skip: skipUnlessLong }, () => {
       '0.5',
     ]);
     assert.deepEqual(
-      runs.map(({ keys, nodes, startMs = 0 }) => [keys, nodes, startMs > 0]),
+      runs.map(({ keys, nodes, valueBytes, startMs = 0 }) => [
+        keys,
+        nodes,
+        valueBytes,
+        startMs > 0,
+      ]),
       [
-        [20, 4, true],
-        [1_000, 3, true],
+        [20, 4, 100, true],
+        [1_000, 3, 100, true],
+        [1_000, 4, 10, true],
       ],
     );
   });
