@@ -1,13 +1,27 @@
 /** The command line of `npm run bench:workloads`; see {@link help}. */
 
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
+import { say } from '../src/cli/framework/terminal.ts';
 import { readChoices, readNumbers } from './flags.ts';
-import { runMain } from './main.ts';
+import { type FlagValues, runMain } from './main.ts';
 import { compareWorkloads } from './workloads/comparison.ts';
 import { keysMax } from './workloads/driver.ts';
 import { formatWorkloads, type WorkloadSettings } from './workloads/report.ts';
-import { selectScenarios } from './workloads/scenarios.ts';
-import { clientNames, workloadNames, workloads } from './workloads/workload.ts';
+import {
+  presetNames,
+  presetScenarios,
+  type Scenario,
+  scenariosOf,
+  tableScenarios,
+} from './workloads/scenarios.ts';
+import {
+  clientNames,
+  defaultWorkloadNames,
+  workloadNames,
+  workloads,
+} from './workloads/workload.ts';
 
 const workloadLines = workloadNames.map((name) => `  ${name.padEnd(19)}${workloads[name].title}`);
 
@@ -18,39 +32,56 @@ const help = `npm run bench:workloads -- [options]: compares builds of Quorate w
                      --variant="--workers 2". Environment assignments may come first, as in
                      --variant="MALLOC_ARENA_MAX=1 --workers 2". NODE=PATH selects another Node.js.
                      Repeatable
-  --workloads A,B    the workloads to measure, from the list below
-  --callers N,N      concurrent callers
+  --workloads A,B    workloads from the list below; ${defaultWorkloadNames.join(',')}
+  --callers N,N      concurrent callers; 1,16,256, but 16 for large values and JSON, and 1 for watch
   --clients A,B      grpc-go (unary calls), grpc-go-pipeline (Pipeline streams to Quorate; put and
-                     get only), node (the typed client and the etcd3 package; put, get, YCSB and CAS)
+                     get only), node (the typed client and the etcd3 package; put, get, YCSB and
+                     CAS); all
   --keys N           keys with 100-byte values in each cluster; 100000
   --nodes N          nodes in each cluster; 3
-  --rounds N         turns of each cluster per row; 3
-  --seconds N        length of a turn, to which the warm-up is proportional; 0.75
+  --rounds N         turns of each cluster per row; 5
+  --seconds N        length of a turn, to which the warm-up is proportional; 2
   --tls              use mutual TLS for the clients and peers of both stores
   --workers N        worker processes per node of this build (alias --doors); 0
+  --out DIR          also write the table to DIR/benchmark.md
   --json             print the result as JSON, which adds each round's rate and main-thread CPU time
 
-By default, the workloads, callers and clients are those of the table in docs/performance.md.
+Without --workloads, --callers, --clients and --tools, measures the table in docs/performance.md with
+--rounds 3 --seconds 0.75. That takes about five minutes, and three more per baseline or variant.
 
 ${workloadLines.join('\n')}
 
-Needs "etcd" on the path, and "go" for the grpc-go clients. Data is stored under TMPDIR. Takes
-about five minutes, and three more for each baseline or variant. Exits with 1 if a result is wrong.
+Needs "etcd" on the path, and "go" for the grpc-go clients. Data is stored under TMPDIR.
+Exits with 1 if a result is wrong.
+
+npm run bench:compare is an alias with --tools all --keys 1000 --nodes 4 --seconds 3:
+
+  --tools A,B        presets that replace --clients, --workloads and --callers; "all" selects each.
+                     etcd has three nodes, and rows are omitted if etcd or Go is missing
+                     conditional: cas-one-key with 1, 3 and 9 callers, and cas with 64 and 256
+                     lists: list with 4 and 16 callers
+                     "typed client": put and get through node with 1,024 callers
+                     grpc-js: put and get through grpc-go
+                     h2load: put-one-key and get-one-key through grpc-go
+  --in-flight N,N    the last two presets have four times this many callers; 16,64
 `;
 
 const options = {
   keys: { type: 'string', default: '100000' },
   nodes: { type: 'string', default: '3' },
-  rounds: { type: 'string', default: '3' },
-  seconds: { type: 'string', default: '0.75' },
+  rounds: { type: 'string' },
+  seconds: { type: 'string' },
   callers: { type: 'string' },
   workloads: { type: 'string' },
   clients: { type: 'string' },
+  tools: { type: 'string' },
+  'in-flight': { type: 'string', default: '16,64' },
   workers: { type: 'string' },
   doors: { type: 'string', default: '0' },
   tls: { type: 'boolean', default: false },
   variant: { type: 'string', multiple: true },
   baseline: { type: 'string', multiple: true },
+  out: { type: 'string' },
   json: { type: 'boolean' },
 } as const;
 
@@ -58,24 +89,45 @@ await runMain(help, options, async (values, scope) => {
   const workers = readWholeNumber(values.workers ?? values.doors, '--workers', 0, 16);
   const commonFlags = workers === 0 ? '' : `--workers ${workers}`;
   const variants = ['', ...(values.variant ?? [])].map((flags) => `${flags} ${commonFlags}`.trim());
-  const { workloads: names, clients, callers } = values;
+  const hasPresets = values.tools !== undefined;
+  const nodes = readWholeNumber(values.nodes, '--nodes', 3, 16);
+  const scenarios = readScenarios(values);
+  const isTable = scenarios === tableScenarios;
+  const { rounds = isTable ? '3' : '5', seconds = isTable ? '0.75' : '2', out } = values;
   const settings: WorkloadSettings = {
     keys: readWholeNumber(values.keys, '--keys', 1, keysMax),
-    nodes: readWholeNumber(values.nodes, '--nodes', 3, 16),
-    rounds: readWholeNumber(values.rounds, '--rounds', 1, 20),
-    seconds: readNumber(values.seconds, '--seconds', 0.1, 60),
-    scenarios: selectScenarios({
-      names: names === undefined ? undefined : readChoices(names, workloadNames, '--workloads'),
-      clients: clients === undefined ? undefined : readChoices(clients, clientNames, '--clients'),
-      callers: callers === undefined ? undefined : readNumbers(callers, '--callers', 4_096),
-    }),
+    nodes,
+    etcdNodes: hasPresets ? 3 : nodes,
+    rounds: readWholeNumber(rounds, '--rounds', 1, 20),
+    seconds: readNumber(seconds, '--seconds', 0.1, 60),
+    scenarios,
+    skipsMissingTools: hasPresets,
     tls: values.tls,
     variants: [...new Set(variants)],
     baselines: values.baseline ?? [],
   };
+  if (out !== undefined) mkdirSync(out, { recursive: true });
   const results = await compareWorkloads(scope, settings);
+  const report = formatWorkloads(settings, results);
   if (results.some(({ wrong }) => wrong > 0)) process.exitCode = 1;
-  return values.json
-    ? JSON.stringify({ ...settings, results })
-    : formatWorkloads(settings, results);
+  if (out !== undefined && !scope.signal.aborted) {
+    writeFileSync(join(out, 'benchmark.md'), `# Comparison with etcd\n\n${report}\n`);
+    say(`bench: wrote benchmark.md in ${out}; --out no longer writes images/benchmark.svg`);
+  }
+  return values.json ? JSON.stringify({ ...settings, results }) : report;
 });
+
+function readScenarios(values: FlagValues<typeof options>): readonly Scenario[] {
+  const { tools, clients, workloads: names, callers } = values;
+  if (tools !== undefined) {
+    const presets = tools === 'all' ? presetNames : readChoices(tools, presetNames, '--tools');
+    const inFlights = readNumbers(values['in-flight'], '--in-flight', 256);
+    return presets.flatMap((name) => presetScenarios(name, inFlights));
+  }
+  if ((clients ?? names ?? callers) === undefined) return tableScenarios;
+  return scenariosOf(
+    clients === undefined ? clientNames : readChoices(clients, clientNames, '--clients'),
+    names === undefined ? defaultWorkloadNames : readChoices(names, workloadNames, '--workloads'),
+    callers === undefined ? undefined : readNumbers(callers, '--callers', 4_096),
+  );
+}

@@ -18,6 +18,7 @@ const names = [
   'locks',
   'sessions',
   'transfer',
+  'watch',
   'workloads',
 ];
 if (!names.includes(name)) fail(`name a benchmark: ${names.join(', ')}.`, 2);

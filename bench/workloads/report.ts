@@ -14,6 +14,9 @@ export interface WorkloadSettings {
   readonly rounds: number;
   readonly seconds: number;
   readonly scenarios: readonly Scenario[];
+  readonly etcdNodes: number;
+  /** Whether a missing Go toolchain omits its rows instead of failing the run. */
+  readonly skipsMissingTools: boolean;
   readonly tls: boolean;
   /** Environment assignments and node flags of each Quorate cluster of this build. */
   readonly variants: readonly string[];
@@ -56,7 +59,7 @@ export function titleOf({ workload, client }: Scenario): string {
 
 /** Formats a table with a row per scenario, followed by the conditions, memory and failures. */
 export function formatWorkloads(
-  { keys, nodes, rounds, seconds, scenarios, tls }: WorkloadSettings,
+  { keys, nodes, etcdNodes, rounds, seconds, scenarios, tls }: WorkloadSettings,
   results: readonly WorkloadResult[],
 ): string {
   const lines = scenarios.flatMap(({ client, workload, callers }): Line[] => {
@@ -80,7 +83,7 @@ export function formatWorkloads(
   ];
   const notes = [
     `Medians of ${rounds} × ${seconds} s. Parentheses hold the median of the per-round ratios to etcd.`,
-    `${nodes} nodes per cluster, ${formatCount(keys)} keys, ${tls ? 'mutual' : 'no'} TLS; ${describeMachine()}.`,
+    `${nodes} nodes per cluster${etcdNodes === nodes ? '' : ` (etcd: ${etcdNodes})`}, ${formatCount(keys)} keys, ${tls ? 'mutual' : 'no'} TLS; ${describeMachine()}.`,
     ...clusters.flatMap((name) => memoryNote(results.filter(({ cluster }) => cluster === name))),
     ...results.flatMap(failureNote),
   ];

@@ -14,7 +14,7 @@ function row(workload: WorkloadName, callers = 16, client?: ClientName): Scenari
 }
 
 /** The table in docs/performance.md. Watches come last, because subscriptions outlive them. */
-const defaults: readonly Scenario[] = [
+export const tableScenarios: readonly Scenario[] = [
   row('put'),
   row('get'),
   row('put', 256),
@@ -42,31 +42,48 @@ const defaults: readonly Scenario[] = [
   row('watch', 1),
 ];
 
-interface Selection {
-  readonly names?: readonly WorkloadName[] | undefined;
-  readonly clients?: readonly ClientName[] | undefined;
-  readonly callers?: readonly number[] | undefined;
+/**
+ * Combines each client with the workloads that it supports.
+ *
+ * @throws QuorateError CONFIGURATION if no combination is supported.
+ */
+export function scenariosOf(
+  clients: readonly ClientName[],
+  names: readonly WorkloadName[],
+  callerCounts?: readonly number[],
+): readonly Scenario[] {
+  const callersOf = (name: WorkloadName) =>
+    callerCounts ?? workloads[name].defaultCallers ?? [1, 16, 256];
+  const scenarios = clients.flatMap((client) =>
+    names
+      .filter((name) => workloads[name].clients.includes(client))
+      .flatMap((name) => callersOf(name).map((callers) => row(name, callers, client))),
+  );
+  const [first] = names;
+  if (scenarios.length > 0 || first === undefined) return scenarios;
+  throw usageError(`${first} needs --clients ${workloads[first].clients.join(' or ')}`);
 }
 
-/**
- * Returns the default rows of the named workloads, with their clients and callers replaced if given.
- *
- * @throws QuorateError CONFIGURATION if no client supports any of the workloads.
- */
-export function selectScenarios({ names, clients, callers }: Selection): readonly Scenario[] {
-  const rows =
-    names?.flatMap((name) => {
-      const known = defaults.filter(({ workload }) => workload === name);
-      return known.length > 0 ? known : [row(name)];
-    }) ?? defaults;
-  const scenarios = rows.flatMap(({ workload, ...given }) =>
-    (clients ?? [given.client])
-      .filter((client) => workloads[workload].clients.includes(client))
-      .flatMap((client) => (callers ?? [given.callers]).map((n) => row(workload, n, client))),
-  );
-  const [first] = names ?? [];
-  if (scenarios.length === 0 && first !== undefined) {
-    throw usageError(`${first} needs --clients ${workloads[first].clients.join(' or ')}`);
-  }
-  return [...new Map(scenarios.map((scenario) => [JSON.stringify(scenario), scenario])).values()];
+/** The values of `--tools`. */
+export const presetNames = ['h2load', 'lists', 'grpc-js', 'typed client', 'conditional'] as const;
+
+/** `--in-flight` counts the calls on each of this many connections. */
+const connections = 4;
+
+/** The scenarios of one value of `--tools`. */
+export function presetScenarios(
+  name: (typeof presetNames)[number],
+  inFlights: readonly number[],
+): readonly Scenario[] {
+  const callers = inFlights.map((inFlight) => inFlight * connections);
+  return {
+    h2load: scenariosOf(['grpc-go'], ['put-one-key', 'get-one-key'], callers),
+    lists: scenariosOf(['grpc-go'], ['list'], [4, 16]),
+    'grpc-js': scenariosOf(['grpc-go'], ['put', 'get'], callers),
+    'typed client': scenariosOf(['node'], ['put', 'get'], [1_024]),
+    conditional: [
+      ...scenariosOf(['node'], ['cas-one-key'], [1, 3, 9]),
+      ...scenariosOf(['node'], ['cas'], [64, 256]),
+    ],
+  }[name];
 }

@@ -2,6 +2,7 @@
 import type { Distribution } from '../key-choice.ts';
 import { jsonValue, textValue, value } from './values.ts';
 
+export const defaultWorkloadNames = ['put', 'get', 'ycsb-a', 'ycsb-b', 'ycsb-f'] as const;
 export const clientNames = ['grpc-go', 'grpc-go-pipeline', 'node'] as const;
 export type ClientName = (typeof clientNames)[number];
 
@@ -9,6 +10,8 @@ export interface Workload {
   readonly title: string;
   /** The clients that implement the workload. */
   readonly clients: readonly ClientName[];
+  /** Replaces the default of `--callers`, which would overload a cluster with this workload. */
+  readonly defaultCallers?: readonly number[];
   /** `mix` consists of gets and puts. The Go generator documents the other operations. */
   readonly operation:
     | 'mix'
@@ -32,8 +35,11 @@ export interface Workload {
   /** The keys that a list reads, or the watchers that a put must reach. */
   readonly fanOut?: number;
   readonly hasRequestId?: boolean;
-  /** Where lock calls go: to a random node, to a node assigned to the caller, or to the first node. */
-  readonly routing?: 'any-node' | 'own-node' | 'first-node';
+  /**
+   * Where lock calls go: to a random node, to a node assigned to the caller, or to the first node.
+   * `coordinator` sends all calls of any operation to the contender's `coordinator`.
+   */
+  readonly routing?: 'any-node' | 'own-node' | 'first-node' | 'coordinator';
 }
 
 const put: Workload = {
@@ -47,6 +53,7 @@ const put: Workload = {
 const ycsb: Workload = { ...put, clients: ['grpc-go', 'node'], distribution: 'zipf' };
 const cas: Workload = { ...put, clients: ['node'], operation: 'cas' };
 const goOnly: Workload = { ...put, clients: ['grpc-go'] };
+const oneKey: Workload = { ...goOnly, distribution: 'one-key', routing: 'coordinator' };
 const counter: Workload = { ...goOnly, operation: 'increment', distribution: 'one-key' };
 const lock: Workload = { ...goOnly, operation: 'lock' };
 const session: Workload = { ...goOnly, value: textValue(1_024) };
@@ -59,6 +66,7 @@ function sized(call: 'Put' | 'Get', kibibytes: number, format: 'text' | 'JSON'):
     title: `${call}, ${kibibytes} KiB${isJson ? ' of JSON' : ''}`,
     value: (isJson ? jsonValue : textValue)(kibibytes * 1_024),
     isJson,
+    defaultCallers: [16],
     ownKeys: Math.min(1_000, 8_192 / kibibytes),
     readShare: call === 'Get' ? 1 : 0,
   };
@@ -81,6 +89,8 @@ const definitions = {
     readShare: 0.5,
     readBeforeWrite: true,
   },
+  'put-one-key': { ...oneKey, title: 'Put, one key and node' },
+  'get-one-key': { ...oneKey, title: 'Get, one key and node', readShare: 1 },
   'put-64k': sized('Put', 64, 'text'),
   'get-64k': sized('Get', 64, 'text'),
   'get-512k': sized('Get', 512, 'text'),
@@ -105,6 +115,7 @@ const definitions = {
     ...goOnly,
     title: 'Put seen by 100 watchers',
     operation: 'watch',
+    defaultCallers: [1],
     ownKeys: 100,
     fanOut: 100,
   },

@@ -11,9 +11,9 @@ import { retryUntilApplied } from '../../bench/workloads/compare-and-set.ts';
 import { measureTurns } from '../../bench/workloads/measure-turns.ts';
 import { workloadClient } from '../../bench/workloads/node-driver.ts';
 import { formatWorkloads, workloadResults } from '../../bench/workloads/report.ts';
-import { type Scenario, selectScenarios } from '../../bench/workloads/scenarios.ts';
+import { presetScenarios, type Scenario, scenariosOf } from '../../bench/workloads/scenarios.ts';
 import { jsonValue, textValue, value } from '../../bench/workloads/values.ts';
-import { workloads } from '../../bench/workloads/workload.ts';
+import { defaultWorkloadNames, workloads } from '../../bench/workloads/workload.ts';
 import { benchKey } from '../../src/cli/bench/load.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
 
@@ -65,8 +65,14 @@ describe('the workload benchmark', () => {
   });
 
   const scenario = { client: 'node', workload: 'put', callers: 1 } as const;
-  const sizes = { keys: 1, nodes: 3, rounds: 3, seconds: 1 };
-  const settings = { ...sizes, scenarios: [scenario], tls: false, variants: [''], baselines: [] };
+  const sizes = { keys: 1, nodes: 3, rounds: 3, seconds: 1, etcdNodes: 3 };
+  const choices = {
+    scenarios: [scenario],
+    skipsMissingTools: false,
+    variants: [''],
+    baselines: [],
+  };
+  const settings = { ...sizes, ...choices, tls: false };
 
   it('charges deferred CPU time to the turn before it, and prints per-round ratios', async () => {
     const clusterOf = (name: string, store: 'quorate' | 'etcd', rates: number[]) => ({
@@ -122,20 +128,30 @@ describe('the workload benchmark', () => {
     scenarios.map(({ client, workload, callers }) => `${client} ${workload} ${callers}`);
 
   it('runs each workload only through the clients that implement it', () => {
-    assert.deepEqual(labelsOf(selectScenarios({ clients: ['grpc-go-pipeline'], callers: [1] })), [
+    assert.deepEqual(labelsOf(scenariosOf(['grpc-go-pipeline'], defaultWorkloadNames, [1])), [
       'grpc-go-pipeline put 1',
       'grpc-go-pipeline get 1',
     ]);
-    assert.throws(
-      () => selectScenarios({ clients: ['node'], names: ['lock'] }),
-      /lock needs --clients grpc-go/,
-    );
+    assert.deepEqual(labelsOf(scenariosOf(['grpc-go', 'node'], ['cas', 'list'], [1])), [
+      'grpc-go list 1',
+      'node cas 1',
+    ]);
+    assert.throws(() => scenariosOf(['node'], ['lock'], [1]), /lock needs --clients grpc-go/);
   });
 
-  it('gives a named workload its default client and callers', () => {
-    assert.deepEqual(labelsOf(selectScenarios({ names: ['cas-one-key', 'list', 'watch'] })), [
-      'node cas-one-key 16',
-      'grpc-go list 4',
+  it('counts --in-flight for each of four connections in a preset', () => {
+    assert.deepEqual(labelsOf(presetScenarios('h2load', [16])), [
+      'grpc-go put-one-key 64',
+      'grpc-go get-one-key 64',
+    ]);
+  });
+
+  it('defaults to 1, 16 and 256 callers, except for workloads that would overload a cluster', () => {
+    assert.deepEqual(labelsOf(scenariosOf(['grpc-go'], ['lock', 'get-512k', 'watch'])), [
+      'grpc-go lock 1',
+      'grpc-go lock 16',
+      'grpc-go lock 256',
+      'grpc-go get-512k 16',
       'grpc-go watch 1',
     ]);
   });

@@ -98,13 +98,13 @@ describe('npm run bench', { skip: skipUnlessLong }, () => {
         readonly callsPerSecond: number;
         readonly errors: number;
       }[];
-    }>('workloads', [...args, '--keys', '1000', '--rounds', '1', '--seconds', '0.1']);
+    }>('workloads', [...args, '--keys', '1000', '--rounds', '1', '--seconds', '0.2']);
     assert.ok(results.every(({ callsPerSecond, errors }) => callsPerSecond > 0 && errors === 0));
     return results.filter(({ cluster }) => cluster === 'Quorate').length;
   }
 
   it('measures compare-and-set without errors, with or without etcd installed', async () => {
-    assert.equal(await countCleanRows(['--workloads', 'cas,cas-one-key', '--callers', '1,9']), 4);
+    assert.equal(await countCleanRows(['--tools', 'conditional']), 5);
   });
 
   it('measures every grpc-go workload without errors or wrong results', {
