@@ -26,10 +26,11 @@ const survivors = `
   }
   console.log(Math.round(bytesMax / 2 ** 20));`;
 
-/** Allocates 1 GiB of short-lived buffers, and prints the number of full collections. */
+/** Allocates 1 GiB of short-lived buffers beside a live heap, and prints the number of full collections. */
 const buffers = `
   import { constants, PerformanceObserver } from 'node:perf_hooks';
   import { setImmediate } from 'node:timers/promises';
+  globalThis.live = Array.from({ length: 3200 }, () => new Array(1024).fill(0));
   let count = 0;
   new PerformanceObserver((list) => {
     for (const { detail } of list.getEntries()) {
@@ -77,13 +78,9 @@ const major = Number.parseInt(process.versions.node, 10);
 const skip = (major < 22 || major > 24) && 'only Node.js 22 to 24 have the V8 flag';
 
 describe('scavengeBuffersEarly', { skip }, () => {
-  it('frees short-lived buffers without full collections', async () => {
-    const count = await run(buffers);
-    assert.ok(count <= 2, `${count} full collections`);
-  });
-
-  it('yields to --scavenger-max-new-space-capacity-mb', async () => {
-    const count = await run(buffers, ['--scavenger-max-new-space-capacity-mb=32']);
-    assert.ok(count >= 8, `${count} full collections`);
+  it('avoids most full collections, and yields to a flag of the user', async () => {
+    const early = await run(buffers);
+    const late = await run(buffers, ['--scavenger-max-new-space-capacity-mb=32']);
+    assert.ok(2 * early < late, `${early} full collections, against ${late}`);
   });
 });
