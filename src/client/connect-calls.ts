@@ -11,6 +11,8 @@ import { NodeClient } from './transport/node-client.ts';
 import { resolveAddress } from './transport/resolve-address.ts';
 
 const connectTimeoutMsDefault = 5_000;
+/** The longest time by which an unresponsive node delays connecting. */
+const otherNodesMsMax = 250;
 /** Timeout of the DescribeCluster calls that verify a connection and refresh the topology. */
 const describeMsMax = 2_000;
 
@@ -43,12 +45,18 @@ export async function connectCalls(
     // The links retry failed lookups and report their cause.
     await Promise.any(lookups).catch(() => undefined);
   }
+  const { connectTimeoutMs = connectTimeoutMsDefault } = all;
+  const startMs = machine.clock.monotonicMs();
   try {
-    await calls.connect(all.connectTimeoutMs ?? connectTimeoutMsDefault);
+    await calls.connect(connectTimeoutMs);
   } catch (error: unknown) {
     await calls.close();
     throw error;
   }
+  // Healthy nodes take about as long as the first, which may have had to name them.
+  const elapsedMs = machine.clock.monotonicMs() - startMs;
+  const leftMs = Math.max(0, connectTimeoutMs - elapsedMs);
+  await calls.awaitOtherNodes(Math.min(2 * elapsedMs, otherNodesMsMax, leftMs));
   return [calls, all];
 }
 

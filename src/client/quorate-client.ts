@@ -92,7 +92,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Connects to a cluster and waits until at least one node is ready.
+   * Connects to a cluster and waits until at least one node is ready, and then at most 250 ms for the
+   * others.
    *
    * @param target seed nodes, as `[quorate://][user:secret@]host:port,host:port`, or a ZooKeeper
    * ensemble, as `zookeeper://host:port,host:port/root`. Options may follow as a query string, such

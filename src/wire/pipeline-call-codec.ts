@@ -142,7 +142,7 @@ export class PipelineMessageWriter {
 }
 
 /** Roughly how many bytes a call takes in a message. */
-function callBytes({ key, value }: OutgoingRequest): number {
+export function callBytes({ key, value }: OutgoingRequest): number {
   if (value === undefined) return key.length + overheadBytes;
   const valueBytes = 'text' in value ? value.text.length : value.encoded.length;
   return key.length + valueBytes + overheadBytes;

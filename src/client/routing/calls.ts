@@ -34,7 +34,7 @@ export class Calls {
   readonly #openMax: number;
   #open = 0;
   #onEmpty: () => void = () => undefined;
-  #onFirstNode: () => void = () => undefined;
+  #onNode: () => void = () => undefined;
   #isClosed = false;
   /** Set by the first call to `close`. */
   #closed: Promise<void> | undefined;
@@ -76,7 +76,23 @@ export class Calls {
     if (this.#links.isAnyUp) return;
     await new Promise<void>((resolve, reject) => {
       const timer = this.clock.schedule(timeoutMs, () => reject(this.#links.connectError));
-      this.#onFirstNode = () => {
+      this.#onNode = () => {
+        timer.cancel();
+        resolve();
+      };
+    });
+  }
+
+  /**
+   * Waits for the connections that are still opening, at most for `waitMs`. A call stays on the node
+   * that it was given, so a burst right after {@link connect} would otherwise go entirely to the first.
+   */
+  async awaitOtherNodes(waitMs: number): Promise<void> {
+    if (!this.#links.isAnyConnecting) return;
+    await new Promise<void>((resolve) => {
+      const timer = this.clock.schedule(waitMs, resolve);
+      this.#onNode = () => {
+        if (this.#links.isAnyConnecting) return;
         timer.cancel();
         resolve();
       };
@@ -162,7 +178,7 @@ export class Calls {
   }
 
   #onUp(): void {
-    this.#onFirstNode();
+    this.#onNode();
     const nowMs = this.clock.monotonicMs();
     for (const call of [...this.#context.waiting]) call.onNode(nowMs);
   }

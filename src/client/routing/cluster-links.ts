@@ -72,6 +72,12 @@ export class ClusterLinks {
     return this.#links.some((link) => this.#isUsable(link));
   }
 
+  /** Whether a node that may be used has neither connected nor failed yet. */
+  get isAnyConnecting(): boolean {
+    if (this.#init.coordinator !== undefined) return false;
+    return this.#links.some(({ isUp, problem }) => !isUp && problem === undefined);
+  }
+
   /** The last connection error of each node, for error messages. */
   get problem(): string {
     const problems = this.#links.map(({ name, address, problem }) => {

@@ -1,8 +1,9 @@
 import { capacityOf } from '../../base/capacity-limits.ts';
 import { ChurnMap } from '../../base/churn-map.ts';
+import { requestBytesMax } from '../../base/limits.ts';
 import { Queue } from '../../base/queue.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { PipelineMessageWriter } from '../../wire/pipeline-call-codec.ts';
+import { callBytes, PipelineMessageWriter } from '../../wire/pipeline-call-codec.ts';
 import { PipelineResponseReader } from '../../wire/pipeline-response-codec.ts';
 import type { PlainValue } from '../../wire/value-proto.ts';
 import type { PipelineStream } from '../transport/pipeline-stream.ts';
@@ -21,11 +22,16 @@ import { UnarySender } from './unary-sender.ts';
 
 /** A message is sent once it has this many bytes. */
 const messageBytes = 256 * 1024;
+/** A backlog of larger calls takes long enough to send that it would delay others. */
+const smallCallBytesMax = 16 * 1024;
 /** How long calls may take on a node before fewer are sent: an eighth of the default timeout. */
 const delayMsMax = 250;
 
 /**
  * Multiplexes calls over one Pipeline stream, batching those made in one event loop iteration.
+ *
+ * Batches of large writes alternate with batches of small calls, so that neither kind waits for a
+ * backlog of the other.
  *
  * Calls beyond the in-flight limit stay queued here, where they can still be rerouted. If the
  * stream ends with OK, as on a graceful shutdown, the node never processed the calls that have no
@@ -38,7 +44,8 @@ export class PipelineSender implements Sender {
   readonly #fallback: UnarySender;
   readonly #writer = new PipelineMessageWriter();
   readonly #limit: AdaptiveLimit;
-  readonly #queue = new Queue<CallAttempt>();
+  readonly #small = new Queue<CallAttempt>();
+  readonly #large = new Queue<CallAttempt>();
   readonly #open = new ChurnMap<number, CallAttempt>();
   #abandoned = 0;
   #lastId = 0;
@@ -65,7 +72,11 @@ export class PipelineSender implements Sender {
   }
 
   get pending(): number {
-    return this.#open.size + this.#queue.size + this.#fallback.pending;
+    return this.#open.size + this.#queued + this.#fallback.pending;
+  }
+
+  get #queued(): number {
+    return this.#small.size + this.#large.size;
   }
 
   get givenUp(): number {
@@ -77,11 +88,13 @@ export class PipelineSender implements Sender {
   }
 
   takeQueued(): readonly CallAttempt[] {
-    return this.#queue.takeAll().filter(({ state }) => state === 'queued');
+    return [...this.#small.takeAll(), ...this.#large.takeAll()].filter(
+      ({ state }) => state === 'queued',
+    );
   }
 
   send(attempt: CallAttempt): void {
-    this.#queue.push(attempt);
+    (callBytes(attempt.outgoing) > smallCallBytesMax ? this.#large : this.#small).push(attempt);
     if (this.#isFlushing || this.#isBlocked) return;
     this.#isFlushing = true;
     // Defer the flush to batch the other calls of this event loop iteration.
@@ -111,18 +124,26 @@ export class PipelineSender implements Sender {
 
   #writeQueued(): void {
     const nowMs = this.#init.clock.monotonicMs();
-    while (!this.#queue.isEmpty && !this.#isBlocked && !this.#isOver) {
-      while (
-        this.#writer.bytes < messageBytes &&
-        this.#limit.hasRoom(this.#open.size + this.#abandoned)
-      ) {
-        const attempt = this.#queue.shift();
-        if (attempt === undefined) break;
-        if (attempt.state === 'queued' && attempt.deadlineMs > nowMs) this.#write(attempt, nowMs);
-      }
-      if (this.#writer.bytes === 0) break;
-      this.#isBlocked = !this.#stream.write(this.#writer.finish());
+    while (this.#queued > 0 && !this.#isBlocked && !this.#isOver && this.#hasRoom()) {
+      this.#writeBatch(this.#small, nowMs);
+      this.#writeBatch(this.#large, nowMs);
     }
+  }
+
+  /** The first call ignores the in-flight limit, so that the other queue cannot take every place. */
+  #writeBatch(queue: Queue<CallAttempt>, nowMs: number): void {
+    const writer = this.#writer;
+    for (let next = queue.oldest; next !== undefined; next = queue.oldest) {
+      if (writer.bytes > 0 && writer.bytes + callBytes(next.outgoing) > requestBytesMax) break;
+      queue.shift();
+      if (next.state === 'queued' && next.deadlineMs > nowMs) this.#write(next, nowMs);
+      if (writer.bytes >= messageBytes || !this.#hasRoom()) break;
+    }
+    if (writer.bytes > 0) this.#isBlocked = !this.#stream.write(writer.finish());
+  }
+
+  #hasRoom(): boolean {
+    return this.#limit.hasRoom(this.#open.size + this.#abandoned);
   }
 
   #write(attempt: CallAttempt, nowMs: number): void {
@@ -163,7 +184,7 @@ export class PipelineSender implements Sender {
       this.close(QuorateError.from(error));
     }
     this.#init.onResponses(count, waitedMs);
-    if (!this.#queue.isEmpty && !this.#isFlushing) this.flush();
+    if (this.#queued > 0 && !this.#isFlushing) this.flush();
   }
 
   #onRefused(attempt: CallAttempt, error: QuorateError): void {
