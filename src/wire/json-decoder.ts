@@ -13,7 +13,7 @@ import { encodedJsonBytesMax, jsonDepthMax } from './value-size.ts';
 
 // Local constants are compiled into the loops below, whereas imports are loaded on every use.
 const { nullTag, numberTag, stringTag, boolTag, structTag, listTag } = layout;
-const { elementTag, nameTag, memberValueTag } = layout;
+const { elementTag, nameTag, memberValueTag, textGrowth } = layout;
 const { space, quote, comma, zero, colon, backslash } = layout;
 const { openBracket, closeBracket, openBrace, closeBrace } = layout;
 
@@ -25,36 +25,35 @@ const { openBracket, closeBracket, openBrace, closeBrace } = layout;
  * does not preserve, or has names that {@link MemberNames} rejects.
  */
 export function decodeJsonText(encoded: Buffer): Buffer | undefined {
-  return encoded.length <= encodedJsonBytesMax ? new JsonDecoder(encoded).decode() : undefined;
+  return encoded.length <= encodedJsonBytesMax ? decoder.decode(encoded) : undefined;
 }
 
-/** A control character becomes an escape such as `\u0000`. Nothing else grows as much. */
-const textGrowth = 6;
 /** The JSON spelling of each byte up to the last one that needs an escape. */
 const escapes = Array.from({ length: backslash + 1 }, (_, byte) =>
   JSON.stringify(String.fromCharCode(byte)).slice(1, -1),
 );
 const noField = -1;
+const noBytes: Buffer = Buffer.alloc(0);
 
 /** Methods that return a boolean return false to decline. */
 class JsonDecoder {
-  readonly #input: Buffer;
-  readonly #inputView: DataView;
+  #input = noBytes;
   /** Too short for oversized text. Writes beyond its end have no effect, but are counted. */
-  readonly #output: Buffer;
+  #output = noBytes;
   readonly #names = new MemberNames();
   #read = 0;
   #written = 0;
 
-  constructor(input: Buffer) {
+  decode(input: Buffer): Buffer | undefined {
+    const output = scratchBuffer(Math.min(input.length * textGrowth, valueBytesMax));
     this.#input = input;
-    this.#inputView = new DataView(input.buffer, input.byteOffset, input.length);
-    this.#output = scratchBuffer(Math.min(input.length * textGrowth, valueBytesMax));
-  }
-
-  decode(): Buffer | undefined {
-    if (!this.#value(this.#input.length, 1) || this.#written > valueBytesMax) return undefined;
-    const text = this.#output.subarray(0, this.#written);
+    this.#output = output;
+    this.#read = this.#written = 0;
+    const isComplete = this.#value(input.length, 1);
+    this.#input = this.#output = noBytes;
+    this.#names.clear();
+    if (!isComplete || this.#written > valueBytesMax) return undefined;
+    const text = output.subarray(0, this.#written);
     return isUtf8(text) ? text : undefined;
   }
 
@@ -123,7 +122,7 @@ class JsonDecoder {
 
   #number(end: number): boolean {
     if (end - this.#read !== 9) return false;
-    const value = this.#inputView.getFloat64(this.#read + 1, true);
+    const value = this.#input.readDoubleLE(this.#read + 1);
     this.#read = end;
     if (value > 0 && (value | 0) === value) {
       this.#written = writeDigits(this.#output, this.#written, value | 0);
@@ -161,6 +160,12 @@ class JsonDecoder {
     return noField;
   }
 }
+
+/**
+ * One instance serves all calls. Without a live instance, each full garbage collection would drop
+ * the hidden class, and with it the optimized code.
+ */
+const decoder = new JsonDecoder();
 
 /** Returns the offset after the text. */
 function writeAscii(output: Buffer, start: number, text: string): number {

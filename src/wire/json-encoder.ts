@@ -25,7 +25,7 @@ const { openBracket, closeBracket, openBrace, closeBrace } = layout;
  * that {@link MemberNames} rejects.
  */
 export function encodeJsonText(text: Uint8Array): Buffer | undefined {
-  return isUtf8(text) ? new JsonEncoder(asBuffer(text)).encode() : undefined;
+  return isUtf8(text) ? encoder.encode(asBuffer(text)) : undefined;
 }
 
 /** The size of an encoded number. A lone digit is the only text that outgrows `jsonGrowth`. */
@@ -34,26 +34,26 @@ const numberBytes = 9;
 const exactDigitsMax = 15;
 const powersOfTen = Array.from({ length: exactDigitsMax + 1 }, (_, power) => Number(`1e${power}`));
 const endOfText = -1;
+const noBytes: Buffer = Buffer.alloc(0);
 
 /** Methods that return a boolean return false to decline. */
 class JsonEncoder {
-  readonly #input: Buffer;
-  readonly #output: Buffer;
-  readonly #outputView: DataView;
+  #input = noBytes;
+  #output = noBytes;
   readonly #names = new MemberNames();
   #read = 0;
   #written = 0;
 
-  constructor(input: Buffer) {
+  encode(input: Buffer): Buffer | undefined {
+    const output = scratchBuffer(input.length * jsonGrowth + numberBytes);
     this.#input = input;
-    this.#output = scratchBuffer(input.length * jsonGrowth + numberBytes);
-    this.#outputView = new DataView(this.#output.buffer, this.#output.byteOffset);
-  }
-
-  encode(): Buffer | undefined {
+    this.#output = output;
+    this.#read = this.#written = 0;
     const isComplete = this.#value(1) && this.#peek() === endOfText;
+    this.#input = this.#output = noBytes;
+    this.#names.clear();
     if (!isComplete || this.#written > encodedJsonBytesMax) return undefined;
-    return this.#output.subarray(0, this.#written);
+    return output.subarray(0, this.#written);
   }
 
   #value(depth: number): boolean {
@@ -190,7 +190,7 @@ class JsonEncoder {
 
   #double(value: number): boolean {
     this.#output[this.#written] = numberTag;
-    this.#outputView.setFloat64(this.#written + 1, value, true);
+    this.#output.writeDoubleLE(value, this.#written + 1);
     this.#written += numberBytes;
     return !Number.isNaN(value);
   }
@@ -248,6 +248,12 @@ class JsonEncoder {
     output[at] = rest;
   }
 }
+
+/**
+ * One instance serves all calls. Without a live instance, each full garbage collection would drop
+ * the hidden class, and with it the optimized code.
+ */
+const encoder = new JsonEncoder();
 
 function isWhitespace(byte: number): boolean {
   return byte === space || byte === 0x0a || byte === 0x0d || byte === 0x09;

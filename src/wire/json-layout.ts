@@ -1,4 +1,4 @@
-/** The bytes that the JSON encoder and decoder share: protobuf tags and JSON punctuation. */
+/** The bytes that the JSON encoders and decoders share: protobuf tags and JSON punctuation. */
 
 /** Tags of the `kind` oneof of `google.protobuf.Value`. */
 export const nullTag = 8;
@@ -25,6 +25,9 @@ export const backslash = 0x5c;
 export const closeBracket = 0x5d;
 export const openBrace = 0x7b;
 export const closeBrace = 0x7d;
+
+/** How much longer text may be than its Value: a control character becomes an escape like `\u0000`. */
+export const textGrowth = 6;
 
 export function isDigit(byte: number): boolean {
   return byte >= zero && byte <= zero + 9;

@@ -4,6 +4,7 @@ import { isDigit, zero } from './json-layout.ts';
 const arrayIndexMax = 2 ** 32 - 2;
 /** Up to this many names, comparing all pairs is faster than building a set. */
 const pairwiseNamesMax = 24;
+const retainedNamesMax = 1_024;
 const prototypeName = Buffer.from('__proto__');
 const prototypeId = hashOf(prototypeName, 0, prototypeName.length);
 
@@ -18,6 +19,12 @@ export class MemberNames {
   /** The names of all open objects: a hash, or a negative number in the order of array indexes. */
   readonly #ids: number[] = [];
   #count = 0;
+
+  /** Forgets the open objects, and frees the memory of a wide one. */
+  clear(): void {
+    this.#count = 0;
+    if (this.#ids.length > retainedNamesMax) this.#ids.length = 0;
+  }
 
   /** Starts an object, and returns the argument for {@link close}. */
   open(): number {

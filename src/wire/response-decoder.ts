@@ -1,6 +1,6 @@
 /**
  * Decodes the responses that carry values, for clients. The results equal the generated decoders',
- * but JSON is converted to text and built by `JSON.parse`, which is several times faster.
+ * but JSON values are built in one pass.
  */
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import {
@@ -10,6 +10,7 @@ import {
   PutResponse,
   WatchResponse,
 } from '../../generated/quorate/v1/key_value.ts';
+import { decodePlainJson } from './plain-json-decoder.ts';
 import { bytes } from './protobuf.ts';
 import { splitJson } from './split-json.ts';
 
@@ -47,8 +48,10 @@ function decoderOf<Message extends Pick<GetResponse, 'valueForm'>>(
 ): PartDecoder<Message> {
   return (reader, message, end) => {
     const split = splitJson(reader, message, end, jsonField);
-    if (split === undefined) return generated.decode(reader, end - reader.pos);
-    const value: unknown = JSON.parse(split.text.toString());
+    const value = split && decodePlainJson(split.json);
+    if (split === undefined || value === undefined) {
+      return generated.decode(reader, end - reader.pos);
+    }
     const decoded = generated.decode(split.rest);
     decoded.valueForm = { $case: 'json', value };
     reader.pos = end;

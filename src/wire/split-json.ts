@@ -1,16 +1,15 @@
 import { type BinaryReader, WireType } from '@bufbuild/protobuf/wire';
-import { decodeJsonText } from './json-decoder.ts';
 
 /** A message whose JSON value has been taken out. */
 export interface SplitMessage {
-  /** The value as JSON text: a view of the scratch buffer, valid until the next conversion. */
-  readonly text: Buffer;
+  /** The encoded `google.protobuf.Value`. */
+  readonly json: Buffer;
   /** The other fields, for the generated decoder. */
   readonly rest: Buffer;
 }
 
 /**
- * Converts the JSON value of a message in one pass. The message lies between the position of `reader`,
+ * Takes the JSON value out of a message. The message lies between the position of `reader`,
  * which is preserved, and `end`.
  *
  * @param field the number of `json`. The text and binary members of its oneof are the two before it.
@@ -27,10 +26,8 @@ export function splitJson(
   const found = findField(reader, end, field);
   reader.pos = start;
   if (found === undefined) return undefined;
-  const text = decodeJsonText(message.subarray(found.payloadStart, found.end));
-  if (text === undefined) return undefined;
   const others = [message.subarray(start, found.start), message.subarray(found.end, end)];
-  return { text, rest: Buffer.concat(others) };
+  return { json: message.subarray(found.payloadStart, found.end), rest: Buffer.concat(others) };
 }
 
 interface FieldPosition {

@@ -4,6 +4,7 @@ import { jsonGrowth, requestBytesMax, valueBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { Value } from '../model/versioned-value.ts';
 import { encodeJsonText } from './json-encoder.ts';
+import { encodePlainJson } from './plain-json-encoder.ts';
 import { checkEncodedJson, checkValueBytes, encodedJsonBytes, jsonDepthMax } from './value-size.ts';
 
 /** The `value_form` oneof of the generated types; JSON is a plain JavaScript value. */
@@ -181,27 +182,6 @@ export function outgoingValue(value: PlainValue): OutgoingValue {
     case 'json':
       return { field: 6, encoded: encodePlainJson(value.json) ?? encodeAnyJson(value.json) };
   }
-}
-
-/** The fast path. Returns `undefined` if the value is unusual or may be invalid. */
-function encodePlainJson(json: unknown): Uint8Array | undefined {
-  if (!isPlainJson(json, 1)) return undefined;
-  const text = Buffer.from(JSON.stringify(json));
-  const encoded = text.length <= valueBytesMax ? encodeJsonText(text) : undefined;
-  return encoded && Buffer.from(encoded);
-}
-
-/** Whether a value has only JSON types, so that `JSON.stringify` neither converts nor omits a part. */
-function isPlainJson(json: unknown, depth: number): boolean {
-  if (typeof json === 'string' || typeof json === 'boolean' || json === null) return true;
-  if (typeof json !== 'object') return Number.isFinite(json);
-  if (depth > jsonDepthMax || 'toJSON' in json) return false;
-  const isArray = Array.isArray(json);
-  if (!isArray && Object.getPrototypeOf(json) !== Object.prototype) return false;
-  for (const part of isArray ? json : Object.values(json)) {
-    if (!isPlainJson(part, depth + 1)) return false;
-  }
-  return true;
 }
 
 /** @throws QuorateError INVALID_VALUE */

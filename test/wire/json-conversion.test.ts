@@ -6,6 +6,8 @@ import { decodeText } from '../../src/base/bytes.ts';
 import { valueBytesMax } from '../../src/base/limits.ts';
 import { decodeJsonText } from '../../src/wire/json-decoder.ts';
 import { encodeJsonText } from '../../src/wire/json-encoder.ts';
+import { decodePlainJson } from '../../src/wire/plain-json-decoder.ts';
+import { encodePlainJson } from '../../src/wire/plain-json-encoder.ts';
 import { decodeWithGeneratedCode } from '../../src/wire/request-codec.ts';
 import { encodedJsonBytesMax, jsonDepthMax } from '../../src/wire/value-size.ts';
 import { fc } from '../support/fast-check.ts';
@@ -84,6 +86,29 @@ describe('one-pass JSON decoding', () => {
   });
 });
 
+describe("the client's one-pass JSON conversion", () => {
+  it('encodes like the generated encoder or declines', () => {
+    checkBothOutcomes(jsonTree, (tree) => {
+      const json: unknown = JSON.parse(textOf(tree));
+      const encoded = encodePlainJson(json);
+      assert.ok(encoded?.equals(generatedEncoding(json)) ?? true);
+      return encoded !== undefined;
+    });
+  });
+
+  it('decodes like the generated decoder or declines, even if the input is corrupted', () => {
+    checkBothOutcomes(fc.tuple(jsonTree, fc.option(corruption, { freq: 3 })), ([tree, corrupt]) => {
+      const encoded = corrupt?.(protobufOf(tree)) ?? protobufOf(tree);
+      const json = decodePlainJson(encoded);
+      if (json === undefined) return false;
+      const expected = Value.unwrap(Value.decode(encoded));
+      assert.deepEqual(json, expected);
+      assert.equal(JSON.stringify(json), JSON.stringify(expected));
+      return true;
+    });
+  });
+});
+
 describe('one-pass JSON conversion in both directions', () => {
   const outcomes = (json: unknown) => [
     encodes(JSON.stringify(json)),
@@ -113,6 +138,8 @@ describe('one-pass JSON conversion in both directions', () => {
       assert.deepEqual(outcomes(JSON.parse(nested(jsonDepthMax, open, close))), [true, true]);
       assert.deepEqual(outcomes(JSON.parse(nested(jsonDepthMax + 1, open, close))), [false, false]);
       assert.equal(encodes(nested(100_000, open, close)), false);
+      assert.ok(encodePlainJson(JSON.parse(nested(jsonDepthMax, open, close))));
+      assert.equal(encodePlainJson(JSON.parse(nested(jsonDepthMax + 1, open, close))), undefined);
     }
   });
 
@@ -120,6 +147,8 @@ describe('one-pass JSON conversion in both directions', () => {
     assert.equal(decodes(generatedEncoding('a'.repeat(valueBytesMax - 2))), true);
     assert.equal(decodes(generatedEncoding('a'.repeat(valueBytesMax - 1))), false);
     assert.equal(decodes(generatedEncoding('\0'.repeat(valueBytesMax))), false);
+    assert.ok(encodePlainJson('a'.repeat(valueBytesMax - 2)));
+    assert.equal(encodePlainJson('\0'.repeat(Math.ceil(valueBytesMax / 6))), undefined);
   });
 
   it('stops at the limit on the encoded size', () => {
@@ -130,5 +159,6 @@ describe('one-pass JSON conversion in both directions', () => {
     assert.ok(encodes(JSON.stringify([...digits, padding])));
     assert.ok(decodeJsonText(generatedEncoding([...digits, padding])));
     assert.deepEqual(outcomes([...digits, `${padding}a`]), [false, false]);
+    assert.equal(encodePlainJson([...digits, `${padding}a`]), undefined);
   });
 });
