@@ -85,6 +85,18 @@ describe('a compare-and-set race', () => {
     assert.equal(new Set(versions).size, 1);
   });
 
+  it('leaves the clients of a partitioned node the time to try another', async () => {
+    const { cluster, time } = await start();
+    const client = await time.settle(connectClient(cluster, { timeoutMs: 2_000 }));
+    const { version } = await time.settle(client.put('shared', 'first'));
+    await time.settle(client.put('shared', 'second', { consistency: 'ALL' }));
+    cluster.network.delayMs = () => 20;
+    await time.advance(2_000);
+    cluster.network.isolate(cluster.replicasOf(key)[0] ?? '');
+    const losers = [1, 2, 3, 4, 5, 6].map((n) => client.put('shared', n, { ifVersion: version }));
+    for (const { applied } of await time.settle(Promise.all(losers))) assert.equal(applied, false);
+  });
+
   it('starves no typed client if the first replica is far from the others', async () => {
     const { cluster, time } = await start();
     const [far] = cluster.replicasOf(key);
