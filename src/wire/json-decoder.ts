@@ -150,14 +150,16 @@ class JsonDecoder {
     let read = this.#read;
     if (input[read++] !== tag) return noField;
     let length = 0;
-    for (let shift = 0; shift < 28; shift += 7) {
-      const byte = input[read++] ?? 0;
+    let shift = 0;
+    let byte: number;
+    // Every length runs every operation here, so the first long one does not deoptimize the callers.
+    do {
+      byte = input[read++] ?? 0;
       length |= (byte & 0x7f) << shift;
-      if (byte > 0x7f) continue;
-      this.#read = read;
-      return read + length <= limit ? read + length : noField;
-    }
-    return noField;
+      shift += 7;
+    } while (shift < 28 && byte > 0x7f);
+    this.#read = read;
+    return byte <= 0x7f && read + length <= limit ? read + length : noField;
   }
 }
 

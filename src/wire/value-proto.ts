@@ -180,8 +180,14 @@ export function outgoingValue(value: PlainValue): OutgoingValue {
       checkValueBytes('value', value.bytes.length);
       return { field: 5, encoded: asBuffer(value.bytes) };
     case 'json':
-      return { field: 6, encoded: encodePlainJson(value.json) ?? encodeAnyJson(value.json) };
+      return outgoingPlainJson(value.json) ?? { field: 6, encoded: encodeAnyJson(value.json) };
   }
+}
+
+/** Encodes valid JSON that has only plain objects, arrays and scalars; otherwise `undefined`. */
+export function outgoingPlainJson(json: unknown): OutgoingValue | undefined {
+  const encoded = encodePlainJson(json);
+  return encoded && { field: 6, encoded };
 }
 
 /** @throws QuorateError INVALID_VALUE */

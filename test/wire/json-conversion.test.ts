@@ -148,6 +148,9 @@ describe('one-pass JSON conversion in both directions', () => {
     assert.equal(decodes(generatedEncoding('a'.repeat(valueBytesMax - 1))), false);
     assert.equal(decodes(generatedEncoding('\0'.repeat(valueBytesMax))), false);
     assert.ok(encodePlainJson('a'.repeat(valueBytesMax - 2)));
+    const longestNumbers = Array(Math.ceil(valueBytesMax / 26)).fill(-1.2345678901234567e-6);
+    assert.ok(encodePlainJson(longestNumbers.slice(2)));
+    assert.equal(encodePlainJson(longestNumbers), undefined);
     assert.equal(encodePlainJson('\0'.repeat(Math.ceil(valueBytesMax / 6))), undefined);
   });
 

@@ -3,7 +3,12 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
 import { plainKey } from '../../wire/key-proto.ts';
 import { expiringAt, outgoingRequest } from '../../wire/outgoing-request.ts';
-import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-proto.ts';
+import {
+  type OutgoingValue,
+  outgoingPlainJson,
+  outgoingValue,
+  type PlainValue,
+} from '../../wire/value-proto.ts';
 import type { CallResponse } from '../routing/call-attempt.ts';
 import type { Calls } from '../routing/calls.ts';
 import type { GetResult, KeyEntry, WriteOutcome, Written } from '../transport/responses.ts';
@@ -20,7 +25,7 @@ import {
   putOptions,
   updateOptions,
 } from './checked-arguments.ts';
-import type { Codec } from './codec.ts';
+import { anyKind, type Codec } from './codec.ts';
 import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
 import { errorWithKey } from './error-with-key.ts';
 import type {
@@ -220,7 +225,11 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
 
   #encode(value: T): OutgoingValue {
     try {
-      return outgoingValue(this.#init.codec.encode(value));
+      const { codec } = this.#init;
+      // The default codec would only copy a plain object.
+      const isObject = codec === anyKind && typeof value === 'object' && !ArrayBuffer.isView(value);
+      const plain = isObject ? outgoingPlainJson(value) : undefined;
+      return plain ?? outgoingValue(codec.encode(value));
     } catch (error: unknown) {
       throw invalidValue('the codec cannot encode the value', error);
     }
