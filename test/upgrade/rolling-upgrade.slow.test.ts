@@ -35,14 +35,15 @@ for (const release of releases) {
 }
 
 // These cases are in this file so that the release is built only once.
-describe('release 93f88da', { skip: skipWithoutRelease('93f88da') }, () => {
-  describeLapsedCertificates({
-    version: '0.3.0',
-    load: () =>
-      import(new URL('../client/index.js', pathToFileURL(releaseProgram('93f88da'))).href),
-    rejectedCode: /CONNECTION_FAILED|NO_COORDINATOR/,
+for (const release of releases) {
+  const { commit, version, client, rejectedCertificateCode: rejectedCode } = release;
+  if (rejectedCode === undefined) continue;
+  const skip = (release !== releases.at(-1) && skipUnlessLong) || skipWithoutRelease(commit);
+  describe(`release ${commit}`, { skip }, () => {
+    const load = () => import(new URL(client, pathToFileURL(releaseProgram(commit))).href);
+    describeLapsedCertificates({ version, load, rejectedCode });
   });
-});
+}
 
 /** The cases share a cluster, because aging its keys is slow. Exactly one of them uses TLS. */
 function describeUpgrade(release: Release, isUpgradeSecure: boolean): void {

@@ -16,6 +16,8 @@ export interface Release {
   readonly hasLockService?: boolean;
   /** Whether its peer links use a plain socket instead of gRPC. */
   readonly hasSocketLinks?: boolean;
+  /** The code of its client's calls while the nodes reject the certificate, if that is tested. */
+  readonly rejectedCertificateCode?: RegExp;
 }
 
 /** The releases that support a rolling upgrade, oldest first. */
@@ -34,6 +36,16 @@ export const releases: readonly Release[] = [
     rejectsAgedKeys: false,
     hasLockService: true,
     hasSocketLinks: true,
+    rejectedCertificateCode: /CONNECTION_FAILED|NO_COORDINATOR/,
+  },
+  {
+    commit: '3aac759',
+    version: '0.4.0',
+    client: '../client/index.js',
+    rejectsAgedKeys: false,
+    hasLockService: true,
+    hasSocketLinks: true,
+    rejectedCertificateCode: /UNAUTHENTICATED/,
   },
 ];
 
