@@ -13,11 +13,23 @@ import { unstorageDriver } from '../../src/client/adapters/unstorage.ts';
 import { bytes, json, QuorateClient } from '../../src/client/index.ts';
 import { skipUnlessLong } from '../support/long-suite.ts';
 import { runCli } from '../support/processes.ts';
-import { cronRun, holderHost, lifetimeMs, longLimitKey } from './application-data.ts';
-import { fixtureOpenTimeMs, GoldenFixture, shiftWallClock } from './golden-fixture.ts';
+import {
+  cronRun,
+  holderHost,
+  leaderLabel,
+  lifetimeMs,
+  longLimitKey,
+  registration,
+} from './application-data.ts';
+import {
+  fixtureOpenTimeMs,
+  GoldenFixture,
+  shiftWallClock,
+  skipIfSuperseded,
+} from './golden-fixture.ts';
 
 /** Oldest first. The slow suite opens the backups of the latest fixture only. */
-const fixtures = ['format-5-zones', 'format-5-change-log'];
+const fixtures = ['format-5-zones', 'format-5-change-log', 'format-5-revocations'];
 
 const openers: Readonly<Record<string, (fixture: GoldenFixture) => Promise<unknown>>> = {
   'data directories': (fixture) => fixture.start('data'),
@@ -48,7 +60,8 @@ describe('keys that adapters and recipes stored', () => {
 
   for (const name of fixtures) {
     for (const [source, open] of Object.entries(openers)) {
-      const skip = name !== fixtures.at(-1) && source !== 'data directories' && skipUnlessLong;
+      const isOlderBackup = name !== fixtures.at(-1) && source !== 'data directories';
+      const skip = (isOlderBackup && skipUnlessLong) || skipIfSuperseded(name);
       it(`are usable from the ${source} of ${name}`, { skip }, async (t) => {
         const fixture = new GoldenFixture(t, name);
         await open(fixture);
@@ -56,6 +69,10 @@ describe('keys that adapters and recipes stored', () => {
         try {
           for (const [title, check] of Object.entries(checks))
             await t.test(title, () => check(client, fixture));
+          if (registration.key in fixture.manifest.atKill)
+            await t.test('registrations, labels and waiters of LockService are found', () =>
+              checkDiscovery(client, fixture),
+            );
         } finally {
           await client.close();
         }
@@ -132,13 +149,32 @@ async function checkJobs(client: QuorateClient): Promise<void> {
   assert.deepEqual(await client.claim('pending', repeat), { done: false });
 }
 
+async function listLocks({
+  address,
+}: GoldenFixture): Promise<readonly { name: string; holder: string; waiters?: number }[]> {
+  const { stdout } = await runCli(['locks', '-s', address, '--output=json']);
+  return JSON.parse(stdout).locks;
+}
+
+async function checkDiscovery(client: QuorateClient, fixture: GoldenFixture): Promise<void> {
+  const rows = new Map((await listLocks(fixture)).map((row) => [row.name, row]));
+  assert.equal(rows.get('api')?.holder.startsWith(leaderLabel), true);
+  assert.equal(rows.get('service')?.waiters, 1);
+
+  const { key, value } = registration;
+  assert.deepEqual(await client.get(key), value);
+  const successor = await client.register(key, 'restarted');
+  assert.equal(await client.get(key), 'restarted');
+  await successor.close();
+  assert.equal(await client.get(key), undefined);
+}
+
 async function checkLeases(client: QuorateClient, fixture: GoldenFixture): Promise<void> {
   const tokens = fixture.manifest.fencingTokens ?? assert.fail();
-  const { stdout } = await runCli(['locks', '-s', fixture.address, '--output=json']);
-  const rows: { name: string; holder: string; waiters?: number }[] = JSON.parse(stdout).locks;
+  const rows = await listLocks(fixture);
   assert.deepEqual(
     rows
-      .filter(({ name }) => name !== 'service')
+      .filter(({ name }) => name !== 'service' && name !== 'api')
       .map(({ name, holder, waiters }) => [name, holder.split(':')[0], waiters]),
     [
       ['held', holderHost, 1],

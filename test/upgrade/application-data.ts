@@ -44,12 +44,16 @@ export const longLimitKey = 'k'.repeat(2_000);
 export const cronRun = 'clean-up:2024-01-01T03:00:00.000Z';
 /** Replaces the host name in the holder IDs of leases. */
 export const holderHost = 'application';
+export const leaderLabel = '10.0.0.7:8080';
+export const registration = { key: 'service:api:1', value: { url: 'http://10.0.0.7:8080' } };
 
 /**
  * Writes the keys with the client of `program`. Some leases stay held, as after a crash, so the
  * client is never closed and the caller must exit the process.
+ *
+ * @param hasDiscovery whether to add the keys that 0.4.0 introduced; needs the lock `service`.
  */
-export async function writeApplicationData(program: string, target: string) {
+export async function writeApplicationData(program: string, target: string, hasDiscovery = false) {
   os.hostname = () => holderHost;
   syncBuiltinESMExports();
   const library = await importLibrary(program);
@@ -61,16 +65,19 @@ export async function writeApplicationData(program: string, target: string) {
   await library.runCoordinator(client).shouldRun(cronRun);
   await writeValues(library, client);
   const tokens = await writeLeases(client);
+  if (hasDiscovery) await writeDiscovery(client, target);
   const keys: string[] = [];
   for await (const { key } of client.list({ keysOnly: true })) keys.push(key);
   return { keys, tokens };
 }
 
 /** Takes the lock `service` through LockService, for the longest TTL. @returns the lease. */
-export async function acquireServiceLease(address: string): Promise<string> {
+export async function acquireServiceLease(address: string, signal?: AbortSignal): Promise<string> {
   const client = new LockServiceClient(address, credentials.createInsecure());
   const request = AcquireRequest.fromPartial({ name: 'service', ttl: { seconds: 3_600n } });
-  const [{ lease }] = await once(client.acquire(request), 'data');
+  const call = client.acquire(request);
+  signal?.addEventListener('abort', () => call.cancel());
+  const [{ lease }] = await once(call, 'data');
   return lease;
 }
 
@@ -145,8 +152,16 @@ async function writeLeases(client: QuorateClient): Promise<FencingTokens> {
   const leader = await hold((work) =>
     client.lead('mailer', options, (signal, token) => work({ signal, token })),
   );
-  await leaveTicket(client, 'held');
+  await leaveTicket(client, 'held', (signal) => client.lock('held', { signal }, () => {}));
   return { heldLock, releasedLock, leader };
+}
+
+/** Stores a registration, a labelled leader, and a ticket that names the node of its waiter. */
+async function writeDiscovery(client: QuorateClient, target: string): Promise<void> {
+  await client.register(registration.key, registration.value, { ttlMs: lifetimeMs });
+  const options = { ttlMs: lifetimeMs, label: leaderLabel };
+  await hold((work) => client.lead('api', options, (signal, token) => work({ signal, token })));
+  await leaveTicket(client, 'service', (signal) => acquireServiceLease(target, signal));
 }
 
 type Work = (lease: { readonly signal: AbortSignal; readonly token: string }) => Promise<void>;
@@ -161,11 +176,15 @@ function hold(start: (work: Work) => Promise<unknown>): Promise<string> {
   });
 }
 
-/** A lock's queue expires after 15 s, so this stores the client's queue again with a longer TTL. */
-async function leaveTicket(client: QuorateClient, name: string): Promise<void> {
+/** A lock's queue expires after 15 s, so this stores the waiter's queue again with a longer TTL. */
+async function leaveTicket(
+  client: QuorateClient,
+  name: string,
+  wait: (signal: AbortSignal) => Promise<unknown>,
+): Promise<void> {
   const key = `lock:${name}#quorate-waiters`;
   const waiter = new AbortController();
-  const waiting = client.lock(name, { signal: waiter.signal }, () => {}).catch(() => {});
+  const waiting = wait(waiter.signal).catch(() => {});
   await until('the waiter has a ticket', async () => (await client.get(key)) !== undefined);
   const queue = await client.get<object>(key);
   waiter.abort();

@@ -3,16 +3,35 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
+import { revocablesIn } from '../../src/cli/framework/revocables.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
+import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { formatHexKey, parseKey } from '../../src/server/config/key-spelling.ts';
+import { Revocations } from '../../src/server/config/revocations.ts';
+import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
+import { ScrubProgress } from '../../src/server/storage/state/scrub-progress.ts';
 import { runCli, until } from '../support/processes.ts';
 import { skipWithoutZookeeper, startZookeeper } from '../support/zookeeper.ts';
 import { createSession } from '../support/zookeeper-cluster.ts';
-import { GoldenFixture, type Manifest, type Readings, readAll } from './golden-fixture.ts';
+import {
+  GoldenFixture,
+  type Manifest,
+  type Readings,
+  readAll,
+  readSnapshotTimeMs,
+  skipIfSuperseded,
+} from './golden-fixture.ts';
 import { migratedReadings } from './migrated-readings.ts';
+import { revokedCertificates, validCertificates } from './revoked-certificates.ts';
 import { catchUp } from './watch-position.ts';
 
-const releases = ['format-1', 'format-5', 'format-5-zones', 'format-5-change-log'];
+const releases = [
+  'format-1',
+  'format-5',
+  'format-5-zones',
+  'format-5-change-log',
+  'format-5-revocations',
+];
 const all = [
   ...releases,
   'format-1-hash',
@@ -27,7 +46,9 @@ const expectedOf = (name: string, readings: Readings) =>
 
 describe('data written by earlier programs', { concurrency: 2 }, () => {
   for (const name of all) {
-    it(`${name}: directories open whole with hints pending`, async (t) => {
+    it(`${name}: directories open whole with hints pending`, {
+      skip: skipIfSuperseded(name),
+    }, async (t) => {
       const fixture = new GoldenFixture(t, name);
       const { manifest } = fixture;
       if (isLegacy(name)) await succeed('migrate', fixture.path('data'));
@@ -39,6 +60,8 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
       const { partitioner, ringEpoch } = await client.describeCluster();
       assert.deepEqual([partitioner, ringEpoch], [manifest.partitioner, manifest.ringEpoch]);
       await assertRing(client, manifest, 'kept');
+      if (manifest.snapshotTimeMs !== undefined)
+        assert.equal(await readSnapshotTimeMs(client), manifest.snapshotTimeMs);
       const outcome = await client.putIf(
         'late',
         { kind: 'text', text: 'new' },
@@ -50,7 +73,7 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
   }
 
   for (const name of [...releases, 'format-5-ring-change']) {
-    it(`${name}: snapshots restore`, async (t) => {
+    it(`${name}: snapshots restore`, { skip: skipIfSuperseded(name) }, async (t) => {
       const fixture = new GoldenFixture(t, name);
       if (isLegacy(name)) await succeed('migrate', fixture.path('snapshots'));
       const client = await fixture.start('snapshots', () => ({ restore: true }));
@@ -59,28 +82,23 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
     });
   }
 
-  it('format-5-change-log: a watch resumes from the saved change logs', async (t) => {
-    const fixture = new GoldenFixture(t, 'format-5-change-log');
-    const client = await fixture.start('data');
-    const { changedKeys, hasRestarted } = await catchUp(client, fixture.manifest.watchPosition);
-    assert.equal(hasRestarted, false);
-    assert.ok(changedKeys.includes('late'), changedKeys.join());
-  });
+  for (const name of ['format-5-change-log', 'format-5-revocations']) {
+    it(`${name}: calls continue after the restart`, { skip: skipIfSuperseded(name) }, async (t) => {
+      const fixture = new GoldenFixture(t, name);
+      const client = await fixture.start('data');
 
-  it('format-5-change-log: a lease of LockService can be renewed and released', async (t) => {
-    const fixture = new GoldenFixture(t, 'format-5-change-log');
-    await fixture.start('data');
-    const call = async (method: string) => {
-      const response = await fetch(`http://${fixture.address}/quorate.v1.LockService/${method}`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ lease: fixture.manifest.serviceLease }),
+      await t.test('a watch resumes from the saved change logs', async () => {
+        const { changedKeys, hasRestarted } = await catchUp(client, fixture.manifest.watchPosition);
+        assert.equal(hasRestarted, false);
+        assert.ok(changedKeys.includes('late'), changedKeys.join());
       });
-      return response.text();
-    };
-    assert.match(await call('Renew'), /"held":true/);
-    assert.match(await call('Release'), /"released":true/);
-  });
+
+      await t.test('a lease of LockService can be renewed and released', async () => {
+        assert.match(await callWithLease(fixture, 'Renew'), /"held":true/);
+        assert.match(await callWithLease(fixture, 'Release'), /"released":true/);
+      });
+    });
+  }
 
   it('format-5-zones: the checksums of the export detect an edit and a missing line', async (t) => {
     const path = new GoldenFixture(t, 'format-5-zones').path('export.ndjson');
@@ -90,6 +108,53 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
       writeFileSync(path, changed);
       assert.equal((await runCli(['import', path, '--verify'])).code, 4);
     }
+  });
+});
+
+describe('what 0.4.0 added to the stored data', () => {
+  const name = 'format-5-revocations';
+
+  it('the export names the cluster as this build does, and an edit of the name is detected', async (t) => {
+    const fixture = new GoldenFixture(t, name);
+    const [released, current] = [fixture.path('export.ndjson'), fixture.path('current.ndjson')];
+    await fixture.start('data');
+    await succeed('export', current, '-s', fixture.address);
+    const clustersIn = (path: string) =>
+      new Set(readFileSync(path, 'utf8').match(/"cluster":"[^"]+"/g));
+    assert.equal(clustersIn(released).size, 1);
+    assert.deepEqual(clustersIn(current), clustersIn(released));
+    await succeed('import', released, '--verify');
+    writeFileSync(released, readFileSync(released, 'utf8').replace('"cluster":"', '$&0'));
+    assert.equal((await runCli(['import', released, '--verify'])).code, 4);
+  });
+
+  it('lease timers and the scrub continue where they stopped', async (t) => {
+    const fixture = new GoldenFixture(t, name);
+    const directory = await DataDirectory.open(
+      { clock: fixture.clock, random: new SystemRandom() },
+      fixture.path('data', 'replica0'),
+      { clusterName: 'quorate', node: 'replica0', rebuild: false },
+    );
+    const timers = new Map(directory.takeLeaseTimers()?.running);
+    const { next } = new ScrubProgress(directory.tables).read();
+    await directory.close();
+    const leftMs = timers.get('lock:held') ?? assert.fail([...timers.keys()].join());
+    // A timer runs for at most an hour, and the fixture took less than five minutes to write.
+    assert.ok(3_300_000 < leftMs && leftMs < 3_600_000, `${leftMs} ms are left`);
+    const keys = Object.keys(fixture.manifest.atKill).map((key) => formatHexKey(parseKey(key)));
+    const lastScrubbed = formatHexKey(next.subarray(0, -1));
+    assert.ok(keys.includes(lastScrubbed), lastScrubbed);
+  });
+
+  it('the users file revokes the same certificates', async (t) => {
+    const fixture = new GoldenFixture(t, name);
+    const path = fixture.path('security', 'users.txt');
+    await succeed('user', 'list', '--users', path);
+    const revocations = new Revocations(readFileSync(path, 'utf8'), path);
+    const isRevoked = (file: string) =>
+      revocations.includes(revocablesIn(fixture.path('security', file))[0] ?? assert.fail(file));
+    const certificates = [...revokedCertificates, ...validCertificates];
+    assert.deepEqual(certificates.filter(isRevoked), revokedCertificates);
   });
 });
 
@@ -117,7 +182,7 @@ describe('ZooKeeper roots of earlier releases', { skip, concurrency: 2 }, () => 
   }
 
   for (const name of releases) {
-    it(`${name}: accepts the upgraded nodes`, async (t) => {
+    it(`${name}: accepts the upgraded nodes`, { skip: skipIfSuperseded(name) }, async (t) => {
       const fixture = new GoldenFixture(t, name);
       if (isLegacy(name)) await succeed('migrate', fixture.path('data'));
       const client = await startOnRoot(fixture, 'data');
@@ -126,7 +191,9 @@ describe('ZooKeeper roots of earlier releases', { skip, concurrency: 2 }, () => 
       await assertRing(client, fixture.manifest, 'kept');
     });
 
-    it(`${name}: gives its partitioner to empty nodes, which import the export`, async (t) => {
+    it(`${name}: gives its partitioner to empty nodes, which import the export`, {
+      skip: skipIfSuperseded(name),
+    }, async (t) => {
       const fixture = new GoldenFixture(t, name);
       const client = await startOnRoot(fixture, 'empty');
       assert.equal((await client.describeCluster()).partitioner, fixture.manifest.partitioner);
@@ -139,6 +206,18 @@ describe('ZooKeeper roots of earlier releases', { skip, concurrency: 2 }, () => 
 async function succeed(...words: readonly string[]): Promise<void> {
   const { code, stderr } = await runCli(words);
   assert.equal(code, 0, stderr);
+}
+
+async function callWithLease(
+  { address, manifest }: GoldenFixture,
+  method: string,
+): Promise<string> {
+  const response = await fetch(`http://${address}/quorate.v1.LockService/${method}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ lease: manifest.serviceLease }),
+  });
+  return response.text();
 }
 
 /** Compares all but the versions: restoring a backup gives conditional writes new ones. */

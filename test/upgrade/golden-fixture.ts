@@ -4,6 +4,7 @@
  *
  *     data/NODE/        data directories      export.ndjson   `quorate export`
  *     snapshots/NODE/   `quorate snapshot`    manifest.json   a Manifest
+ *     security/         see revoked-certificates.ts; since 0.4.0
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -18,6 +19,7 @@ import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { parseKey } from '../../src/server/config/key-spelling.ts';
 import type { QuorateNodeOptions } from '../../src/server/node/node-options.ts';
 import { QuorateNode } from '../../src/server/node/quorate-node.ts';
+import { skipUnlessLong } from '../support/long-suite.ts';
 import { freePorts, temporaryFolder, until } from '../support/processes.ts';
 import type { FencingTokens } from './application-data.ts';
 
@@ -51,6 +53,13 @@ export interface Manifest {
   readonly serviceLease?: string | undefined;
   /** A watch position from the time of the backup, if the nodes saved their change logs. */
   readonly watchPosition?: string | undefined;
+  /** The time of the snapshots from which the cluster was restored before the data was written. */
+  readonly snapshotTimeMs?: number | undefined;
+}
+
+/** The `skip` option of a fixture's tests. The fixture of 0.4.0 has everything that 0.3.0 stored. */
+export function skipIfSuperseded(name: string): string | false {
+  return name === 'format-5-change-log' && skipUnlessLong;
 }
 
 export const fixtureNodes = ['replica0', 'replica1', 'replica2', 'replica3'];
@@ -87,6 +96,11 @@ function readingOf({ value, version, expireTimeMs }: GetResult): Reading {
 export async function readAll(client: NodeClient, keys: readonly string[]): Promise<Readings> {
   const read = async (key: string) => [key, readingOf(await client.get(parseKey(key)))] as const;
   return Object.fromEntries(await Promise.all(keys.map(read)));
+}
+
+export async function readSnapshotTimeMs(client: NodeClient): Promise<number | undefined> {
+  for await (const { coverage } of client.entryPages()) return coverage?.snapshotTimeMs;
+  return undefined;
 }
 
 /** An unpacked fixture, and the nodes of this program that run on it until the test ends. */

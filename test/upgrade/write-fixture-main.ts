@@ -5,8 +5,9 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { formatHexKey, parseKey } from '../../src/server/config/key-spelling.ts';
 import { freePorts, ProcessCluster, until } from '../support/processes.ts';
@@ -18,9 +19,11 @@ import {
   fixtureTimeMs,
   type Manifest,
   readAll,
+  readSnapshotTimeMs,
   shiftWallClock,
 } from './golden-fixture.ts';
 import { releaseProgram } from './release-build.ts';
+import { writeRevokedCertificates } from './revoked-certificates.ts';
 import { catchUp } from './watch-position.ts';
 
 interface Recipe {
@@ -35,6 +38,11 @@ interface Recipe {
   readonly hasLockService?: true;
   /** Stops three nodes gracefully, instead of killing all four. */
   readonly savesChangeLogs?: true;
+  readonly hasDiscovery?: true;
+  readonly hasRevocations?: true;
+  /** Restores the cluster from snapshots before the data is written. */
+  readonly isRestored?: true;
+  readonly savesScrubProgress?: true;
 }
 
 const recipes: Readonly<Record<string, Recipe>> = {
@@ -65,6 +73,18 @@ const recipes: Readonly<Record<string, Recipe>> = {
     hasLockService: true,
     savesChangeLogs: true,
   },
+  'format-5-revocations': {
+    commit: '3aac759',
+    format: 5,
+    setsBaseline: true,
+    hasApplicationData: true,
+    hasLockService: true,
+    savesChangeLogs: true,
+    hasDiscovery: true,
+    hasRevocations: true,
+    isRestored: true,
+    savesScrubProgress: true,
+  },
 };
 
 const [name = ''] = process.argv.slice(2);
@@ -86,16 +106,20 @@ try {
   shiftWallClock(fixtureTimeMs);
   if (recipe.zones) labelZones(recipe.zones);
   await nodes.start();
-  const client = nodes.client('replica0', { timeoutMs: 10_000 });
   if (recipe.setsBaseline) await setBaseline(offsetMs);
+  const snapshotTimeMs = recipe.isRestored && (await restoreSnapshots());
+  const client = nodes.client('replica0', { timeoutMs: 10_000 });
   const serviceLease =
     recipe.hasLockService && (await acquireServiceLease(nodes.address('replica0')));
   const application =
-    recipe.hasApplicationData && (await writeApplicationData(program, nodes.address('replica0')));
+    recipe.hasApplicationData &&
+    (await writeApplicationData(program, nodes.address('replica0'), recipe.hasDiscovery));
   for (const each of application?.keys ?? []) key(each);
   await writeData(client);
   if (recipe.collectsTombstones) await untilCollected();
   if (recipe.changesRing === true) await changeRing(client);
+  // A node saves its first scrub position within a minute of its start, and no API reports that.
+  if (recipe.savesScrubProgress) await sleep(65_000);
   const atBackup = await readAll(client, [...keys]);
   const watchPosition = recipe.savesChangeLogs && (await catchUp(client)).position;
   run('replica0', 'export', join(folder, 'export.ndjson'));
@@ -117,10 +141,15 @@ try {
     fencingTokens: application?.tokens,
     serviceLease,
     watchPosition,
+    snapshotTimeMs,
   };
   writeFileSync(join(folder, 'manifest.json'), JSON.stringify(manifest));
   const flags = ['--owner=0', '--group=0', '--mtime=2024-01-01', '--exclude=*lock'];
   const members = ['manifest.json', 'export.ndjson', 'data', 'snapshots'];
+  if (recipe.hasRevocations) {
+    await writeRevokedCertificates(program, join(folder, 'security'), nodes.replicasFile);
+    members.push('security');
+  }
   execFileSync('tar', [...flags, '-czf', archivePath(name), '-C', folder, ...members]);
 } finally {
   await cluster.stop();
@@ -147,6 +176,23 @@ async function setBaseline(offsetMs: number): Promise<void> {
     await earlier.stop();
   }
   run('replica0', 'import', file);
+}
+
+/** @returns the snapshot time that the restored nodes agree on. */
+async function restoreSnapshots(): Promise<number> {
+  const snapshotOf = (node: string) => join(folder, 'earlier', node);
+  for (const node of nodes.names) run(node, 'snapshot', snapshotOf(node));
+  await Promise.all(nodes.names.map((node) => nodes.stopNode(node)));
+  for (const node of nodes.names) {
+    rmSync(nodes.directory(node), { recursive: true });
+    renameSync(snapshotOf(node), nodes.directory(node));
+  }
+  await Promise.all(nodes.names.map((node) => nodes.restart(node, '--restore')));
+  await cluster.untilWhole();
+  const servesReads = async () =>
+    (await cluster.seenBy('replica0')).nodes.every((node) => node.servesReads);
+  await until('all nodes serve reads', servesReads, 60_000);
+  return (await readSnapshotTimeMs(cluster.client('replica0'))) ?? assert.fail();
 }
 
 /** Registers a key for the manifest. Format 1 stores a number as one byte. */
