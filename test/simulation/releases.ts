@@ -8,19 +8,27 @@ const capabilitiesOf020 = [
   'gc-consensus',
   'zones',
 ];
+const capabilitiesOf030 = [
+  ...capabilitiesOf020,
+  'replication-factor',
+  'founding-baseline',
+  'odd-weak-clocks',
+  'import-batches',
+];
 
 /** What earlier releases announce. These lists are history: never add a capability to one. */
 export const olderReleases = {
   '0.1.0': unannouncedRelease,
   '0.2.0': { version: '0.2.0', capabilities: capabilitiesOf020 },
-  '0.3.0': {
-    version: '0.3.0',
+  '0.3.0': { version: '0.3.0', capabilities: capabilitiesOf030 },
+  '0.4.0': {
+    version: '0.4.0',
     capabilities: [
-      ...capabilitiesOf020,
-      'replication-factor',
-      'founding-baseline',
-      'odd-weak-clocks',
-      'import-batches',
+      ...capabilitiesOf030,
+      'purge-aware-change-log',
+      'lock-forwarding',
+      'ballot-handoff',
+      'traffic-sampling',
     ],
   },
 } satisfies Record<string, Release>;
