@@ -45,6 +45,7 @@ begin() {
 keep() {
   until [ -f $run.stopped ]; do begin & echo $! > $run.pid; wait $!; sleep 2; done
 }
+is_kept() { [ -n "$(cat $run.keeper 2>&-)" ] && [ -d /proc/$(cat $run.keeper) ]; }
 case $1 in stop | restart)
   touch $run.stopped; pid=$(cat $run.pid); kill $pid
   while [ -d /proc/$pid ]; do sleep 0.1; done ;;
@@ -53,7 +54,9 @@ esac
 state=/var/lib/$(of StateDirectory); mkdir -p $state; chown "$(of User)" $state
 cache=/var/cache/$(of CacheDirectory); mkdir -p $cache; chown "$(of User)" $cache
 [ "$(of Type)" = oneshot ] && { (begin); exit; }
-while [ -f $run.stopped ] && [ -n "$(cat $run.keeper 2>&-)" ] && [ -d /proc/$(cat $run.keeper) ]; do sleep 0.1; done
+while [ -f $run.stopped ] && is_kept; do sleep 0.1; done
+# Starting a running unit has no effect.
+is_kept && exit
 rm -f $run.stopped $run.pid
 (exec >> /var/lib/$unit.log 2>&1 < /dev/null; keep) & echo $! > $run.keeper
 # Until then it may still read the file with its environment.
