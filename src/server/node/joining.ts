@@ -34,6 +34,8 @@ export interface JoinParams
   readonly node: string;
   /** The seed node's client address, as `host:port`. */
   readonly through: string;
+  /** The nodes of the replicas file, which may give the seed node a custom peer port. */
+  readonly replicas?: readonly NodeAddress[];
   /** The host to listen on. It is also advertised to peers, unless it is a wildcard. */
   readonly host: string | undefined;
   /** The node's host in its replicas file, which is advertised instead of a wildcard. */
@@ -80,7 +82,8 @@ export async function joinCluster(
   const servers = await serveNonce(listeningHost, address, sign);
   try {
     const request = joinRequestOf(params, address, sign);
-    const peer = { host: target.host, port: peerPortOf(target) };
+    const listed = params.replicas?.find((each) => formatHostPort(each) === formatHostPort(target));
+    const peer = { host: target.host, port: peerPortOf(listed ?? target) };
     const deadline =
       clock.realtimeMs() +
       responseMsMax +

@@ -50,7 +50,12 @@ export async function openNodeResources(
   const { directory, files } = components;
   const join: JoinCluster =
     components.joinCluster ??
-    ((params) => joinCluster(runtime, { ...params, hasUsers }, identity?.credentialsFor()));
+    ((params) =>
+      joinCluster(
+        runtime,
+        { ...params, hasUsers, replicas: options.replicas },
+        identity?.credentialsFor(),
+      ));
   const replicas =
     components.replicasFile ?? followReplicas(runtime, options.replicasPath, options.replicas);
   const { disk, announced } = await openNodeStorage(

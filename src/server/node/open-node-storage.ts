@@ -278,7 +278,7 @@ function notListedError({
     return new QuorateError('CONFIGURATION', { node }, message);
   }
   const names = replicas.map(({ name }) => name).join(', ');
-  const message = `the replicas file has no node named "${node}"; it has ${names}; to add a node to a running cluster, omit the file and pass --join host:port`;
+  const message = `the replicas file has no node named "${node}"; it has ${names}; to add a node to a running cluster, leave the file unchanged and pass --join host:port`;
   return new QuorateError('CONFIGURATION', { node }, message);
 }
 
