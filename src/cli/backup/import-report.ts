@@ -81,8 +81,8 @@ export class ImportReport {
         'stored',
         'already newer',
         'ahead of the clock',
-        'older than forgotten deletes',
-        'damaged',
+        'below the tombstone GC threshold',
+        'invalid',
       ],
       rows: [[stored, kept, aheadOfClock, olderThanDeletes, damaged]],
     };
@@ -98,7 +98,7 @@ export class ImportReport {
         isDryRun ? 'would be written' : 'written',
         'already there',
         'deleted or expired',
-        'damaged',
+        'invalid',
       ],
       rows: [[written, kept, gone, damaged]],
     };

@@ -20,7 +20,7 @@ export const layoutFlags = {
     (text) => readWholeNumber(text, '--nodes', 1, nodesMax),
   ),
   port: optional(
-    `client port of the first node; the others follow it [default: ${portDefault}]`,
+    `client port of the first node; the others follow it, and each node's peer port is its client port plus 10000 [default: ${portDefault}]`,
     readPort,
   ),
   replicas: optional(

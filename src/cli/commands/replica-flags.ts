@@ -17,7 +17,10 @@ import { readPort, readReplicas, readWholeNumber } from '../framework/readers.ts
 
 export const replicaArguments = {
   name: required('the name of the node', String),
-  port: optional('the port to listen on', readPort),
+  port: optional(
+    'the client port; peers use this port plus 10000, or the fourth column of the replicas file',
+    readPort,
+  ),
   replicasFile: optional(
     'file with all nodes, one "name host port" per line; the same for every node [default: replicas.txt]',
     (path) => ({ path, nodes: readReplicas(path) }),
