@@ -39,7 +39,7 @@ const recipes = {
   addUser: script('Add a user'),
   rotateToken: script('Rotate an API token', 'Remove a user'),
   export: script('Export', 'Schedule exports', 'Restore deleted keys'),
-  rebuild: script('Rebuild a lost disk'),
+  rebuild: script('Rebuild a lost disk', 'Rebuild a lost disk'),
   takeSnapshots: script('Take snapshots'),
   restoreSnapshots: script('Restore snapshots'),
   addNode: script('Add a node'),
@@ -92,7 +92,11 @@ it('exports the cluster and restores a deleted key', { skip }, async () => {
 it('keeps serving after a disk is lost, and rebuilds the node', { skip }, async () => {
   await machines.replace('db2');
   assert.match(await asOperator('quorate get greeting'), greeting);
-  await asOperator(recipes.rebuild);
+  await asOperator(`cp certificates/users/backup.pem lost.pem\n${recipes.rebuild}`);
+  await assert.rejects(
+    asOperator('quorate get greeting --certificate lost.pem'),
+    /backup has been revoked/,
+  );
   assert.match(
     await machines.run("ssh root@db2 'cat /var/lib/quorate.log'"),
     /rebuilt: serving reads again/,
