@@ -20,9 +20,9 @@ const requestTimeoutMs = 5_000;
 const retryMs = 100;
 /**
  * Batches changes. Polls of all replicas are aligned to this interval, so that a majority reports
- * the same versions together.
+ * the same versions together. A change that closely follows another waits for up to this long.
  */
-const pollIntervalMs = 20;
+const pollIntervalMs = 5;
 
 /**
  * Long-polls one replica's change log for a key range. Polling runs ahead of the feed's reads, but
