@@ -179,7 +179,7 @@ export function withMissedWrites(seed: number, profile: Profile): Profile {
 function olderReleasesOf(random: SeededRandom, { hasZones }: Partial<Profile>): OlderVersion[] {
   if (random.fraction() >= 0.25) return [];
   // A ring with zones rejects 0.1.0.
-  const zoned: OlderVersion[] = ['0.2.0', '0.3.0'];
+  const zoned: OlderVersion[] = ['0.2.0', '0.3.0', '0.4.0'];
   return hasZones ? zoned : random.pick([['0.1.0'], zoned, ['0.1.0', '0.2.0']]);
 }
 
