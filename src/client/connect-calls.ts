@@ -53,7 +53,7 @@ export async function connectCalls(
     await calls.close();
     throw error;
   }
-  // Healthy nodes take about as long as the first, which may have had to name them.
+  // The client may learn the other addresses only from the first node, so allow twice its time.
   const elapsedMs = machine.clock.monotonicMs() - startMs;
   const leftMs = Math.max(0, connectTimeoutMs - elapsedMs);
   await calls.awaitOtherNodes(Math.min(2 * elapsedMs, otherNodesMsMax, leftMs));

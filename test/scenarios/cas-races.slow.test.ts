@@ -56,19 +56,30 @@ describe('a compare-and-set race', () => {
     });
   }
 
-  it('tells 60 creators of one key its winner within a second', async () => {
-    const { cluster, time, at } = await start();
-    cluster.network.delayMs = () => 20;
-    const creators = Array.from({ length: 60 }, (_, id) => {
-      const change = { kind: 'write', condition: { kind: 'absent' } } as const;
-      const value = textValue(`${id}`);
-      return at(`replica${id % 3}`).writeIf({ ...request, change: { ...change, value } });
+  for (const ending of ['deleted', 'expired'] as const) {
+    it(`tells 60 creators the winner within a second, also once the key has been ${ending}`, async () => {
+      const { cluster, time, at } = await start();
+      cluster.network.delayMs = () => 20;
+      const ttlMs = ending === 'expired' ? 1_500 : undefined;
+      const change = { kind: 'write', condition: { kind: 'absent' }, ttlMs } as const;
+      for (const nodeCount of [3, 1, 1, 3]) {
+        const creators = Array.from({ length: 60 }, (_, id) => {
+          const value = textValue(`${id}`);
+          return at(`replica${id % nodeCount}`).writeIf({
+            ...request,
+            change: { ...change, value },
+          });
+        });
+        const results = await time.settle(Promise.all(creators), 1_000);
+        const records = results.map((one) => (one.isApplied ? one.record : one.current.record));
+        assert.equal(results.filter(({ isApplied }) => isApplied).length, 1);
+        assert.equal(new Set(records.map((record) => formatVersion(record?.version))).size, 1);
+        if (ending === 'deleted')
+          await time.settle(at('replica0').write({ ...request, value: undefined }));
+        await time.advance(1_600);
+      }
     });
-    const results = await time.settle(Promise.all(creators), 1_000);
-    const records = results.map((one) => (one.isApplied ? one.record : one.current.record));
-    assert.equal(results.filter(({ isApplied }) => isApplied).length, 1);
-    assert.equal(new Set(records.map((record) => formatVersion(record?.version))).size, 1);
-  });
+  }
 
   it('shows its losers a write that their coordinator has missed', async () => {
     const { cluster, time, put, swap } = await start();

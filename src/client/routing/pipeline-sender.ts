@@ -1,6 +1,5 @@
 import { capacityOf } from '../../base/capacity-limits.ts';
 import { ChurnMap } from '../../base/churn-map.ts';
-import { requestBytesMax } from '../../base/limits.ts';
 import { Queue } from '../../base/queue.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { callBytes, PipelineMessageWriter } from '../../wire/pipeline-call-codec.ts';
@@ -134,7 +133,8 @@ export class PipelineSender implements Sender {
   #writeBatch(queue: Queue<CallAttempt>, nowMs: number): void {
     const writer = this.#writer;
     for (let next = queue.oldest; next !== undefined; next = queue.oldest) {
-      if (writer.bytes > 0 && writer.bytes + callBytes(next.outgoing) > requestBytesMax) break;
+      // A call that fills a message goes alone, because it may come close to the node's limit.
+      if (writer.bytes > 0 && callBytes(next.outgoing) >= messageBytes) break;
       queue.shift();
       if (next.state === 'queued' && next.deadlineMs > nowMs) this.#write(next, nowMs);
       if (writer.bytes >= messageBytes || !this.#hasRoom()) break;

@@ -66,6 +66,15 @@ describe('a backlog of large writes', () => {
     );
   });
 
+  it('is split before text that is three times as long in UTF-8', async () => {
+    const cluster = new FakeCluster(['a']);
+    const client = await cluster.connect();
+    await cluster.time.settle(
+      Promise.all([client.put(1, large), client.put(2, '漢'.repeat(300_000))]),
+    );
+    assert.equal(cluster.node('a').messages.length, 2);
+  });
+
   it('moves to another node if its node fails', async () => {
     const cluster = new FakeCluster(['a', 'b']);
     const client = await cluster.connect();
