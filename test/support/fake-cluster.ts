@@ -183,11 +183,6 @@ export class FakeNode {
   /** Releases backpressure. */
   drained(): void {
     this.takesMore = true;
-    this.drainedOnce();
-  }
-
-  /** Asks for more calls, even if the next write will meet backpressure again. */
-  drainedOnce(): void {
     for (const stream of this.#streams) stream.events.onDrain();
   }
 

@@ -21,16 +21,11 @@ import { UnarySender } from './unary-sender.ts';
 
 /** A message is sent once it has this many bytes. */
 const messageBytes = 256 * 1024;
-/** A backlog of larger calls takes long enough to send that it would delay others. */
-const smallCallBytesMax = 16 * 1024;
 /** How long calls may take on a node before fewer are sent: an eighth of the default timeout. */
 const delayMsMax = 250;
 
 /**
  * Multiplexes calls over one Pipeline stream, batching those made in one event loop iteration.
- *
- * Batches of large writes alternate with batches of small calls, so that neither kind waits for a
- * backlog of the other.
  *
  * Calls beyond the in-flight limit stay queued here, where they can still be rerouted. If the
  * stream ends with OK, as on a graceful shutdown, the node never processed the calls that have no
@@ -43,8 +38,7 @@ export class PipelineSender implements Sender {
   readonly #fallback: UnarySender;
   readonly #writer = new PipelineMessageWriter();
   readonly #limit: AdaptiveLimit;
-  readonly #small = new Queue<CallAttempt>();
-  readonly #large = new Queue<CallAttempt>();
+  readonly #queue = new Queue<CallAttempt>();
   readonly #open = new ChurnMap<number, CallAttempt>();
   #abandoned = 0;
   #lastId = 0;
@@ -71,11 +65,7 @@ export class PipelineSender implements Sender {
   }
 
   get pending(): number {
-    return this.#open.size + this.#queued + this.#fallback.pending;
-  }
-
-  get #queued(): number {
-    return this.#small.size + this.#large.size;
+    return this.#open.size + this.#queue.size + this.#fallback.pending;
   }
 
   get givenUp(): number {
@@ -87,13 +77,11 @@ export class PipelineSender implements Sender {
   }
 
   takeQueued(): readonly CallAttempt[] {
-    return [...this.#small.takeAll(), ...this.#large.takeAll()].filter(
-      ({ state }) => state === 'queued',
-    );
+    return this.#queue.takeAll().filter(({ state }) => state === 'queued');
   }
 
   send(attempt: CallAttempt): void {
-    (callBytes(attempt.outgoing) > smallCallBytesMax ? this.#large : this.#small).push(attempt);
+    this.#queue.push(attempt);
     if (this.#isFlushing || this.#isBlocked) return;
     this.#isFlushing = true;
     // Defer the flush to batch the other calls of this event loop iteration.
@@ -123,27 +111,23 @@ export class PipelineSender implements Sender {
 
   #writeQueued(): void {
     const nowMs = this.#init.clock.monotonicMs();
-    while (this.#queued > 0 && !this.#isBlocked && !this.#isOver && this.#hasRoom()) {
-      this.#writeBatch(this.#small, nowMs);
-      this.#writeBatch(this.#large, nowMs);
+    while (!this.#queue.isEmpty && !this.#isBlocked && !this.#isOver) {
+      this.#fillMessage(nowMs);
+      if (this.#writer.bytes === 0) break;
+      this.#isBlocked = !this.#stream.write(this.#writer.finish());
     }
   }
 
-  /** The first call ignores the in-flight limit, so that the other queue cannot take every place. */
-  #writeBatch(queue: Queue<CallAttempt>, nowMs: number): void {
+  #fillMessage(nowMs: number): void {
     const writer = this.#writer;
-    for (let next = queue.oldest; next !== undefined; next = queue.oldest) {
+    while (writer.bytes < messageBytes && this.#limit.hasRoom(this.#open.size + this.#abandoned)) {
+      const attempt = this.#queue.oldest;
+      if (attempt === undefined) return;
       // A call that fills a message goes alone, because it may come close to the node's limit.
-      if (writer.bytes > 0 && callBytes(next.outgoing) >= messageBytes) break;
-      queue.shift();
-      if (next.state === 'queued' && next.deadlineMs > nowMs) this.#write(next, nowMs);
-      if (writer.bytes >= messageBytes || !this.#hasRoom()) break;
+      if (writer.bytes > 0 && callBytes(attempt.outgoing) >= messageBytes) return;
+      this.#queue.shift();
+      if (attempt.state === 'queued' && attempt.deadlineMs > nowMs) this.#write(attempt, nowMs);
     }
-    if (writer.bytes > 0) this.#isBlocked = !this.#stream.write(writer.finish());
-  }
-
-  #hasRoom(): boolean {
-    return this.#limit.hasRoom(this.#open.size + this.#abandoned);
   }
 
   #write(attempt: CallAttempt, nowMs: number): void {
@@ -184,7 +168,7 @@ export class PipelineSender implements Sender {
       this.close(QuorateError.from(error));
     }
     this.#init.onResponses(count, waitedMs);
-    if (this.#queued > 0 && !this.#isFlushing) this.flush();
+    if (!this.#queue.isEmpty && !this.#isFlushing) this.flush();
   }
 
   #onRefused(attempt: CallAttempt, error: QuorateError): void {

@@ -15,7 +15,6 @@ import { SystemClock } from '../../runtime/system-clock.ts';
 import { errorFromWire, statusDetailsKey } from '../../wire/error-status.ts';
 import { type Method, methods } from '../../wire/methods.ts';
 import { connectionProblem, isRefusedStream } from '../../wire/transport-failure.ts';
-import { boundedWriter } from './bounded-writer.ts';
 import { type Credentials, callMetadata, channelCredentials } from './credentials.ts';
 import type { HalfClosableStream, PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 import { resolveAddress } from './resolve-address.ts';
@@ -210,6 +209,7 @@ export class Channel {
     );
     this.#watchdog.watch(stream);
     stream.on('data', (message: Buffer) => events.onMessage(message));
+    stream.on('drain', () => events.onDrain());
     // The status handler reports the error.
     stream.on('error', () => undefined);
     stream.on('status', ({ code, details }: StatusObject) => {
@@ -218,7 +218,7 @@ export class Channel {
       events.onEnd(isUntouched ? undefined : new QuorateError('CONNECTION_FAILED', { reason }));
     });
     return {
-      write: boundedWriter(stream, () => events.onDrain()),
+      write: (message) => stream.write(message),
       cancel: () => stream.cancel(),
       end: () => stream.end(),
     };

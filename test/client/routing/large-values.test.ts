@@ -9,48 +9,12 @@ const large = 'x'.repeat(64 * 1024);
 const times = <T>(count: number, make: (index: number) => T): T[] =>
   Array.from({ length: count }, (_, index) => make(index));
 
-/** A client of one node, whose stream accepts one write every 50 ms. */
-async function connectOverSlowLink() {
-  const cluster = new FakeCluster(['a']);
-  const client = await cluster.connect();
-  const node = cluster.node('a');
-  node.takesMore = false;
-  const drain = () => {
-    node.drainedOnce();
-    cluster.host.schedule(50, drain);
-  };
-  cluster.host.schedule(50, drain);
-  return { cluster, client, node };
-}
-
 describe('a backlog of large writes', () => {
-  it('does not make small calls time out', async () => {
-    const { cluster, client } = await connectOverSlowLink();
-    let stored = 0;
-    const put = (key: number) => client.put(key, large, { timeoutMs: 30_000 }).then(() => stored++);
-    const puts = Promise.all(times(100, put));
-    await cluster.time.advance(10);
-    const options = { timeoutMs: 200 };
-    const small = times(50, (key) => [client.get(key, options), client.put(key, 'x', options)]);
-    await cluster.time.settle(Promise.all(small.flat()));
-    assert.ok(stored < 20, `${stored} large writes came first`);
-    await cluster.time.settle(puts);
-  });
-
-  it('is not starved by small calls that fill the pipeline', async () => {
+  it('stays ahead of later calls', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
-    cluster.node('a').workMs = 0.25;
-    let isStored = false;
-    const keepBusy = async () => {
-      while (!isStored) await client.get(1, { timeoutMs: 30_000 });
-    };
-    const callers = Promise.all(times(2_500, keepBusy));
-    await cluster.time.advance(100);
-    await cluster.time.settle(client.put(1, large, { timeoutMs: 5_000 })).finally(() => {
-      isStored = true;
-    });
-    await cluster.time.settle(callers);
+    await cluster.time.settle(Promise.all([client.put(1, large), client.put(1, 'small')]));
+    assert.equal(await cluster.time.settle(client.get(1)), 'small');
   });
 
   it('is split so that the largest JSON value still fits in its message', async () => {
