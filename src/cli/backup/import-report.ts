@@ -81,8 +81,8 @@ export class ImportReport {
         'stored',
         'already newer',
         'ahead of the clock',
-        'below the tombstone GC threshold',
-        'invalid',
+        'older than forgotten deletes',
+        'damaged',
       ],
       rows: [[stored, kept, aheadOfClock, olderThanDeletes, damaged]],
     };
@@ -98,7 +98,7 @@ export class ImportReport {
         isDryRun ? 'would be written' : 'written',
         'already there',
         'deleted or expired',
-        'invalid',
+        'damaged',
       ],
       rows: [[written, kept, gone, damaged]],
     };
