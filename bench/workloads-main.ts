@@ -6,6 +6,7 @@ import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { readChoices, readNumbers } from './flags.ts';
 import { type FlagValues, runMain } from './main.ts';
+import { drawChart } from './workloads/chart.ts';
 import { compareWorkloads } from './workloads/comparison.ts';
 import { keysMax } from './workloads/driver.ts';
 import { formatWorkloads, type WorkloadSettings } from './workloads/report.ts';
@@ -27,6 +28,8 @@ const workloadLines = workloadNames.map((name) => `  ${name.padEnd(19)}${workloa
 
 const help = `npm run bench:workloads -- [options]: compares builds of Quorate with etcd, in one table
 
+  --table            measure the rows of docs/performance.md, with --rounds 3 --seconds 0.75, in
+                     about five minutes; replaces --workloads, --callers and --clients
   --baseline DIR     also measure the built checkout in DIR; repeatable
   --variant="FLAGS"  also measure a cluster of this build with these node flags, such as
                      --variant="--workers 2". Environment assignments may come first, as in
@@ -43,11 +46,8 @@ const help = `npm run bench:workloads -- [options]: compares builds of Quorate w
   --seconds N        length of a turn, to which the warm-up is proportional; 2
   --tls              use mutual TLS for the clients and peers of both stores
   --workers N        worker processes per node of this build (alias --doors); 0
-  --out DIR          also write the table to DIR/benchmark.md
+  --out DIR          write DIR/benchmark.md and DIR/images/benchmark.svg
   --json             print the result as JSON, which adds each round's rate and main-thread CPU time
-
-Without --workloads, --callers, --clients and --tools, measures the table in docs/performance.md with
---rounds 3 --seconds 0.75. That takes about five minutes, and three more per baseline or variant.
 
 ${workloadLines.join('\n')}
 
@@ -67,6 +67,7 @@ npm run bench:compare is an alias with --tools all --keys 1000 --nodes 4 --secon
 `;
 
 const options = {
+  table: { type: 'boolean', default: false },
   keys: { type: 'string', default: '100000' },
   nodes: { type: 'string', default: '3' },
   rounds: { type: 'string' },
@@ -91,28 +92,27 @@ await runMain(help, options, async (values, scope) => {
   const variants = ['', ...(values.variant ?? [])].map((flags) => `${flags} ${commonFlags}`.trim());
   const hasPresets = values.tools !== undefined;
   const nodes = readWholeNumber(values.nodes, '--nodes', 3, 16);
-  const scenarios = readScenarios(values);
-  const isTable = scenarios === tableScenarios;
-  const { rounds = isTable ? '3' : '5', seconds = isTable ? '0.75' : '2', out } = values;
+  const { table, rounds = table ? '3' : '5', seconds = table ? '0.75' : '2', out } = values;
   const settings: WorkloadSettings = {
     keys: readWholeNumber(values.keys, '--keys', 1, keysMax),
     nodes,
     etcdNodes: hasPresets ? 3 : nodes,
     rounds: readWholeNumber(rounds, '--rounds', 1, 20),
     seconds: readNumber(seconds, '--seconds', 0.1, 60),
-    scenarios,
+    scenarios: table ? tableScenarios : readScenarios(values),
     skipsMissingTools: hasPresets,
     tls: values.tls,
     variants: [...new Set(variants)],
     baselines: values.baseline ?? [],
   };
-  if (out !== undefined) mkdirSync(out, { recursive: true });
+  if (out !== undefined) mkdirSync(join(out, 'images'), { recursive: true });
   const results = await compareWorkloads(scope, settings);
   const report = formatWorkloads(settings, results);
   if (results.some(({ wrong }) => wrong > 0)) process.exitCode = 1;
   if (out !== undefined && !scope.signal.aborted) {
     writeFileSync(join(out, 'benchmark.md'), `# Comparison with etcd\n\n${report}\n`);
-    say(`bench: wrote benchmark.md in ${out}; --out no longer writes images/benchmark.svg`);
+    writeFileSync(join(out, 'images/benchmark.svg'), drawChart(results));
+    say(`bench: wrote benchmark.md and images/benchmark.svg in ${out}`);
   }
   return values.json ? JSON.stringify({ ...settings, results }) : report;
 });
@@ -124,7 +124,6 @@ function readScenarios(values: FlagValues<typeof options>): readonly Scenario[] 
     const inFlights = readNumbers(values['in-flight'], '--in-flight', 256);
     return presets.flatMap((name) => presetScenarios(name, inFlights));
   }
-  if ((clients ?? names ?? callers) === undefined) return tableScenarios;
   return scenariosOf(
     clients === undefined ? clientNames : readChoices(clients, clientNames, '--clients'),
     names === undefined ? defaultWorkloadNames : readChoices(names, workloadNames, '--workloads'),

@@ -7,6 +7,7 @@ import { markdownTable } from '../../bench/markdown-table.ts';
 import { measure } from '../../bench/measure.ts';
 import { mainThreadCpuMsOf, usageOf } from '../../bench/node-usage.ts';
 import { withRunScope } from '../../bench/run-scope.ts';
+import { drawChart } from '../../bench/workloads/chart.ts';
 import { retryUntilApplied } from '../../bench/workloads/compare-and-set.ts';
 import { measureTurns } from '../../bench/workloads/measure-turns.ts';
 import { workloadClient } from '../../bench/workloads/node-driver.ts';
@@ -102,9 +103,9 @@ describe('the workload benchmark', () => {
     });
     const cpuTimes = rows.flatMap(({ samples }) => samples.map(({ serverCpuMs }) => serverCpuMs));
     assert.deepEqual(cpuTimes, Array(6).fill(1_000));
-    const [head, , line, end] = formatWorkloads(settings, workloadResults(scenario, rows))
-      .replace(/ +/g, ' ')
-      .split('\n');
+    const results = workloadResults(scenario, rows);
+    assert.match(drawChart(results), /width="52".*>200 \(0\.25×\)<.*width="130".*>500</s);
+    const [head, , line, end] = formatWorkloads(settings, results).replace(/ +/g, ' ').split('\n');
     assert.deepEqual(
       [head, line, end],
       [
