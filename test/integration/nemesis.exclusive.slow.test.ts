@@ -88,9 +88,9 @@ describe('real nodes and real faults, one node at a time', () => {
   });
 
   it('fail no call during ring changes and leave every key on exactly its replicas', async (t) => {
-    const report = await runNemesis({
+    const options: NemesisOptions = {
       ...shortForm,
-      ...(isLong ? { rate: 2_000, warmUpMs: 10_000 } : { rate: rateMin }),
+      ...(isLong && { warmUpMs: 10_000 }),
       isDurable: true,
       rolling: false,
       // The short form leaves out what ring-changes.slow.test.ts does.
@@ -98,8 +98,9 @@ describe('real nodes and real faults, one node at a time', () => {
       faults: [],
       faultMs: [0, 0],
       durationMs: 0,
-    });
-    check(report, t);
+    };
+    const rate = isLong ? Math.max((await calibrate(options)).rate, rateMin) : rateMin;
+    check(await runNemesis({ ...options, rate }), t);
   });
 
   it('reveal the data loss of three in-memory nodes', async (t) => {
