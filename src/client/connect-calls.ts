@@ -11,7 +11,7 @@ import { NodeClient } from './transport/node-client.ts';
 import { resolveAddress } from './transport/resolve-address.ts';
 
 const connectTimeoutMsDefault = 5_000;
-/** The longest time by which an unresponsive node delays connecting. */
+/** The longest time by which an unreachable node delays connecting. */
 const otherNodesMsMax = 250;
 /** Timeout of the DescribeCluster calls that verify a connection and refresh the topology. */
 const describeMsMax = 2_000;

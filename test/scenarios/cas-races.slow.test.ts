@@ -81,6 +81,20 @@ describe('a compare-and-set race', () => {
     });
   }
 
+  it('does not let the losers of a large value crowd out other keys', async () => {
+    const { cluster, time, at, put, swap } = await start();
+    const expected = await put('replica0', 'first');
+    await put('replica0', 'x'.repeat(1_000_000));
+    cluster.network.delayMs = () => 2;
+    const losers = Array.from({ length: 100 }, () => swap('replica0', expected, 'late'));
+    for (let round = 0; round < 20; round++) {
+      await time.advance(1);
+      losers.push(swap('replica0', expected, 'other', { key: encodeText(`other${round}`) }));
+    }
+    for (const { isApplied } of await time.settle(Promise.all(losers))) assert.ok(!isApplied);
+    assert.equal(at('replica0').inFlight, 0);
+  });
+
   it('shows its losers a write that their coordinator has missed', async () => {
     const { cluster, time, put, swap } = await start();
     const expected = await put('replica0', 'first');

@@ -20,16 +20,19 @@ export function withCookie(stored: string, cookie: unknown): string {
   return JSON.stringify({ ...JSON.parse(stored), cookie });
 }
 
-/** Whether a conflicting write was another save, or left the data that `saved` would store. */
+/**
+ * Whether a save that lost a conflict can be dropped: the winning write, which changed the stored JSON
+ * from `before` to `after`, was another save, or left the data that `attempted` would store.
+ */
 export function isSuperseded(
-  saved: string,
+  attempted: string,
   before: string | undefined,
   after: string | undefined,
 ): boolean {
   if (before === undefined || after === undefined) return false;
   const data = withCookie(after, undefined);
   if (data !== withCookie(before, undefined)) return true;
-  return data === withCookie(saved, undefined) && settingsOf(after) === settingsOf(saved);
+  return data === withCookie(attempted, undefined) && settingsOf(after) === settingsOf(attempted);
 }
 
 /**
