@@ -4,15 +4,16 @@ import { rarePaths, takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { checkSeeds } from './check-seeds.ts';
 
 const seedGroups = [
-  ['safety', [60, 165, 257, 280, 482, 495, 600, 612, 626, 643, 800, 891, 37_653]],
-  ['startup', [55, 182, 275]],
+  ['safety', [13, 23, 24, 50, 57, 73, 111, 142, 149, 198, 643, 37_653]],
+  ['startup', [129, 275]],
+  ['dense', [189]],
   ['liveness', [29]],
-  ['procedures', [141, 234, 270]],
+  ['procedures', [15, 31, 154, 234, 270]],
   // These groups run only while a path is missing, since a change to the server can alter any run.
-  ['safety', [171, 192, 198, 264, 504, 574, 584, 670, 827, 839, 901, 905, 934]],
-  ['startup', [129, 211]],
+  ['safety', [36, 60, 137, 171, 280, 495, 574, 600, 612, 626, 827, 901]],
+  ['startup', [55, 182, 211]],
   ['liveness', [37]],
-  ['procedures', [68, 154, 211, 229, 266, 288]],
+  ['procedures', [4, 19, 22, 68, 229, 266]],
 ] as const;
 
 describe('the simulator', () => {
