@@ -1163,7 +1163,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'isClosed',
       },
     ],
-    test: ['test/scenarios/gc-rounds.long.test.js', 'loses none of them'],
+    test: ['test/scenarios/gc-rounds.slow.test.js', 'loses none of them'],
   },
   {
     name: 'does not track writes during a GC round',
@@ -1174,7 +1174,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/gc-rounds.long.test.js', 'loses none of them'],
+    test: ['test/scenarios/gc-rounds.slow.test.js', 'loses none of them'],
   },
   {
     name: 'reports tracked writes before they are durable',
@@ -1196,7 +1196,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'const isForgone = false &&',
       },
     ],
-    test: ['test/scenarios/gc-rounds.long.test.js', 'no create fails'],
+    test: ['test/scenarios/gc-rounds.slow.test.js', 'no create fails'],
   },
   {
     name: 'blocks creates until a crashed GC participant returns',
@@ -1207,7 +1207,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'const isEnded = false;',
       },
     ],
-    test: ['test/scenarios/gc-rounds.long.test.js', 'when replica1 dies'],
+    test: ['test/scenarios/gc-rounds.slow.test.js', 'when replica1 dies'],
   },
   {
     name: 'blocks creates until a crashed GC leader returns',
@@ -1218,7 +1218,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (false)',
       },
     ],
-    test: ['test/scenarios/gc-rounds.long.test.js', 'when replica0 dies'],
+    test: ['test/scenarios/gc-rounds.slow.test.js', 'when replica0 dies'],
   },
   {
     name: 'revokes its closed timestamp after another replica raised its GC threshold',

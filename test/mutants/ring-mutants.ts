@@ -43,7 +43,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/ring-changes.long.test.js',
+      'test/scenarios/ring-changes.slow.test.js',
       'keeps a token on its old replicas until the new ones can stream it',
     ],
   },
@@ -57,7 +57,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/ring-changes.long.test.js',
+      'test/scenarios/ring-changes.slow.test.js',
       'blocks a ring change until the operator declares it lost',
     ],
   },
@@ -85,7 +85,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/ring-changes.long.test.js',
+      'test/scenarios/ring-changes.slow.test.js',
       'stays readable below the closed timestamp while another replica is unreachable',
     ],
   },
