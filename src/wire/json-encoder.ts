@@ -6,6 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from '../base/bytes.ts';
 import { jsonGrowth } from '../base/limits.ts';
+import { endField } from './end-field.ts';
 import * as layout from './json-layout.ts';
 import { MemberNames } from './member-names.ts';
 import { scratchBuffer } from './scratch-buffer.ts';
@@ -231,21 +232,7 @@ class JsonEncoder {
 
   /** Ends the field whose payload begins at `start`. */
   #join(start: number): void {
-    const length = this.#written - start;
-    if (length <= 0x7f) this.#output[start - 1] = length;
-    else this.#joinLong(start, length);
-  }
-
-  /** Moves the payload to make room for a length of several bytes. */
-  #joinLong(start: number, length: number): void {
-    const output = this.#output;
-    const extraBytes = Math.floor((31 - Math.clz32(length)) / 7);
-    output.copyWithin(start + extraBytes, start, this.#written);
-    this.#written += extraBytes;
-    let at = start - 1;
-    let rest = length;
-    for (; rest > 0x7f; rest >>>= 7) output[at++] = (rest & 0x7f) | 0x80;
-    output[at] = rest;
+    this.#written = endField(this.#output, start, this.#written);
   }
 }
 

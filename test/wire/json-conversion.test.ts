@@ -9,6 +9,7 @@ import { encodeJsonText } from '../../src/wire/json-encoder.ts';
 import { decodePlainJson } from '../../src/wire/plain-json-decoder.ts';
 import { encodePlainJson } from '../../src/wire/plain-json-encoder.ts';
 import { decodeWithGeneratedCode } from '../../src/wire/request-codec.ts';
+import { outgoingValue } from '../../src/wire/value-proto.ts';
 import { encodedJsonBytesMax, jsonDepthMax } from '../../src/wire/value-size.ts';
 import { fc } from '../support/fast-check.ts';
 import { catalog, corruption, jsonTree, protobufOf, textOf } from './json-samples.ts';
@@ -106,6 +107,43 @@ describe("the client's one-pass JSON conversion", () => {
       assert.equal(JSON.stringify(json), JSON.stringify(expected));
       return true;
     });
+  });
+});
+
+describe("the client's one-pass JSON encoding", () => {
+  it('is unaffected by a getter that encodes another value', () => {
+    const json = {
+      before: 'text',
+      get inner() {
+        outgoingValue({ kind: 'json', json: ['another', 'value'] });
+        return 1;
+      },
+    };
+    assert.deepEqual(encodePlainJson(json), generatedEncoding({ before: 'text', inner: 1 }));
+  });
+
+  it('returns bytes that the next value does not overwrite', () => {
+    const first = encodePlainJson(['first']);
+    encodePlainJson({ second: 2 });
+    assert.deepEqual(first, generatedEncoding(['first']));
+  });
+
+  it('omits inherited members', () => {
+    const inherited = { value: 1, enumerable: true, configurable: true };
+    Object.defineProperty(Object.prototype, 'inherited', inherited);
+    const encoded = encodePlainJson({ own: 1 });
+    Reflect.deleteProperty(Object.prototype, 'inherited');
+    assert.deepEqual(encoded, generatedEncoding({ own: 1 }));
+  });
+
+  it('declines a value that outgrows its buffer', () => {
+    for (const item of [1, true, '', 'short', 'é', 'é'.repeat(100), [], { a: {} }]) {
+      assert.equal(
+        encodePlainJson(['a'.repeat(encodedJsonBytesMax - 20), ...Array(99).fill(item)]),
+        undefined,
+      );
+    }
+    assert.equal(encodePlainJson(['€'.repeat(encodedJsonBytesMax), 1]), undefined);
   });
 });
 
