@@ -95,7 +95,10 @@ export type ConditionalChange =
 
 /** A request as a client sends it, by the name of its method; the context comes with the call. */
 export type KeyRequest =
-  | ({ readonly kind: 'get' } & Omit<ReadRequest, keyof CallContext>)
+  | ({ readonly kind: 'get'; readonly isJsonAsText?: boolean } & Omit<
+      ReadRequest,
+      keyof CallContext
+    >)
   | ({ readonly kind: 'expire' } & Omit<ExpireRequest, keyof CallContext>)
   | ({ readonly kind: 'put' | 'delete' } & Omit<WriteRequest, keyof CallContext>)
   | ({ readonly kind: 'put' | 'delete' | 'increment' } & Omit<
@@ -112,6 +115,8 @@ export interface ReadResult {
   /** When the value expires or expired; `undefined` if it never does. */
   readonly expireTimeMs: number | undefined;
   readonly explanation: Explanation | undefined;
+  /** Set if the value is JSON, and the client has asked for its text. */
+  readonly isJsonAsText?: true;
 }
 
 export interface WriteResult {

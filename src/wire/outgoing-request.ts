@@ -118,6 +118,8 @@ export function writeRequest(writer: BinaryWriter, request: OutgoingRequest): vo
     Timestamp.encode(timestampToWire(request.expireTimeMs), writer.uint32(bytes(14)).fork()).join();
   }
   if (request.isExplained) writer.uint32(varint(numbers.explain)).bool(true);
+  // `json_as_text` spares both sides the conversion of a JSON value.
+  if (kind === 'get') writer.uint32(varint(6)).bool(true);
   if (request.conditional !== undefined) writeConditional(writer, kind, request.conditional);
 }
 

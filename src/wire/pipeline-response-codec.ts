@@ -9,7 +9,7 @@ import {
   IncrementResponse,
   type PutResponse,
 } from '../../generated/quorate/v1/key_value.ts';
-import { jsonGrowth, requestBytesMax } from '../base/limits.ts';
+import { jsonGrowth } from '../base/limits.ts';
 import type { QuorateError } from '../base/quorate-error.ts';
 import { errorFromStatus, errorToWire } from './error-status.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
@@ -20,6 +20,7 @@ import { type PlainValue, plainFromResponse } from './value-proto.ts';
 
 const responseTag = bytes(1);
 const idTag = varint(1);
+const valueIsJsonTag = varint(9);
 const tags = {
   get: bytes(2),
   put: bytes(3),
@@ -53,7 +54,8 @@ export function estimateResponseBytes(response: CallResponse): number {
   const overhead = read.explanation === undefined ? overheadBytes : explainedBytes;
   const value = 'record' in read ? read.record?.value : undefined;
   if (value === undefined) return overhead;
-  return overhead + value.bytes.length * (value.kind === 'json' ? jsonGrowth : 1);
+  const isConverted = value.kind === 'json' && !('isJsonAsText' in read);
+  return overhead + value.bytes.length * (isConverted ? jsonGrowth : 1);
 }
 
 const overheadBytes = 64;
@@ -124,22 +126,20 @@ export class PipelineResponseReader {
     const reader = this.#reader;
     const next = reader.pos;
     reader.pos = this.#start;
+    let text: string | undefined;
+    let isJson = false;
     try {
       while (reader.pos < this.#stop) {
         const tag = reader.uint32();
-        if (tag === bytes(2)) {
-          const length = reader.uint32();
-          // Long text may be oversized JSON, which a later field flags.
-          if (length * jsonGrowth > requestBytesMax) return plainFromResponse(this.read());
-          const text = this.#message.toString('utf8', reader.pos, reader.pos + length);
-          return { kind: 'text', text };
-        }
         // A copy: a view would keep the whole message in memory.
         if (tag === bytes(3)) return { kind: 'bytes', bytes: Buffer.from(reader.bytes()) };
         if (tag === bytes(4)) return plainFromResponse(this.read());
-        reader.skip(tag & 7, tag >>> 3);
+        if (tag === bytes(2)) text = this.#text();
+        else if (tag === valueIsJsonTag) isJson = reader.bool();
+        else reader.skip(tag & 7, tag >>> 3);
       }
-      return undefined;
+      if (text === undefined) return undefined;
+      return isJson ? { kind: 'json', json: JSON.parse(text) } : { kind: 'text', text };
     } finally {
       reader.pos = next;
     }
@@ -168,6 +168,13 @@ export class PipelineResponseReader {
   /** Decodes an error. @param isWrite the default for `mayHaveApplied`. */
   error(isWrite: boolean): QuorateError {
     return errorFromStatus(this.#body(), isWrite);
+  }
+
+  #text(): string {
+    const reader = this.#reader;
+    const length = reader.uint32();
+    reader.pos += length;
+    return this.#message.toString('utf8', reader.pos - length, reader.pos);
   }
 
   #body(): Buffer {

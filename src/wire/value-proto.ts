@@ -86,12 +86,19 @@ interface ResponseValue<Form = ValueForm> {
   readonly valueIsJson: boolean | undefined;
 }
 
-/** Earlier releases accepted JSON whose encoding exceeds a gRPC message. It is sent as text. */
-export function valueToResponse(value: Value | undefined): ResponseValue {
-  const valueForm = value && valueToWire(value);
-  const mayOverflow = value?.kind === 'json' && value.bytes.length * jsonGrowth > requestBytesMax;
-  if (!mayOverflow || encodedJsonBytes(valueForm?.value) <= requestBytesMax) {
-    return { valueForm, valueIsJson: undefined };
+/**
+ * JSON is sent as text if the client has asked for that, or if its encoding exceeds a gRPC message,
+ * which earlier releases accepted.
+ */
+export function valueToResponse(value: Value | undefined, isJsonAsText = false): ResponseValue {
+  if (value?.kind !== 'json') {
+    return { valueForm: value && valueToWire(value), valueIsJson: undefined };
+  }
+  if (!isJsonAsText) {
+    const valueForm = valueToWire(value);
+    const mayOverflow = value.bytes.length * jsonGrowth > requestBytesMax;
+    const fits = !mayOverflow || encodedJsonBytes(valueForm.value) <= requestBytesMax;
+    if (fits) return { valueForm, valueIsJson: undefined };
   }
   return { valueForm: valueToWire({ kind: 'text', bytes: value.bytes }), valueIsJson: true };
 }

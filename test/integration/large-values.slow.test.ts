@@ -33,6 +33,30 @@ describe('large values', () => {
     assert.equal((await client.get('json')).value, undefined);
   });
 
+  it('are returned as their JSON text on request, and only if they are JSON', async () => {
+    const origin = `http://${cluster.address('replica0')}`;
+    const headers = { 'content-type': 'application/json' };
+    const body = '{"b": 1.50, "a": [true]}';
+    await fetch(`${origin}/v1/keys/a-document`, { method: 'PUT', headers, body });
+    await fetch(`${origin}/v1/keys/a-text`, { method: 'PUT', body });
+    const get = async (request: object) => {
+      const init = { method: 'POST', headers, body: JSON.stringify(request) };
+      const response = await fetch(`${origin}/quorate.v1.KeyValueService/Get`, init);
+      const { value, json, valueIsJson } = (await response.json()) as Record<string, unknown>;
+      return [value ?? json, valueIsJson];
+    };
+    const parsed = JSON.parse(body);
+    for (const explain of [false, true]) {
+      const asText = { jsonAsText: true, explain };
+      assert.deepEqual(await get({ textKey: 'a-document', explain }), [parsed, undefined]);
+      assert.deepEqual(await get({ textKey: 'a-document', ...asText }), [body, true]);
+      assert.deepEqual(await get({ textKey: 'a-text', ...asText }), [body, undefined]);
+      assert.deepEqual(await get({ textKey: 'absent', ...asText }), [undefined, undefined]);
+    }
+    const { value } = await cluster.client('replica0').get('a-document');
+    assert.deepEqual(value, { kind: 'json', json: parsed });
+  });
+
   it('can be listed, exported and imported as JSON that takes seven times its length', async () => {
     const client = cluster.client('replica0', { timeoutMs: 10_000 });
     const digits = new Array<number>(250_000).fill(0);

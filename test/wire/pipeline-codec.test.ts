@@ -13,6 +13,7 @@ import {
 } from '../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { consistencyLevels } from '../../src/model/consistency-level.ts';
+import { withJsonAsText } from '../../src/server/handlers/key-handlers.ts';
 import { errorToWire } from '../../src/wire/error-status.ts';
 import type { KeyForm } from '../../src/wire/key-proto.ts';
 import { levelToWire } from '../../src/wire/level-proto.ts';
@@ -59,7 +60,7 @@ const ifAbsent = fc.record({ $case: fc.constant('ifAbsent' as const), value: fc.
 const ifPresent = fc.record({ $case: fc.constant('ifPresent' as const), value: fc.boolean() });
 const body = fc.oneof(
   fc
-    .record({ keyForm, consistency, explain })
+    .record({ keyForm, consistency, explain, jsonAsText: fc.constantFrom(undefined, true, false) })
     .map((get) => ({ kind: 'get' as const, encoded: GetRequest.encode(get).finish() })),
   fc
     .record({
@@ -170,6 +171,7 @@ describe('the calls of a pipeline', () => {
         assert.deepEqual(got.keyForm?.value, key);
         assert.equal(got.consistency, levelToWire(level));
         assert.equal(got.explain, isExplained);
+        if (read.request.$case === 'get') assert.equal(read.request.value.jsonAsText, true);
         if (!('valueForm' in got)) return;
         const { kind, ...inner } = wanted;
         assert.deepEqual(got.valueForm?.value, Object.values(inner)[0], kind);
@@ -248,6 +250,7 @@ describe('the responses of a pipeline', () => {
   const id = fc.nat();
   const answer: fc.Arbitrary<CallResponse> = fc.oneof(
     fc.record({ id, kind: fc.constant('get' as const), result: read }),
+    fc.record({ id, kind: fc.constant('get' as const), result: read.map(withJsonAsText) }),
     fc.record({ id, kind: fc.constantFrom('put' as const, 'delete' as const), result: written }),
     fc.record({ id, kind: fc.constant('error' as const), error }),
   );
@@ -277,7 +280,10 @@ describe('the responses of a pipeline', () => {
             assert.equal(reader.kind, 'read');
             assert.deepEqual(reader.read(), wanted);
             const seen = reader.value();
-            assert.deepEqual(seen && Object.values(seen)[1], wanted.valueForm?.value);
+            const sent = wanted.valueForm?.value;
+            const expected = wanted.valueIsJson ? JSON.parse(String(sent)) : sent;
+            assert.equal(seen?.kind, given.result.record?.value?.kind);
+            assert.deepEqual(seen && Object.values(seen)[1], expected);
           } else {
             const wanted = writeResultToWire(given.result);
             assert.deepEqual(got.answer, { $case: given.kind, value: wanted });

@@ -78,6 +78,11 @@ export interface GetRequest {
   consistency: Consistency_Level;
   /** Requests a report of how each replica responded. */
   explain: boolean;
+  /**
+   * Requests a JSON value as text in `value`, with `value_is_json` set. This is faster for large
+   * documents. Nodes up to 0.4.0 ignore it, and respond with `json`.
+   */
+  jsonAsText?: boolean | undefined;
 }
 
 /** The newest value that the read found, if any. */
@@ -122,8 +127,8 @@ export interface GetResponse {
     | Explanation
     | undefined;
   /**
-   * Set if `value` holds the text of a JSON value that is too large for `json`. Only earlier
-   * releases and imports store such values.
+   * Set if `value` holds the text of a JSON value: the request had `json_as_text`, or the value is
+   * too large for `json`. Only earlier releases and imports store such large values.
    */
   valueIsJson?: boolean | undefined;
 }
@@ -750,7 +755,7 @@ export const Consistency: MessageFns<Consistency> = {
 };
 
 function createBaseGetRequest(): GetRequest {
-  return { keyForm: undefined, consistency: 0, explain: false };
+  return { keyForm: undefined, consistency: 0, explain: false, jsonAsText: undefined };
 }
 
 export const GetRequest: MessageFns<GetRequest> = {
@@ -771,6 +776,9 @@ export const GetRequest: MessageFns<GetRequest> = {
     }
     if (message.explain !== false) {
       writer.uint32(40).bool(message.explain);
+    }
+    if (message.jsonAsText !== undefined) {
+      writer.uint32(48).bool(message.jsonAsText);
     }
     return writer;
   },
@@ -828,6 +836,14 @@ export const GetRequest: MessageFns<GetRequest> = {
             message.explain = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.jsonAsText = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -867,6 +883,7 @@ export const GetRequest: MessageFns<GetRequest> = {
     }
     message.consistency = object.consistency ?? 0;
     message.explain = object.explain ?? false;
+    message.jsonAsText = object.jsonAsText ?? undefined;
     return message;
   },
 };

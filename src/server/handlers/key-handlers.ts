@@ -31,7 +31,13 @@ function handleKeyRequest(
   if (request.kind !== 'get') return coordinator.write({ timeoutMs, ...request });
   // Even a trailing spread slows a get by about 5%.
   const { key, level, isExplained } = request;
-  return coordinator.get({ key, level, isExplained, timeoutMs, onCancel });
+  const result = coordinator.get({ key, level, isExplained, timeoutMs, onCancel });
+  return request.isJsonAsText ? result.then(withJsonAsText) : result;
+}
+
+/** Marks a JSON value to be sent as text. */
+export function withJsonAsText(result: ReadResult): ReadResult {
+  return result.record?.value?.kind === 'json' ? { isJsonAsText: true, ...result } : result;
 }
 
 /** The single-key handlers of KeyValueService. */
