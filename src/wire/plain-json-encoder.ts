@@ -16,7 +16,7 @@ const { elementTag, nameTag, memberValueTag, textGrowth, space, quote, backslash
  * Encodes a value that consists only of plain objects, arrays and JSON scalars, exactly as the
  * generated encoder would.
  *
- * @returns `undefined` if the value has any other part, or is invalid.
+ * @returns `undefined` if the value has any other part or is invalid, and in a nested call.
  */
 export function encodePlainJson(json: unknown): Buffer | undefined {
   return encoder.encode(json);
@@ -29,7 +29,7 @@ const scalarExcessBytes = 16;
 const unusualCharacter = /[^ !#-[\]-\ud7ff\ue000-\uffff]/;
 /** Up to this length, a loop copies a string faster than a call into Node.js. */
 const shortTextLengthMax = 64;
-/** Room beyond the size limit, so that a value that is cut off at the end also exceeds the limit. */
+/** `Buffer.write` truncates silently. With this slack, a truncated value exceeds the size limit. */
 const slackBytes = 128;
 const noBytes: Buffer = Buffer.alloc(0);
 

@@ -79,8 +79,9 @@ export interface GetRequest {
   /** Requests a report of how each replica responded. */
   explain: boolean;
   /**
-   * Requests a JSON value as text in `value`, with `value_is_json` set. This is faster for large
-   * documents. Nodes up to 0.4.0 ignore it, and respond with `json`.
+   * Requests a JSON value as its stored text, in `value` and with `value_is_json` set. This is
+   * faster for large documents. Nodes up to 0.4.0 ignore this field in a binary request and respond
+   * with `json`; they reject it in a JSON request.
    */
   jsonAsText?: boolean | undefined;
 }
@@ -94,7 +95,7 @@ export interface GetResponse {
   /** The value as it was written; unset when not found. */
   valueForm:
     | //
-    /** A text value. */
+    /** A text value, or the text of a JSON value if `value_is_json` is set. */
     { $case: "value"; value: string }
     | //
     /** A binary value. */
@@ -127,8 +128,9 @@ export interface GetResponse {
     | Explanation
     | undefined;
   /**
-   * Set if `value` holds the text of a JSON value: the request had `json_as_text`, or the value is
-   * too large for `json`. Only earlier releases and imports store such large values.
+   * Set if the stored value is JSON and `value` holds its text. A node sends JSON as text if the
+   * request had `json_as_text`, or if the value is too large for `json`. Only earlier releases and
+   * imports store such large values.
    */
   valueIsJson?: boolean | undefined;
 }
