@@ -10,11 +10,12 @@ import * as layout from './json-layout.ts';
 import { MemberNames } from './member-names.ts';
 import { scratchBuffer } from './scratch-buffer.ts';
 import { encodedJsonBytesMax, jsonDepthMax } from './value-size.ts';
+import { writeAscii, writeNumber } from './write-number.ts';
 
 // Local constants are compiled into the loops below, whereas imports are loaded on every use.
 const { nullTag, numberTag, stringTag, boolTag, structTag, listTag } = layout;
 const { elementTag, nameTag, memberValueTag, textGrowth } = layout;
-const { space, quote, comma, zero, colon, backslash } = layout;
+const { space, quote, comma, colon, backslash } = layout;
 const { openBracket, closeBracket, openBrace, closeBrace } = layout;
 
 /**
@@ -124,11 +125,7 @@ class JsonDecoder {
     if (end - this.#read !== 9) return false;
     const value = this.#input.readDoubleLE(this.#read + 1);
     this.#read = end;
-    if (value > 0 && (value | 0) === value) {
-      this.#written = writeDigits(this.#output, this.#written, value | 0);
-      return true;
-    }
-    this.#written = writeAscii(this.#output, this.#written, String(value));
+    this.#written = writeNumber(this.#output, this.#written, value);
     return Number.isFinite(value) && !Object.is(value, -0);
   }
 
@@ -168,18 +165,3 @@ class JsonDecoder {
  * the hidden class, and with it the optimized code.
  */
 const decoder = new JsonDecoder();
-
-/** Returns the offset after the text. */
-function writeAscii(output: Buffer, start: number, text: string): number {
-  for (let at = 0; at < text.length; at++) output[start + at] = text.charCodeAt(at);
-  return start + text.length;
-}
-
-/** Writes a positive 32-bit integer without creating a string, and returns the offset after it. */
-function writeDigits(output: Buffer, start: number, integer: number): number {
-  let end = start;
-  for (let rest = integer; rest > 0; rest = (rest / 10) | 0) end++;
-  let at = end;
-  for (let rest = integer; rest > 0; rest = (rest / 10) | 0) output[--at] = zero + (rest % 10);
-  return end;
-}

@@ -1,16 +1,14 @@
-let shared: WeakRef<Buffer> | undefined;
+let shared = Buffer.alloc(0);
 
 /** Avoids a series of small allocations as the first values grow. */
 const bytesMin = 64 * 1024;
 
 /**
- * Returns uninitialized memory of at least this size, which the next call may return again. It is
- * held weakly, so that one large value does not occupy memory for the life of the process.
+ * Returns uninitialized memory of at least this size, which the next call may return again. The limit
+ * on a value's size keeps it within about 7 MiB. It is never freed, because allocating it again after
+ * each full garbage collection would bring the next collection forward.
  */
 export function scratchBuffer(bytes: number): Buffer {
-  const existing = shared?.deref();
-  if (existing !== undefined && existing.length >= bytes) return existing;
-  const created = Buffer.allocUnsafeSlow(Math.max(bytes, bytesMin));
-  shared = new WeakRef(created);
-  return created;
+  if (shared.length < bytes) shared = Buffer.allocUnsafeSlow(Math.max(bytes, bytesMin));
+  return shared;
 }
