@@ -39,7 +39,7 @@ const noBytes: Buffer = Buffer.alloc(0);
 /** Methods that return a boolean return false to decline. */
 class JsonDecoder {
   #input = noBytes;
-  /** Too short for oversized text. Writes beyond its end have no effect, but are counted. */
+  /** May be too short for oversized text. Writes beyond its end have no effect, but are counted. */
   #output = noBytes;
   readonly #names = new MemberNames();
   #read = 0;

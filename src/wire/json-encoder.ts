@@ -19,7 +19,7 @@ const { space, quote, comma, minus, point, zero, colon, backslash } = layout;
 const { openBracket, closeBracket, openBrace, closeBrace } = layout;
 
 /**
- * Encodes JSON text.
+ * Encodes the JSON text of a stored value.
  *
  * @returns a view of the scratch buffer, valid until the next conversion. `undefined` if the text is
  * malformed, exceeds the limit on nesting or encoded size, holds an unpaired surrogate, or has names

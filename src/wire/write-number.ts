@@ -11,6 +11,8 @@ const decimalsMax = 6;
 export function writeNumber(output: Buffer, start: number, value: number): number {
   const size = Math.abs(value);
   for (let decimals = 0, scale = 1; decimals <= decimalsMax; decimals++, scale *= 10) {
+    // Up to ten digits that divide back to the number are its shortest spelling. Digits that
+    // overflow 31 bits do not divide back.
     const digits = Math.round(size * scale) | 0;
     if (digits / scale !== size) continue;
     if (value >= 0) return writeDecimal(output, start, digits, decimals);
@@ -20,7 +22,7 @@ export function writeNumber(output: Buffer, start: number, value: number): numbe
   return writeAscii(output, start, String(value));
 }
 
-/** Writes a 32-bit integer with a point before its last `decimals` digits. */
+/** Writes a non-negative integer with a point before its last `decimals` digits, as in `0.05`. */
 function writeDecimal(output: Buffer, start: number, digits: number, decimals: number): number {
   let length = 0;
   for (let rest = digits; rest > 0 || length <= decimals; rest = (rest / 10) | 0) length++;
