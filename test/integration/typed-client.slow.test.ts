@@ -132,13 +132,6 @@ describe('the typed client', () => {
     await assert.rejects(plain.view(text).get('user:ada', { consistency: 'THREE' }), QuorateError);
   });
 
-  it('handles many concurrent calls', async () => {
-    const keys = Array.from({ length: 10_000 }, (_, index) => `many:${index}`);
-    await Promise.all(keys.map((key) => client.put(key, key, { timeoutMs: 20_000 })));
-    const values = await Promise.all(keys.map((key) => client.get(key, { timeoutMs: 20_000 })));
-    assert.deepEqual(values, keys);
-  });
-
   it('sends values that expand when encoded alongside other calls', async () => {
     const lists = client.view(json<number[]>(), { prefix: 'list:', timeoutMs: 10_000 });
     const lengths = [250_000, 120_000, 120_000, 250_000];

@@ -179,6 +179,10 @@ for (const processes of [0, 1]) {
       const { engine, client, session, stall, abandon, openAll } = await setUp(context, processes);
       const { http1, http2, list, exported } = await openAll();
       await stall();
+      // Buffers on the way through a worker can still grow, which counts as progress. These lists
+      // give them time for that, so that the first streams are older than all later ones.
+      await abandon(stalledMax / 2, methods.list);
+      await stall();
       await abandon(stalledMax, methods.list);
       const keys = { $case: 'prefix', value: '' } as const;
       const watch = await begin(client.watch(WatchRequest.fromPartial({ keys })));
