@@ -43,8 +43,17 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'forgets the hints of a lost node',
     mode: 'procedures',
-    profile: {},
-    firstSeed: 4,
+    // A machine may be lost only from a healthy cluster, and no read may repair its writes.
+    profile: {
+      mode: 'HINTED-HANDOFF',
+      nodes: 4,
+      replicationFactor: 3,
+      faults: 0,
+      clients: 1,
+      lockers: 0,
+      listers: 0,
+    },
+    firstSeed: 1,
     edits: [
       {
         file: 'src/server/hinted-handoff/lost-backlogs.js',
