@@ -6,7 +6,6 @@
 
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
-import { isDeepStrictEqual } from 'node:util';
 import { queryObjects } from 'node:v8';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
@@ -78,8 +77,15 @@ async function open(port?: number, root?: string, timeoutMs?: number) {
 /** How many objects are in use after garbage was collected. */
 const liveObjects = () => Number(queryObjects(Object, { format: 'count' }));
 
-/** What keeps this process alive, timers and sockets among it. */
+/** The timers, sockets and other resources that keep this process alive. */
 const resources = () => process.getActiveResourcesInfo().sort();
+
+/** The resources that are open in addition to `baseline`. */
+function resourcesBeyond(baseline: readonly string[]): string[] {
+  const extra = resources();
+  for (const kind of baseline) if (extra.includes(kind)) extra.splice(extra.indexOf(kind), 1);
+  return extra;
+}
 
 const statesOf = (changes: readonly SessionChange[]) => changes.map(({ state }) => state);
 
@@ -215,7 +221,8 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
     memberships.push(membership);
     await membership.start(5_000);
     await until('it is registered', isRegistered);
-    const resourcesBefore = resources();
+    // The final check runs inside `until`, which has a timer of its own.
+    const resourcesBefore = [...resources(), 'Timeout'];
     // Warm-up excludes one-time allocations, and counting objects excludes compiled code.
     const warmUp = Math.ceil(rounds / 5);
     let objectsBefore = 0;
@@ -250,7 +257,10 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
     t.diagnostic(
       `${rounds} expiries in ${Math.round(performance.now() - startMs)} ms, ${moreObjects} more objects`,
     );
-    await until('nothing more is open', () => isDeepStrictEqual(resources(), resourcesBefore));
+    await until(
+      () => `nothing more is open: ${resourcesBeyond(resourcesBefore)}`,
+      () => resourcesBeyond(resourcesBefore).length === 0,
+    );
     assert.ok(moreObjects < 100 + 2 * rounds, `${moreObjects} more objects`);
   });
 
