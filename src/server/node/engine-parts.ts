@@ -302,7 +302,7 @@ function createStreamingParts(
 
 function createRepairParts(
   { context, disk, options }: Wiring,
-  { clockMonitor, hybridClock, changes, leases, replica }: ReplicaParts,
+  { bootstrap, clockMonitor, hybridClock, changes, leases, replica }: ReplicaParts,
   { links, replicas }: ClusterParts,
   { streamer }: StreamingParts,
 ): RepairParts {
@@ -319,6 +319,7 @@ function createRepairParts(
       outcomes,
       replica,
       streamer,
+      bootstrap,
       clockMonitor,
       hybridClock,
       progress: disk.rebuild,

@@ -22,6 +22,7 @@ import type { RebuildProgress, SourceProgress } from './rebuild-progress.ts';
 /** Dependencies of {@link Rebuild}. */
 export interface RebuildContext extends NodeContext {
   readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyProposals' | 'sourcesOf'>;
+  readonly bootstrap: { readonly hasBlockedTokens: boolean };
   readonly promises: Pick<PromisedBallots, 'raiseAll'>;
   readonly outcomes: Pick<OutcomeCache, 'forget'>;
   readonly replica: { setStatus(change: Partial<ReplicaStatus>): void };
@@ -67,7 +68,9 @@ const logIntervalMs = 60_000;
  *    revisiting earlier keys. There is no wait if no peer has known the lost disk, as after a restore.
  * 4. Stream each peer's accepted Paxos proposals, then its records. A record that is corrupt at the
  *    source is lost on two replicas. It is marked corrupt locally too, so that only its key waits
- *    for an operator while all others are served.
+ *    for an operator while all others are served. Tokens gained in a ring change are also
+ *    bootstrapped again, so streaming waits until Bootstrap has cleared and unblocked them. Otherwise
+ *    it could delete streamed records, or block the rebuild of a peer whose response it needs.
  * 5. Rejoin Paxos as if every ballot so far had been promised. Until then the node does not vote on
  *    conditional writes.
  */
@@ -204,8 +207,9 @@ export class Rebuild {
   /** Resumes the stream from each source. Completes the rebuild after the last. */
   async #copyAll(): Promise<void> {
     assert(!this.#isComplete, 'a rebuild completes only once');
-    const { streamer, logger, progress, replica, storage } = this.#context;
+    const { bootstrap, streamer, logger, progress, replica, storage } = this.#context;
     for (const source of this.#pendingSources()) {
+      if (bootstrap.hasBlockedTokens) return;
       const ring = this.#context.ring.current;
       const tokens = this.#tokens.get(source) ?? noTokens;
       const next = this.#sources.get(source)?.next;
