@@ -1,7 +1,9 @@
 /** A node that rebuilds tokens which it gained in a ring change also bootstraps them again. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { failedReply } from '../../src/server/protocol/replica-messages.ts';
+import { clockAtMs } from '../../src/model/version.ts';
+import { failedReply, type ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
+import { planJoin, planLeave } from '../../src/server/ring/ring-plan.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 const key = 7;
@@ -31,16 +33,20 @@ async function withRegainedToken(): Promise<SimulatedCluster> {
   return cluster;
 }
 
-/** Fails the requests that a bootstrap needs before it unblocks its tokens, for a while. */
-function delayBootstraps(cluster: SimulatedCluster): void {
+/** Requests that only a bootstrap sends: before it unblocks its tokens, and after. */
+const isUnblocking = ({ operation }: ReplicaRequest) => operation === 'read-closed-timestamps';
+const isStreaming = ({ operation, epoch }: ReplicaRequest) =>
+  operation === 'list-proposals' && epoch !== undefined;
+
+function delayBootstraps(cluster: SimulatedCluster, fails: typeof isUnblocking): void {
   const untilMs = cluster.time.nowMs + bootstrapDelayMs;
   for (const node of cluster.names) {
     const { replica } = cluster.engine(node).parts;
     const handle = replica.handle.bind(replica);
     replica.handle = (requests, respond) =>
       handle(requests, (index, reply) => {
-        const isNeeded = requests[index]?.operation === 'read-closed-timestamps';
-        respond(index, isNeeded && cluster.time.nowMs < untilMs ? failedReply : reply);
+        const isFailing = fails(requests[index] ?? assert.fail()) && cluster.time.nowMs < untilMs;
+        respond(index, isFailing ? failedReply : reply);
       });
   }
 }
@@ -57,7 +63,7 @@ const isRebuilt = (cluster: SimulatedCluster, node: string) =>
 describe('a rebuild whose bootstrap is delayed', () => {
   it('keeps the keys that it has copied', async () => {
     const cluster = await withRegainedToken();
-    delayBootstraps(cluster);
+    delayBootstraps(cluster, isUnblocking);
     await loseDisk(cluster, 'replica0');
     const { bootstrap } = cluster.engine('replica0').parts;
     const servesReads = () => isRebuilt(cluster, 'replica0') && !bootstrap.hasBlockedTokens;
@@ -66,13 +72,52 @@ describe('a rebuild whose bootstrap is delayed', () => {
     assert.equal(await cluster.get('replica0', key), 'x');
   });
 
+  it('copies keys below the closed timestamp of an unfinished GC round', async () => {
+    const cluster = await withRegainedToken();
+    const { time } = cluster;
+    const closed = clockAtMs(cluster.host('replica2').realtimeMs() - 1_000);
+    const { gcThresholds } = cluster.engine('replica2').parts;
+    await time.settle(gcThresholds.setClosedTimestamps([key], () => closed));
+    delayBootstraps(cluster, isStreaming);
+    await loseDisk(cluster, 'replica0');
+    await time.until(() => isRebuilt(cluster, 'replica0'), 60_000, 10);
+    const rebuilt = cluster.engine('replica0').parts;
+    assert.equal(rebuilt.bootstrap.isBootstrapped(key), false);
+    assert.equal(rebuilt.gcThresholds.closedTimestampOf(key), closed);
+    cluster.network.isolate('replica1');
+    assert.equal(await cluster.get('replica0', key), 'x');
+  });
+
   it('completes only when the cluster can lose another disk', async () => {
     const cluster = await withRegainedToken();
-    delayBootstraps(cluster);
+    delayBootstraps(cluster, isUnblocking);
     await loseDisk(cluster, 'replica0');
     await cluster.time.until(() => isRebuilt(cluster, 'replica0'), 60_000, 10);
     await loseDisk(cluster, 'replica1');
     await cluster.time.until(() => isRebuilt(cluster, 'replica1'), 120_000, 100);
     assert.equal(await cluster.get('replica1', key, 'QUORUM'), 'x');
   });
+});
+
+describe('with four replicas and a lost machine', () => {
+  for (const node of ['replica0', 'replica4']) {
+    it(`${node} rebuilds, and the lost node leaves`, async () => {
+      const cluster = await SimulatedCluster.start({ replicationFactor: 4, isDurable: true });
+      const { time } = cluster;
+      const keys = [5, 60, 110, 160, 220];
+      await time.settle(cluster.join('replica4', 'replica2'));
+      await time.settle(cluster.carryOut('replica2', (ring) => planJoin(ring, 'replica4')));
+      await time.until(() => cluster.isRingSettled(), 120_000, 100);
+      for (const each of keys) await cluster.put('replica2', each, 'x');
+      cluster.kill('replica1');
+      await loseDisk(cluster, node);
+      await time.advance(5_000);
+      await time.settle(
+        cluster.carryOut('replica2', (ring) => planLeave(ring, 'replica1'), ['replica1']),
+      );
+      const isDone = () => isRebuilt(cluster, node) && cluster.ring.change === undefined;
+      await time.until(isDone, 120_000, 100);
+      for (const each of keys) assert.equal(await cluster.get(node, each), 'x');
+    });
+  }
 });

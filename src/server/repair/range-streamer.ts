@@ -3,6 +3,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { isSameEnd, type KeyRange } from '../../model/key-range.ts';
 import type { PackedRecord } from '../../model/packed-records.ts';
+import type { Token } from '../../model/partitioner.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
 import type { KeyedRecord } from '../../model/versioned-value.ts';
@@ -74,6 +75,8 @@ interface CopyOptions extends Pick<StreamAdmission, 'gc'> {
    * that epoch, and is trusted regardless of its GC thresholds.
    */
   readonly epoch?: number;
+  /** Selects further tokens for which the source is trusted regardless of its GC thresholds. */
+  readonly trusts?: (token: Token) => boolean;
   /** Throttles the stream to a 10% duty cycle, for repairs that are not urgent. */
   readonly isThrottled?: boolean;
 }
@@ -154,7 +157,8 @@ export class RangeStreamer {
     if (theirs === undefined) return false;
     const isTrusted = (other: Uint8Array) => {
       const token = ring.current.partitioner.tokenOf(other);
-      return epoch !== undefined || theirs.of(token) >= gcThresholds.closedTimestampOf(token);
+      if (epoch !== undefined || options.trusts?.(token)) return true;
+      return theirs.of(token) >= gcThresholds.closedTimestampOf(token);
     };
     const comparison = new RangeComparison(this.#context, {
       source,

@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { intersectingCount } from '../../model/consistency-level.ts';
+import type { Token } from '../../model/partitioner.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { noTokens, type TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
@@ -22,7 +23,7 @@ import type { RebuildProgress, SourceProgress } from './rebuild-progress.ts';
 /** Dependencies of {@link Rebuild}. */
 export interface RebuildContext extends NodeContext {
   readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyProposals' | 'sourcesOf'>;
-  readonly bootstrap: { readonly hasBlockedTokens: boolean };
+  readonly bootstrap: { readonly hasBlockedTokens: boolean; isBootstrapped(token: Token): boolean };
   readonly promises: Pick<PromisedBallots, 'raiseAll'>;
   readonly outcomes: Pick<OutcomeCache, 'forget'>;
   readonly replica: { setStatus(change: Partial<ReplicaStatus>): void };
@@ -221,7 +222,10 @@ export class Rebuild {
         // A ring change restarts the stream, so progress under the old ring is discarded.
         if (ring === this.#context.ring.current) await this.#onProgress(source, report);
       };
-      await streamer.copyFrom(source, tokens, { start: next, onProgress });
+      // Bootstrap may have inherited a closed timestamp that no source's GC threshold has reached.
+      const trusts = (token: Token) =>
+        !bootstrap.isBootstrapped(token) && ring.placeOf(token).replicas.includes(source);
+      await streamer.copyFrom(source, tokens, { start: next, onProgress, trusts });
       if (this.#task.isStopped) return;
     }
     if (this.#pendingSources().length > 0 || this.#context.ring.isUncertain) return;

@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { reached } from '../../base/rare-paths.ts';
-import { requiredAcks } from '../../model/consistency-level.ts';
+import { intersectingCount } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
@@ -56,11 +56,11 @@ const retryEveryMs = 500;
  *
  * 1. **Delete** any local data for them. The node may have been a replica before and missed any
  *    number of writes and deletes since.
- * 2. **Learn the closed timestamps** of a majority of the old replicas, so that a delayed
+ * 2. **Learn the closed timestamps** of at least half of the old replicas, so that a delayed
  *    message cannot resurrect a collected key. Requests for the tokens wait until this is done.
  * 3. **Stream** accepted proposals and records from all old replicas. Adopt their GC thresholds
  *    last, because a threshold asserts that nothing below it is missing. If the operator has
- *    declared some replicas lost, a majority suffices: data that only they hold was written at ONE,
+ *    declared some replicas lost, half of them suffice: data that only they hold was written at ONE,
  *    and repair recovers it if they return before the GC threshold passes it.
  *
  * After step 2 the node serves reads and writes like any replica. It may report keys as absent,
@@ -227,7 +227,7 @@ export class Bootstrap {
     await removeProposals(storage, isCleared);
   }
 
-  /** The highest closed timestamps among a majority of the old replicas, if a majority responds. */
+  /** The highest closed timestamps among the old replicas, if at least half of them respond. */
   async #readClosedTimestamps(
     { replicas }: LateDependencies,
     tokens: readonly Token[],
@@ -238,15 +238,7 @@ export class Bootstrap {
     const responders = new Set<string>();
     let closed = noThresholds;
     let pending = sources.size;
-    // With two old replicas, one may be rebuilding and waiting for this node. A single response is
-    // then enough, because a threshold is raised only after all replicas have closed it.
-    const isKnown = () =>
-      tokens.every((token) => {
-        const { replicas: old } = ring.placeOf(token);
-        return old.length === 2
-          ? old.some((one) => responders.has(one))
-          : this.#hasQuorum(token, responders);
-      });
+    const isKnown = () => tokens.every((token) => this.#intersectsQuorums(token, responders));
     // Resolve as early as possible, so that an unresponsive replica does not delay blocked
     // requests.
     await new Promise<void>((resolve) => {
@@ -266,15 +258,16 @@ export class Bootstrap {
   }
 
   /**
-   * Whether `nodes` includes a majority of a token's old replicas, or all except this node. This
-   * node counts too if it has the token's data.
+   * Whether `nodes` includes a member of every majority of a token's old replicas, or all except this
+   * node. This node counts too if it has the token's data. Waiting for a majority of an even number
+   * could deadlock, because a replica that is rebuilding may be waiting for this node.
    */
-  #hasQuorum(token: Token, nodes: ReadonlySet<string>): boolean {
+  #intersectsQuorums(token: Token, nodes: ReadonlySet<string>): boolean {
     const { node, ring } = this.#context;
     const { replicas } = ring.current.placeOf(token);
     const others = replicas.filter((other) => other !== node);
     const count = others.filter((other) => nodes.has(other)).length;
-    const required = requiredAcks('QUORUM', replicas.length) - (this.isBootstrapped(token) ? 1 : 0);
+    const required = intersectingCount(replicas.length) - (this.isBootstrapped(token) ? 1 : 0);
     return count >= Math.min(others.length, required);
   }
 
@@ -310,7 +303,7 @@ export class Bootstrap {
     }
     if (sources.some(([source]) => !finished.has(source))) return;
     const copied = new Set(finished.keys());
-    if (!tokens.every((token) => this.#hasQuorum(token, copied))) return;
+    if (!tokens.every((token) => this.#intersectsQuorums(token, copied))) return;
     const streams = [...finished.values()];
     const promised = streams.map((stream) => stream.promised).reduce(laterClock, 0n);
     const highest = streams.reduce((all, { thresholds }) => all.latest(thresholds), noThresholds);

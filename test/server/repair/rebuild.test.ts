@@ -62,7 +62,7 @@ class Node {
         warn: (event, data) => this.events.push(`${event} ${data?.['waitsFor'] ?? ''}`.trim()),
       },
       progress,
-      bootstrap: { hasBlockedTokens: false },
+      bootstrap: { hasBlockedTokens: false, isBootstrapped: () => true },
       storage: { markCorrupt: async () => undefined },
       replica: {
         setStatus: ({ servesReads }) => this.events.push(servesReads ? 'serves' : 'is silent'),
