@@ -905,8 +905,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
-        find: 'if (this.#pendingSources().length > 0 ||',
-        replace: 'if (this.#pendingSources().length === this.#sources.size ||',
+        find: 'if (this.#pendingSources().length > 0)',
+        replace: 'if (this.#pendingSources().length === this.#sources.size)',
       },
       {
         file: 'src/server/repair/rebuild.js',

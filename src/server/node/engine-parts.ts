@@ -255,6 +255,7 @@ function createStreamingParts(
   });
   const streamer = new RangeStreamer({
     ...context,
+    ring,
     storage,
     replicas,
     gcThresholds,

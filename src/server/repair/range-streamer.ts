@@ -32,6 +32,7 @@ import type { ThresholdExchange } from './threshold-exchange.ts';
 
 /** Dependencies of {@link RangeStreamer}. */
 export interface RangeStreamerContext extends NodeContext, StreamThrottleContext {
+  readonly ring: NodeContext['ring'] & { readonly isUncertain: boolean };
   readonly storage: ProposalStore & RecordStore;
   readonly replicas: ReplicaDirectory;
   readonly gcThresholds: GcThresholdStore;
@@ -147,12 +148,13 @@ export class RangeStreamer {
   /**
    * Streams the missing and newer records of some tokens from one peer.
    *
-   * @returns false if the stream is incomplete because the source failed, refused or is
-   * unreachable.
+   * @returns false if the stream is incomplete, as when the source fails, refuses or is unreachable.
    */
   async copyFrom(source: string, tokens: TokenSet, options: CopyOptions = {}): Promise<boolean> {
     const { start = new Uint8Array(), end, onProgress, epoch, gc, isThrottled = false } = options;
     const { clock, gcThresholds, thresholdExchange, ring } = this.#context;
+    // In an unconfirmed ring, the source may be a former replica that has missed deletes.
+    if (ring.isUncertain) return false;
     const theirs = await thresholdExchange.ask(source);
     if (theirs === undefined) return false;
     const isTrusted = (other: Uint8Array) => {

@@ -60,7 +60,7 @@ const logIntervalMs = 60_000;
  *
  * 1. Confirm the ring, which may have changed since the one that the node starts with. Enough peers
  *    must report theirs to intersect every quorum in which this node took part. Until then the node
- *    rejects writes as well.
+ *    rejects writes and streams nothing, because a former replica may still hold deleted keys.
  * 2. Mark all tokens of all peers dirty, because the hints stored for them were lost with the disk.
  * 3. Wait until 31 s (the maximum request lifetime) after startup. Until then an in-flight write
  *    may count an acknowledgement from the lost disk without having reached a second replica. No
@@ -162,7 +162,8 @@ export class Rebuild {
   }
 
   #isDue(): boolean {
-    const { clock, links } = this.#context;
+    const { clock, links, ring } = this.#context;
+    if (ring.isUncertain) return false;
     if (clock.monotonicMs() < this.#beginMs) {
       if (!links.isFirstDirectory) return false;
       reached('rebuild: starts without waiting');
@@ -224,11 +225,13 @@ export class Rebuild {
       };
       // Bootstrap may have inherited a closed timestamp that no source's GC threshold has reached.
       const trusts = (token: Token) =>
-        !bootstrap.isBootstrapped(token) && ring.placeOf(token).replicas.includes(source);
+        ring === this.#context.ring.current &&
+        !bootstrap.isBootstrapped(token) &&
+        ring.placeOf(token).replicas.includes(source);
       await streamer.copyFrom(source, tokens, { start: next, onProgress, trusts });
       if (this.#task.isStopped) return;
     }
-    if (this.#pendingSources().length > 0 || this.#context.ring.isUncertain) return;
+    if (this.#pendingSources().length > 0) return;
     // Streaming can take hours, during which the clock may have been changed.
     if (!this.#isClockTrusted()) return;
     this.#logLostTokens();

@@ -27,7 +27,7 @@ import {
 
 /** Dependencies of {@link Bootstrap}. */
 export interface BootstrapContext extends NodeContext {
-  readonly ring: RingKeeper;
+  readonly ring: RingKeeper & { readonly isUncertain: boolean };
   readonly storage: Storage;
   readonly gcThresholds: GcThresholdStore;
   readonly promises: PromisedBallots;
@@ -60,13 +60,13 @@ const retryEveryMs = 500;
  *    message cannot resurrect a collected key. Requests for the tokens wait until this is done.
  * 3. **Stream** accepted proposals and records from all old replicas. Adopt their GC thresholds
  *    last, because a threshold asserts that nothing below it is missing. If the operator has
- *    declared some replicas lost, half of them suffice: data that only they hold was written at ONE,
- *    and repair recovers it if they return before the GC threshold passes it.
+ *    declared some replicas lost, at least half must remain. Data that only the lost replicas hold
+ *    was written at ONE, and repair recovers it if they return before the GC threshold passes it.
  *
  * After step 2 the node serves reads and writes like any replica. It may report keys as absent,
  * which is safe because every joint quorum includes a majority of the old replicas. A source
  * refuses to stream until it knows that the token is joint. Every write completed before that is
- * therefore in the streams of a majority, and every later write is also sent to this node.
+ * therefore in at least one stream, and every later write is also sent to this node.
  *
  * When a token's preference list shrinks, each replica that stays runs step 3 alone, keeping its
  * data. It does not persist that it has finished, and streams the token again after a restart.
@@ -173,6 +173,8 @@ export class Bootstrap {
     const dependencies = this.#dependencies;
     assert(dependencies !== undefined, 'bootstrap runs only after its start');
     this.#hasRingChanged = false;
+    // An obsolete ring may name former replicas, which have missed deletes.
+    if (this.#context.ring.isUncertain) return;
     if (this.#blocked !== noTokens) await this.#prepare(dependencies, this.#blocked);
     await this.#copy(dependencies, this.#incompleteTokens());
     await dependencies.handoff.delete();
