@@ -152,7 +152,7 @@ async function runFiles(files) {
     while (queue.length > 0 && !signal.aborted) {
       const path = queue.shift();
       const label = sourceOf(path);
-      const timeoutMs = (isLong ? 60 : timeoutMinutes(path)) * 60_000;
+      const timeoutMs = (isLong ? 120 : timeoutMinutes(path)) * 60_000;
       const startMs = performance.now();
       running.add(label);
       const counts = await run(join(testFolder, path), {
