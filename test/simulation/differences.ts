@@ -1,5 +1,5 @@
 import { formatHex } from '../../src/base/bytes.ts';
-import { formatVersion } from '../../src/model/version.ts';
+import { compareVersions, formatVersion, thresholdVersion } from '../../src/model/version.ts';
 import { isAbsentBefore } from '../../src/model/versioned-value.ts';
 import { type SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
 
@@ -24,6 +24,9 @@ function heldBy(cluster: SimulatedCluster, node: string, key: Uint8Array): strin
       cluster.isUp(replica) && isAbsentBefore(record, cluster.gcThresholdOf(replica, token));
     if (cluster.replicasOf(key).some(isCollectedBy)) return '';
     const { version, value } = record;
+    // A bootstrapping replica stores a threshold as a tombstone, which equals the implicit one.
+    const implicit = thresholdVersion(cluster.gcThresholdOf(node, token));
+    if (compareVersions(version, implicit) === 0) return '';
     return `${formatVersion(version)} ${value === undefined ? 'deleted' : textOf(value)}`;
   } catch {
     return `a corrupt record on ${node}`;
