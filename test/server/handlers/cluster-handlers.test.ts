@@ -23,12 +23,14 @@ describe('DescribeCluster', () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     await cluster.put('replica0', 7, 'x', 'ALL');
     assert.equal((await describeCluster(cluster, 'replica0')).rebuild, undefined);
-    cluster.network.isolate('replica3');
     cluster.kill('replica0');
     cluster.wipe('replica0');
     await cluster.time.settle(cluster.boot('replica0'));
     const { rebuild } = await describeCluster(cluster, 'replica0');
     assert.deepEqual(rebuild, { sources: 3, sourcesDone: 0, keysCopied: 0 });
+    // Nothing is copied before the ring is confirmed, which needs replica 3.
+    await cluster.time.until(() => !cluster.engine('replica0').parts.ring.isUncertain, 5_000, 10);
+    cluster.network.isolate('replica3');
     await cluster.time.advance(35_000);
     const later = await describeCluster(cluster, 'replica0');
     assert.deepEqual(later.rebuild, { sources: 3, sourcesDone: 2, keysCopied: 1 });
