@@ -61,6 +61,7 @@ export const rarePaths = [
   'lock: retry takes over a ticket',
   'rebuild: skips a lost source',
   'rebuild: starts without waiting',
+  'rebuild: waits for bootstrap',
   'repair: key is corrupt',
   'repair: node leaves without its backlog',
   'repair: read repair is dropped',

@@ -71,6 +71,12 @@ export interface RingView {
   readonly current: Ring;
 }
 
+/** Tells whether the current ring may be obsolete. */
+export interface RingCertainty {
+  /** Whether the node lost its disk and has not yet confirmed the current ring. */
+  readonly isUncertain: boolean;
+}
+
 /** Holds the current ring and adopts newer epochs. */
 export interface RingKeeper extends RingView {
   /** Set until the ring that a rebuild inherited is replaced; see `StoredRing.formerCluster`. */

@@ -4,6 +4,7 @@ import { reached } from '../../base/rare-paths.ts';
 import { isSameEnd, type KeyRange } from '../../model/key-range.ts';
 import type { PackedRecord } from '../../model/packed-records.ts';
 import type { Token } from '../../model/partitioner.ts';
+import type { RingCertainty } from '../../model/ring.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
 import type { KeyedRecord } from '../../model/versioned-value.ts';
@@ -32,7 +33,7 @@ import type { ThresholdExchange } from './threshold-exchange.ts';
 
 /** Dependencies of {@link RangeStreamer}. */
 export interface RangeStreamerContext extends NodeContext, StreamThrottleContext {
-  readonly ring: NodeContext['ring'] & { readonly isUncertain: boolean };
+  readonly ring: NodeContext['ring'] & RingCertainty;
   readonly storage: ProposalStore & RecordStore;
   readonly replicas: ReplicaDirectory;
   readonly gcThresholds: GcThresholdStore;

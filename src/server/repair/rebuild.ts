@@ -3,7 +3,7 @@ import { requestLifeMsMax } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { intersectingCount } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
-import type { Ring, RingKeeper } from '../../model/ring.ts';
+import type { Ring, RingCertainty, RingKeeper } from '../../model/ring.ts';
 import { noTokens, type TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
 import { readClock } from '../../runtime/clock.ts';
@@ -30,7 +30,7 @@ export interface RebuildContext extends NodeContext {
   readonly storage: Pick<Storage, 'markCorrupt'>;
   readonly progress: RebuildProgress;
   readonly backlog: { readonly dirty: Pick<DirtyTokens, 'markLostBacklog'> };
-  readonly ring: RingKeeper & { readonly isUncertain: boolean; confirm(): Promise<void> };
+  readonly ring: RingKeeper & RingCertainty & { confirm(): Promise<void> };
   readonly links: Pick<LinkSet, 'hasSyncedRing' | 'isFirstDirectory' | 'isJoined'>;
   /** A skewed clock would make the node promise ballots in the future. */
   readonly clockMonitor: Pick<ClockMonitor, 'verdict'>;
@@ -211,7 +211,10 @@ export class Rebuild {
     assert(!this.#isComplete, 'a rebuild completes only once');
     const { bootstrap, streamer, logger, progress, replica, storage } = this.#context;
     for (const source of this.#pendingSources()) {
-      if (bootstrap.hasBlockedTokens) return;
+      if (bootstrap.hasBlockedTokens) {
+        reached('rebuild: waits for bootstrap');
+        return;
+      }
       const ring = this.#context.ring.current;
       const tokens = this.#tokens.get(source) ?? noTokens;
       const next = this.#sources.get(source)?.next;
@@ -223,11 +226,7 @@ export class Rebuild {
         // A ring change restarts the stream, so progress under the old ring is discarded.
         if (ring === this.#context.ring.current) await this.#onProgress(source, report);
       };
-      // Bootstrap may have inherited a closed timestamp that no source's GC threshold has reached.
-      const trusts = (token: Token) =>
-        ring === this.#context.ring.current &&
-        !bootstrap.isBootstrapped(token) &&
-        ring.placeOf(token).replicas.includes(source);
+      const trusts = (token: Token) => this.#trusts(source, token, ring);
       await streamer.copyFrom(source, tokens, { start: next, onProgress, trusts });
       if (this.#task.isStopped) return;
     }
@@ -240,6 +239,18 @@ export class Rebuild {
     this.#isComplete = true;
     replica.setStatus({ servesReads: true });
     logger.info('rebuilt: serving reads again', { keysCopied: this.#keysCopied });
+  }
+
+  /**
+   * Whether to copy a token from an old replica regardless of that replica's GC threshold. Bootstrap
+   * may have inherited a closed timestamp that no source's threshold has reached.
+   *
+   * @param ring the ring in which the stream started. In a later one, the source may miss deletes.
+   */
+  #trusts(source: string, token: Token, ring: Ring): boolean {
+    if (ring !== this.#context.ring.current) return false;
+    if (this.#context.bootstrap.isBootstrapped(token)) return false;
+    return ring.placeOf(token).replicas.includes(source);
   }
 
   /** The lost promises and outcomes are unknown, but all of them predate the current time. */
@@ -284,12 +295,15 @@ export class Rebuild {
   }
 
   #logPendingSources(): void {
-    const { clock, logger } = this.#context;
+    const { clock, links, logger, node, ring } = this.#context;
     if (clock.monotonicMs() - this.#loggedAtMs < logIntervalMs) return;
     this.#loggedAtMs = clock.monotonicMs();
+    const awaited = ring.isUncertain
+      ? ring.current.nodes.filter((peer) => peer !== node && !links.hasSyncedRing(peer))
+      : this.#pendingSources();
     logger.warn(
       'still rebuilding: every other replica must be reachable and serving reads; if one has lost its disk too, read "If most disks are lost" in docs/backup.md',
-      { waitsFor: this.#pendingSources().join(', '), keysCopied: this.#keysCopied },
+      { waitsFor: awaited.join(', '), keysCopied: this.#keysCopied },
     );
   }
 }

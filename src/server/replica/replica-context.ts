@@ -1,5 +1,5 @@
 import type { Token } from '../../model/partitioner.ts';
-import type { RingKeeper } from '../../model/ring.ts';
+import type { RingCertainty, RingKeeper } from '../../model/ring.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import type { FailureDetector } from '../protocol/failure-detector.ts';
 import type { GcRequest } from '../protocol/gc-messages.ts';
@@ -35,10 +35,8 @@ export interface ReplicaContext extends ReplicaReadsContext, KeyAcceptorContext 
 }
 
 /** The Paxos acceptor for ring changes. */
-interface RingAcceptor {
+interface RingAcceptor extends RingCertainty {
   vote(request: Extract<ReplicaRequest, RingRequest>): Promise<ReplicaReply>;
-  /** Whether the node lost its disk and has not yet confirmed the current ring. */
-  readonly isUncertain: boolean;
 }
 
 /** This node's part in tombstone GC rounds; see GcParticipant. */

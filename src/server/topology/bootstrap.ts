@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { intersectingCount } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
-import type { Ring, RingKeeper } from '../../model/ring.ts';
+import type { Ring, RingCertainty, RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { laterClock } from '../../model/version.ts';
 import { BackgroundTask } from '../process/background-task.ts';
@@ -27,7 +27,7 @@ import {
 
 /** Dependencies of {@link Bootstrap}. */
 export interface BootstrapContext extends NodeContext {
-  readonly ring: RingKeeper & { readonly isUncertain: boolean };
+  readonly ring: RingKeeper & RingCertainty;
   readonly storage: Storage;
   readonly gcThresholds: GcThresholdStore;
   readonly promises: PromisedBallots;

@@ -4,7 +4,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
-import type { Ring, RingKeeper } from '../../model/ring.ts';
+import type { Ring, RingCertainty, RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { sleep } from '../../runtime/clock.ts';
 import { BackgroundTask } from '../process/background-task.ts';
@@ -22,7 +22,7 @@ import { RingProposer } from './ring-proposer.ts';
 
 /** Dependencies of {@link RingChanges}. */
 export interface RingChangesContext extends NodeContext {
-  readonly ring: RingKeeper & { readonly hasVote: boolean; readonly isUncertain: boolean };
+  readonly ring: RingKeeper & RingCertainty & { readonly hasVote: boolean };
   readonly replicas: ReplicaDirectory;
 }
 

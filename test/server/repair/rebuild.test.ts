@@ -29,6 +29,9 @@ class Node {
   };
   saveFails = 0;
   isClockApart = false;
+  isBootstrapped = true;
+  /** A peer that has not reported its ring, which therefore stays unconfirmed. */
+  silentPeer: string | undefined;
   /** The tokens shared with each peer. */
   tokens = TokenSet.of([7]);
   ring: RingKeeper | undefined;
@@ -55,6 +58,9 @@ class Node {
       this.saveFails-- > 0 ? Promise.reject(new StorageError('NO_SPACE')) : save(state);
     const context = contextOf(this.clock, ring);
     this.ring = context.ring;
+    Object.defineProperty(context.ring, 'isUncertain', {
+      get: () => this.silentPeer !== undefined,
+    });
     return new Rebuild({
       ...context,
       logger: {
@@ -62,7 +68,7 @@ class Node {
         warn: (event, data) => this.events.push(`${event} ${data?.['waitsFor'] ?? ''}`.trim()),
       },
       progress,
-      bootstrap: { hasBlockedTokens: false, isBootstrapped: () => true },
+      bootstrap: { hasBlockedTokens: false, isBootstrapped: () => this.isBootstrapped },
       storage: { markCorrupt: async () => undefined },
       replica: {
         setStatus: ({ servesReads }) => this.events.push(servesReads ? 'serves' : 'is silent'),
@@ -83,7 +89,11 @@ class Node {
           return this.copyFrom(source, tokens, options);
         },
       },
-      links: { isJoined: true, isFirstDirectory: false, hasSyncedRing: () => true },
+      links: {
+        isJoined: true,
+        isFirstDirectory: false,
+        hasSyncedRing: (peer) => peer !== this.silentPeer,
+      },
       hybridClock: { timeAt: (realtimeMs) => realtimeMs },
       clockMonitor: { verdict: () => (this.isClockApart ? 'apart' : 'agrees') },
       backlog: {
@@ -187,6 +197,37 @@ describe('Rebuild', () => {
     node.copyFrom = copyFrom;
     await node.time.advance(1_000);
     assert.equal(node.events.at(-1), 'serves');
+  });
+
+  it('copies nothing while the ring is unconfirmed, and names the silent peer', async () => {
+    const node = new Node();
+    node.silentPeer = 'c';
+    node.rebuild().start();
+    await node.time.advance(61_000);
+    assert.deepEqual(node.order, []);
+    assert.match(node.events.at(-1) ?? '', /^still rebuilding.*\.md c$/);
+    node.silentPeer = undefined;
+    await node.time.advance(2_000);
+    assert.equal(node.events.at(-1), 'serves');
+  });
+
+  it('trusts a source for a bootstrapping token only until the ring changes', async () => {
+    const node = new Node();
+    node.isBootstrapped = false;
+    const trusted: unknown[] = [];
+    const { copyFrom } = node;
+    node.copyFrom = async (source, tokens, options) => {
+      const ring = node.ring?.current;
+      if (ring?.epoch === 1) {
+        trusted.push(options?.trusts?.(7));
+        await node.ring?.adopt(new Ring({ ...ring, epoch: 2 }));
+        trusted.push(options?.trusts?.(7));
+      }
+      return copyFrom(source, tokens, options);
+    };
+    node.rebuild().start();
+    await node.time.advance(40_000);
+    assert.deepEqual(trusted, [true, false]);
   });
 
   it('resumes at its cursor after a restart, and starts over if the ring changed', async () => {
