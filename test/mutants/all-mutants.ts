@@ -11,6 +11,7 @@ import {
 } from './mutants.ts';
 import { importMutants, procedureMutants } from './procedure-mutants.ts';
 import { proofMutants, proofScenarioMutants } from './proof-mutants.ts';
+import { rebuildMutants } from './rebuild-mutants.ts';
 import { ringMutants } from './ring-mutants.ts';
 import { storageMutants, storageScenarioMutants } from './storage-mutants.ts';
 import { watchMutants, watchScenarioPlants } from './watch-mutants.ts';
@@ -43,6 +44,7 @@ export const scenarioMutants: readonly ScenarioPlant[] = [
   ...storageScenarioMutants,
   ...workloadScenarioMutants,
   ...clientScenarioMutants,
+  ...rebuildMutants,
 ];
 
 /** The mutants that the slow suite runs: one or two quick ones for each guarantee. */

@@ -66,9 +66,9 @@ describe('a rebuilding node with an unconfirmed ring', () => {
     );
     await deleteAndCollect(cluster, 'replica2');
     await rebuildBeside(cluster, 'replica0', ['replica1']);
-    // The stale replica also asks for a repair, as it does for dirty tokens.
-    cluster.engine('replica0').parts.streamer.want(1n, TokenSet.of([key]));
-    await cluster.time.advance(3_000);
+    // Repair streams independently of the rebuild.
+    const { streamer } = cluster.engine('replica0').parts;
+    await cluster.time.settle(streamer.copyFrom('replica1', TokenSet.of([key])));
     await assertStaysDeleted(cluster, 'replica0');
   });
 
