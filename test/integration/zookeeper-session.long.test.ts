@@ -78,7 +78,7 @@ async function open(port?: number, root?: string, timeoutMs?: number) {
 const liveObjects = () => Number(queryObjects(Object, { format: 'count' }));
 
 /** The timers, sockets and other resources that keep this process alive. */
-const resources = () => process.getActiveResourcesInfo().sort();
+const resources = () => process.getActiveResourcesInfo();
 
 /** The resources that are open in addition to `baseline`. */
 function resourcesBeyond(baseline: readonly string[]): string[] {

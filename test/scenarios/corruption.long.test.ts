@@ -195,9 +195,7 @@ describe('corrupt records', () => {
     cluster.network.heal();
     await time.advance(3_000);
     cluster.disk('replica1').flipRecord(Uint8Array.of(7), 1);
-    cluster.kill('replica0');
-    cluster.wipe('replica0');
-    await time.settle(cluster.boot('replica0'));
+    await cluster.loseDisk('replica0');
     await time.until(() => cluster.engine('replica0').parts.rebuild?.status().isOver === true);
     await time.advance(120_000);
     assert.equal(cluster.held('replica0', 8), 'old');

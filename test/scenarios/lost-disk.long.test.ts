@@ -12,12 +12,6 @@ function start(mode: RepairMode = 'NONE', seed = 1): Promise<SimulatedCluster> {
   return SimulatedCluster.start({ mode, seed, isDurable: true });
 }
 
-async function loseDisk(cluster: SimulatedCluster, node: string): Promise<void> {
-  cluster.kill(node);
-  cluster.wipe(node);
-  await cluster.time.settle(cluster.boot(node));
-}
-
 function isRebuilding(cluster: SimulatedCluster, node: string): boolean {
   const { rebuild } = cluster.engine(node).parts;
   return rebuild !== undefined && !rebuild.status().isOver;
@@ -29,7 +23,7 @@ describe('a node that lost its disk', () => {
     for (const key of [7, 8, 9]) await cluster.put('replica3', key, `old ${key}`);
     await cluster.delete('replica3', 9);
     const bootMs = cluster.time.nowMs;
-    await loseDisk(cluster, 'replica0');
+    await cluster.loseDisk('replica0');
     await cluster.time.advance(1_000);
     await cluster.put('replica0', 8, 'new 8');
     await cluster.time.advance(100);
@@ -62,7 +56,7 @@ describe('a node that lost its disk', () => {
       cluster.network.heal();
       await cluster.time.advance(3_000);
     }
-    await loseDisk(cluster, 'replica0');
+    await cluster.loseDisk('replica0');
     await cluster.time.until(() => !isRebuilding(cluster, 'replica0'));
     assert.equal(cluster.held('replica0', 7), 'missed by replica1');
     assert.equal(cluster.held('replica0', 8), 'missed by replica2');
@@ -71,7 +65,7 @@ describe('a node that lost its disk', () => {
   it('does not count toward a read quorum while rebuilding', async () => {
     const cluster = await start();
     await cluster.put('replica3', 7, 'x');
-    await loseDisk(cluster, 'replica0');
+    await cluster.loseDisk('replica0');
     cluster.network.isolate('replica1');
     await cluster.time.advance(60_000);
     for (const node of ['replica0', 'replica2', 'replica3']) {
@@ -90,7 +84,7 @@ describe('a node that lost its disk', () => {
     const record = { version: { clock, node: 'replica3' }, value: textValue('x') };
     const { storage } = cluster.engine('replica1').parts;
     await cluster.time.settle(storage.applyBatch(keys.map((key) => ({ key, record }))));
-    await loseDisk(cluster, 'replica0');
+    await cluster.loseDisk('replica0');
     const { rebuild } = cluster.engine('replica0').parts;
     await cluster.time.until(() => (rebuild?.status().keysCopied ?? 0) > 6_000);
     cluster.kill('replica0');
@@ -117,7 +111,7 @@ describe('a node that lost its disk', () => {
     network.cut('replica3', 'replica2');
     await time.advance(50);
     assert.equal(cluster.held('replica0', 7), 'new');
-    await loseDisk(cluster, 'replica0');
+    await cluster.loseDisk('replica0');
     await time.advance(1_500);
     cluster.kill('replica2');
     await time.settle(cluster.boot('replica2'));
@@ -146,7 +140,7 @@ describe('a node that lost its disk', () => {
     await cluster.put('replica0', 7, 'new');
     await cluster.time.advance(3_000);
     assert.equal(cluster.hints('replica0', 'replica1'), 1);
-    await loseDisk(cluster, 'replica0');
+    await cluster.loseDisk('replica0');
     await cluster.time.advance(1_000);
     const dirty = (target: string) => cluster.engine('replica0').parts.backlog.dirty.of(target);
     assert.deepEqual(

@@ -140,9 +140,7 @@ describe('relative readiness', () => {
 
   it('admits a node only after its rebuild', async () => {
     const cluster = await ProbedCluster.create(3);
-    cluster.kill('replica2');
-    cluster.wipe('replica2');
-    await cluster.time.settle(cluster.boot('replica2'));
+    await cluster.loseDisk('replica2');
     await cluster.time.advance(1_000);
     assert.equal(cluster.engine('replica2').parts.rebuild?.status().isOver, false);
     assert.deepEqual(cluster.readyNodes(), ['replica0', 'replica1']);

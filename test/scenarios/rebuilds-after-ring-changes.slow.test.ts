@@ -51,12 +51,6 @@ function delayBootstraps(cluster: SimulatedCluster, fails: typeof isUnblocking):
   }
 }
 
-async function loseDisk(cluster: SimulatedCluster, node: string): Promise<void> {
-  cluster.kill(node);
-  cluster.wipe(node);
-  await cluster.time.settle(cluster.boot(node));
-}
-
 const isRebuilt = (cluster: SimulatedCluster, node: string) =>
   cluster.engine(node).parts.rebuild?.status().isOver === true;
 
@@ -64,7 +58,7 @@ describe('a rebuild whose bootstrap is delayed', () => {
   it('keeps the keys that it has copied', async () => {
     const cluster = await withRegainedToken();
     delayBootstraps(cluster, isUnblocking);
-    await loseDisk(cluster, 'replica0');
+    await cluster.loseDisk('replica0');
     const { bootstrap } = cluster.engine('replica0').parts;
     const servesReads = () => isRebuilt(cluster, 'replica0') && !bootstrap.hasBlockedTokens;
     await cluster.time.until(servesReads, 60_000, 1);
@@ -79,7 +73,7 @@ describe('a rebuild whose bootstrap is delayed', () => {
     const { gcThresholds } = cluster.engine('replica2').parts;
     await time.settle(gcThresholds.setClosedTimestamps([key], () => closed));
     delayBootstraps(cluster, isStreaming);
-    await loseDisk(cluster, 'replica0');
+    await cluster.loseDisk('replica0');
     await time.until(() => isRebuilt(cluster, 'replica0'), 60_000, 10);
     const rebuilt = cluster.engine('replica0').parts;
     assert.equal(rebuilt.bootstrap.isBootstrapped(key), false);
@@ -91,9 +85,9 @@ describe('a rebuild whose bootstrap is delayed', () => {
   it('completes only when the cluster can lose another disk', async () => {
     const cluster = await withRegainedToken();
     delayBootstraps(cluster, isUnblocking);
-    await loseDisk(cluster, 'replica0');
+    await cluster.loseDisk('replica0');
     await cluster.time.until(() => isRebuilt(cluster, 'replica0'), 60_000, 10);
-    await loseDisk(cluster, 'replica1');
+    await cluster.loseDisk('replica1');
     await cluster.time.until(() => isRebuilt(cluster, 'replica1'), 120_000, 100);
     assert.equal(await cluster.get('replica1', key, 'QUORUM'), 'x');
   });
@@ -110,7 +104,7 @@ describe('with four replicas and a lost machine', () => {
       await time.until(() => cluster.isRingSettled(), 120_000, 100);
       for (const each of keys) await cluster.put('replica2', each, 'x');
       cluster.kill('replica1');
-      await loseDisk(cluster, node);
+      await cluster.loseDisk(node);
       await time.advance(5_000);
       await time.settle(
         cluster.carryOut('replica2', (ring) => planLeave(ring, 'replica1'), ['replica1']),

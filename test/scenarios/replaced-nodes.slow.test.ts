@@ -65,9 +65,7 @@ describe('nodes whose disks were lost, one after the other', () => {
   /** Wipes a node's disk and waits for the rebuild to finish. */
   async function rebuild(cluster: SimulatedCluster, node: string): Promise<void> {
     const { time } = cluster;
-    cluster.kill(node);
-    cluster.wipe(node);
-    await time.settle(cluster.boot(node));
+    await cluster.loseDisk(node);
     const { rebuild: rebuilt } = cluster.engine(node).parts;
     await time.until(() => rebuilt?.status().isOver === true, 120_000, 100);
   }

@@ -127,9 +127,7 @@ describe('a salvage', () => {
     const cluster = await start(3, [1]);
     await purge(cluster, Uint8Array.of(1, 0));
     const exported = await exportOf(cluster, 'replica0');
-    cluster.kill('replica2');
-    cluster.wipe('replica2');
-    await cluster.time.settle(cluster.boot('replica2'));
+    await cluster.loseDisk('replica2');
     for (const withCoverage of [true, false]) {
       const { entries, salvage } = await salvageFrom(cluster, ['replica2'], exported, withCoverage);
       assert.deepEqual(valuesOf(entries), { 1: 'old' });
@@ -214,9 +212,7 @@ describe('a cluster that was restored from snapshots', () => {
   ) {
     for (const node of cluster.names) cluster.restore(node, snapshotOf(node));
     await keepOnly(cluster, ...cluster.names);
-    cluster.kill('replica2');
-    cluster.wipe('replica2');
-    await cluster.time.settle(cluster.boot('replica2'));
+    await cluster.loseDisk('replica2');
     const { rebuild } = cluster.engine('replica2').parts;
     await cluster.time.until(() => rebuild?.status().isOver === true, 300_000, 500);
   }

@@ -241,9 +241,7 @@ describe('below the GC threshold', () => {
     assert.deepEqual(outdated, ['replica0']);
     await cluster.time.advance(1_000);
     await assert.rejects(cluster.get('replica3', 6, 'ALL'), { code: 'NOT_ENOUGH_REPLICAS' });
-    cluster.kill('replica0');
-    cluster.wipe('replica0');
-    await cluster.time.settle(cluster.boot('replica0'));
+    await cluster.loseDisk('replica0');
     await cluster.time.until(() => cluster.held('replica0', 6) === 'stays');
     await cluster.time.advance(5_000);
     assert.equal(await cluster.get('replica0', 6, 'ALL'), 'stays');

@@ -256,6 +256,13 @@ export class SimulatedCluster {
     this.disk(node).wipe();
   }
 
+  /** Kills a node, wipes its disk and advances time until it has started again. */
+  async loseDisk(node: string): Promise<void> {
+    this.kill(node);
+    this.wipe(node);
+    await this.time.settle(this.boot(node));
+  }
+
   /** The durable disk of a node. */
   disk(node: string): SimulatedDisk {
     const { flushMs = () => 1 } = this.#options;
