@@ -73,6 +73,7 @@ export const rarePaths = [
   'ring: proposer inherits a ring',
   'ring: remaining replica streams',
   'ring: stale request is fenced off',
+  'ring: stalled bootstrap refuses a request',
   'startup: clone is refused',
   'startup: empty node meets a member',
   'startup: empty nodes run without a member',

@@ -18,6 +18,16 @@ export const rebuildMutants: readonly ScenarioPlant[] = [
     test: [afterRingChanges, 'copies keys below the closed timestamp'],
   },
   {
+    name: 'holds requests for blocked tokens until it has confirmed the ring',
+    edits: [{ file: bootstrap, find: 'return ring.isUncertain ||', replace: 'return' }],
+    test: [afterRingChanges, 'holds no requests while its ring is unconfirmed'],
+  },
+  {
+    name: 'holds requests for blocked tokens indefinitely',
+    edits: [{ file: bootstrap, find: '> requestLifeMsMax', replace: '> Infinity' }],
+    test: [afterRingChanges, 'stops holding requests'],
+  },
+  {
     name: 'needs three of four old replicas to bootstrap',
     edits: [
       {

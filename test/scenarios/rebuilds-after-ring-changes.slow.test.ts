@@ -93,6 +93,50 @@ describe('a rebuild whose bootstrap is delayed', () => {
   });
 });
 
+describe('a node whose bootstrap cannot start', () => {
+  /** Writes the key through another node, and returns how many requests replica 0 leaves unanswered. */
+  async function unansweredAfterPut(cluster: SimulatedCluster): Promise<number> {
+    const { bootstrap, replica } = cluster.engine('replica0').parts;
+    const handle = replica.handle.bind(replica);
+    let [received, answered] = [0, 0];
+    replica.handle = (requests, respond) => {
+      received += requests.length;
+      handle(requests, (index, reply) => {
+        answered++;
+        respond(index, reply);
+      });
+    };
+    await cluster.put('replica1', key, 'y');
+    await cluster.time.advance(1_000);
+    assert.ok(bootstrap.hasBlockedTokens && received > 0);
+    return received - answered;
+  }
+
+  async function assertRebuildsLastWrite(cluster: SimulatedCluster): Promise<void> {
+    await cluster.time.until(() => isRebuilt(cluster, 'replica0'), 120_000, 100);
+    assert.equal(cluster.held('replica0', key), 'y');
+  }
+
+  it('holds no requests while its ring is unconfirmed', async () => {
+    const cluster = await withRegainedToken();
+    cluster.kill('replica3');
+    await cluster.loseDisk('replica0');
+    await cluster.time.advance(3_000);
+    assert.equal(await unansweredAfterPut(cluster), 0);
+    await cluster.time.settle(cluster.boot('replica3'));
+    await assertRebuildsLastWrite(cluster);
+  });
+
+  it('stops holding requests after 31 s', async () => {
+    const cluster = await withRegainedToken();
+    delayBootstraps(cluster, isUnblocking);
+    await cluster.loseDisk('replica0');
+    await cluster.time.advance(33_000);
+    assert.equal(await unansweredAfterPut(cluster), 0);
+    await assertRebuildsLastWrite(cluster);
+  });
+});
+
 describe('with four replicas and a lost machine', () => {
   for (const node of ['replica0', 'replica4']) {
     it(`${node} rebuilds, and the lost node leaves`, async () => {

@@ -78,7 +78,7 @@ export type ReplicaReply =
  * - `clock-ahead`: the version is more than 500 ms ahead of the replica's clock.
  * - `not-a-replica`: the node does not own the token.
  * - `not-sent`: the link was down, its queue was full, or the deadline had passed.
- * - `rebuilding`: the replica lost its disk and has not recovered yet.
+ * - `rebuilding`: the replica lost its disk and has not recovered yet, or cannot bootstrap the token.
  * - `read-only`: the replica's disk is full.
  * - `corrupt`: the record is corrupt, or another replica must have lost it.
  * - `below-gc-threshold`: the version is below the GC threshold, up to which the replica has seen every

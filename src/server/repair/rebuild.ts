@@ -298,9 +298,8 @@ export class Rebuild {
     const { clock, links, logger, node, ring } = this.#context;
     if (clock.monotonicMs() - this.#loggedAtMs < logIntervalMs) return;
     this.#loggedAtMs = clock.monotonicMs();
-    const awaited = ring.isUncertain
-      ? ring.current.nodes.filter((peer) => peer !== node && !links.hasSyncedRing(peer))
-      : this.#pendingSources();
+    const silent = ring.current.nodes.filter((peer) => peer !== node && !links.hasSyncedRing(peer));
+    const awaited = ring.isUncertain && silent.length > 0 ? silent : this.#pendingSources();
     logger.warn(
       'still rebuilding: every other replica must be reachable and serving reads; if one has lost its disk too, read "If most disks are lost" in docs/backup.md',
       { waitsFor: awaited.join(', '), keysCopied: this.#keysCopied },

@@ -100,9 +100,7 @@ export class Replica {
       reached('ring: stale request is fenced off');
       return refused('stale-ring');
     }
-    const moved = this.#waitForMove(request);
-    if (moved !== undefined) return moved.then(() => this.#handleOne(request));
-    return this.#router.route(request);
+    return this.#afterMove(request) ?? this.#router.route(request);
   }
 
   /**
@@ -113,7 +111,11 @@ export class Replica {
     if (!('key' in request)) return undefined;
     const token = this.#context.ring.current.partitioner.tokenOf(request.key);
     const ended = this.#context.gcRounds.untilReopened(token);
-    return ended?.then(() => this.#handleOne(request));
+    return ended && this.#retryAfter(ended, request);
+  }
+
+  #retryAfter(event: Promise<void>, request: ReplicaRequest): Promise<ReplicaReply> {
+    return event.then(() => this.#handleOne(request));
   }
 
   #handleOne(request: ReplicaRequest): Promise<ReplicaReply> {
@@ -132,13 +134,20 @@ export class Replica {
 
   /**
    * After a token move, scans wait for the flush barrier, and all requests for new tokens to open.
+   * Returns `undefined` if the request can run now.
    */
-  #waitForMove(request: ReplicaRequest): Promise<void> | undefined {
+  #afterMove(request: ReplicaRequest): RouteResult {
+    const { bootstrap, ring } = this.#context;
     const { operation } = request;
     const isList = operation === 'list' || operation === 'digest' || operation === 'list-proposals';
-    if (isList && this.#flushBarrier !== undefined) return this.#flushBarrier;
-    if (!this.#context.bootstrap.hasBlockedTokens) return undefined;
-    return this.#context.bootstrap.opening(tokensOf(this.#context.ring.current, request));
+    if (isList && this.#flushBarrier !== undefined)
+      return this.#retryAfter(this.#flushBarrier, request);
+    if (!bootstrap.hasBlockedTokens) return undefined;
+    const opened = bootstrap.opening(tokensOf(ring.current, request));
+    if (opened === undefined) return undefined;
+    if (!bootstrap.isStalled) return this.#retryAfter(opened, request);
+    reached('ring: stalled bootstrap refuses a request');
+    return refused('rebuilding');
   }
 
   /**
@@ -164,8 +173,6 @@ export class Replica {
     return this.#writes.storeStreamed(records, admission);
   }
 }
-
-/** The storage layer reports the disk failure itself. */
 
 function isTooOld(result: RouteResult): boolean {
   if (result === undefined || result instanceof Promise || result.outcome !== 'refused')

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { requestLifeMsMax } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { intersectingCount } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
@@ -57,7 +58,8 @@ const retryEveryMs = 500;
  * 1. **Delete** any local data for them. The node may have been a replica before and missed any
  *    number of writes and deletes since.
  * 2. **Learn the closed timestamps** of at least half of the old replicas, so that a delayed
- *    message cannot resurrect a collected key. Requests for the tokens wait until this is done.
+ *    message cannot resurrect a collected key. Requests for the tokens wait until this is done,
+ *    or are refused if it stalls.
  * 3. **Stream** accepted proposals and records from all old replicas. Adopt their GC thresholds
  *    last, because a threshold asserts that nothing below it is missing. If the operator has
  *    declared some replicas lost, at least half must remain. Data that only the lost replicas hold
@@ -76,6 +78,7 @@ export class Bootstrap {
   readonly #task: BackgroundTask;
   /** Tokens that have not completed step 2, and whose requests must wait. */
   #blocked = noTokens;
+  #blockedAtMs = 0;
   #unblocked: Promise<void> = Promise.resolve();
   #unblock: () => void = () => undefined;
   /** By token, the `changedAt` of the last placement under which this node streamed it. */
@@ -117,6 +120,15 @@ export class Bootstrap {
     return this.#blocked !== noTokens;
   }
 
+  /**
+   * Whether blocked tokens may stay blocked until a peer returns. Their requests must then be refused,
+   * because waiting ones would fill the memory.
+   */
+  get isStalled(): boolean {
+    const { clock, ring } = this.#context;
+    return ring.isUncertain || clock.monotonicMs() - this.#blockedAtMs > requestLifeMsMax;
+  }
+
   /** A promise to wait on if any of the tokens is blocked; otherwise `undefined`. */
   opening(tokens: readonly Token[]): Promise<void> | undefined {
     return tokens.some((token) => this.#blocked.has(token)) ? this.#unblocked : undefined;
@@ -145,11 +157,12 @@ export class Bootstrap {
 
   /** Blocks new tokens synchronously with the ring change, before a request can reach them. */
   #onRingChange(): void {
-    const { node, ring, bootstrapStates } = this.#context;
+    const { clock, node, ring, bootstrapStates } = this.#context;
     const held = ring.current.tokensHeld(node).tokens();
     const isNew = (token: Token) =>
       bootstrapStates.of(token)?.enteredAt !== enteredAt(ring.current, node, token);
     const blocked = TokenSet.of(held.filter(isNew));
+    if (!this.hasBlockedTokens) this.#blockedAtMs = clock.monotonicMs();
     this.#unblock();
     this.#blocked = blocked.isEmpty ? noTokens : blocked;
     if (!blocked.isEmpty) {
