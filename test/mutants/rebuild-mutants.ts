@@ -19,13 +19,13 @@ export const rebuildMutants: readonly ScenarioPlant[] = [
   },
   {
     name: 'holds requests for blocked tokens until it has confirmed the ring',
-    edits: [{ file: bootstrap, find: 'return ring.isUncertain ||', replace: 'return' }],
+    edits: [{ file: bootstrap, find: 'if (ring.isUncertain)', replace: 'if (false)' }],
     test: [afterRingChanges, 'holds no requests while its ring is unconfirmed'],
   },
   {
     name: 'holds requests for blocked tokens indefinitely',
-    edits: [{ file: bootstrap, find: '> requestLifeMsMax', replace: '> Infinity' }],
-    test: [afterRingChanges, 'stops holding requests'],
+    edits: [{ file: bootstrap, find: 'this.#expireWaiters();', replace: '' }],
+    test: [afterRingChanges, 'holds a request for at most'],
   },
   {
     name: 'needs three of four old replicas to bootstrap',

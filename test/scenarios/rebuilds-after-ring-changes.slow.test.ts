@@ -94,8 +94,8 @@ describe('a rebuild whose bootstrap is delayed', () => {
 });
 
 describe('a node whose bootstrap cannot start', () => {
-  /** Writes the key through another node, and returns how many requests replica 0 leaves unanswered. */
-  async function unansweredAfterPut(cluster: SimulatedCluster): Promise<number> {
+  /** Writes the key through another node, and returns a count of the requests that replica 0 holds. */
+  async function heldAfterPut(cluster: SimulatedCluster): Promise<() => number> {
     const { bootstrap, replica } = cluster.engine('replica0').parts;
     const handle = replica.handle.bind(replica);
     let [received, answered] = [0, 0];
@@ -109,7 +109,7 @@ describe('a node whose bootstrap cannot start', () => {
     await cluster.put('replica1', key, 'y');
     await cluster.time.advance(1_000);
     assert.ok(bootstrap.hasBlockedTokens && received > 0);
-    return received - answered;
+    return () => received - answered;
   }
 
   async function assertRebuildsLastWrite(cluster: SimulatedCluster): Promise<void> {
@@ -122,17 +122,23 @@ describe('a node whose bootstrap cannot start', () => {
     cluster.kill('replica3');
     await cluster.loseDisk('replica0');
     await cluster.time.advance(3_000);
-    assert.equal(await unansweredAfterPut(cluster), 0);
+    const held = await heldAfterPut(cluster);
+    assert.equal(held(), 0);
     await cluster.time.settle(cluster.boot('replica3'));
     await assertRebuildsLastWrite(cluster);
   });
 
-  it('stops holding requests after 31 s', async () => {
+  it('holds a request for at most 32 s', async () => {
     const cluster = await withRegainedToken();
     delayBootstraps(cluster, isUnblocking);
     await cluster.loseDisk('replica0');
-    await cluster.time.advance(33_000);
-    assert.equal(await unansweredAfterPut(cluster), 0);
+    await cluster.time.advance(3_000);
+    const held = await heldAfterPut(cluster);
+    const { bootstrap } = cluster.engine('replica0').parts;
+    await cluster.time.advance(29_000);
+    const before = held();
+    await cluster.time.advance(2_000);
+    assert.ok(bootstrap.hasBlockedTokens && held() < before, `${held()} of ${before}`);
     await assertRebuildsLastWrite(cluster);
   });
 });

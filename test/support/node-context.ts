@@ -44,7 +44,6 @@ export function contextOf(
 /** The progress of a replica with no tokens left to bootstrap. */
 export const noBootstrap: BootstrapProgress = {
   hasBlockedTokens: false,
-  isStalled: false,
   opening: () => undefined,
   isBootstrapped: () => true,
   bootstrappedTokens: () => allTokens,

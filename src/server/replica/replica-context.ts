@@ -51,8 +51,7 @@ export interface GcRounds extends WriteTracker {
 /** The bootstrap state of this node's tokens. A token is "whole" once it is fully streamed. */
 export interface BootstrapProgress {
   readonly hasBlockedTokens: boolean;
-  readonly isStalled: boolean;
-  opening(tokens: readonly Token[]): Promise<void> | undefined;
+  opening(tokens: readonly Token[]): Promise<boolean> | undefined;
   isBootstrapped(token: Token): boolean;
   bootstrappedTokens(): TokenSet;
 }

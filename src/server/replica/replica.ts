@@ -111,11 +111,7 @@ export class Replica {
     if (!('key' in request)) return undefined;
     const token = this.#context.ring.current.partitioner.tokenOf(request.key);
     const ended = this.#context.gcRounds.untilReopened(token);
-    return ended && this.#retryAfter(ended, request);
-  }
-
-  #retryAfter(event: Promise<void>, request: ReplicaRequest): Promise<ReplicaReply> {
-    return event.then(() => this.#handleOne(request));
+    return ended?.then(() => this.#handleOne(request));
   }
 
   #handleOne(request: ReplicaRequest): Promise<ReplicaReply> {
@@ -136,18 +132,18 @@ export class Replica {
    * After a token move, scans wait for the flush barrier, and all requests for new tokens to open.
    * Returns `undefined` if the request can run now.
    */
-  #afterMove(request: ReplicaRequest): RouteResult {
+  #afterMove(request: ReplicaRequest): Promise<ReplicaReply> | undefined {
     const { bootstrap, ring } = this.#context;
     const { operation } = request;
     const isList = operation === 'list' || operation === 'digest' || operation === 'list-proposals';
     if (isList && this.#flushBarrier !== undefined)
-      return this.#retryAfter(this.#flushBarrier, request);
+      return this.#flushBarrier.then(() => this.#handleOne(request));
     if (!bootstrap.hasBlockedTokens) return undefined;
-    const opened = bootstrap.opening(tokensOf(ring.current, request));
-    if (opened === undefined) return undefined;
-    if (!bootstrap.isStalled) return this.#retryAfter(opened, request);
-    reached('ring: stalled bootstrap refuses a request');
-    return refused('rebuilding');
+    return bootstrap.opening(tokensOf(ring.current, request))?.then((shouldRetry) => {
+      if (shouldRetry) return this.#handleOne(request);
+      reached('ring: stalled bootstrap refuses a request');
+      return refused('rebuilding');
+    });
   }
 
   /**

@@ -58,8 +58,7 @@ const retryEveryMs = 500;
  * 1. **Delete** any local data for them. The node may have been a replica before and missed any
  *    number of writes and deletes since.
  * 2. **Learn the closed timestamps** of at least half of the old replicas, so that a delayed
- *    message cannot resurrect a collected key. Requests for the tokens wait until this is done,
- *    or are refused if it stalls.
+ *    message cannot resurrect a collected key. Requests for the tokens wait until this is done.
  * 3. **Stream** accepted proposals and records from all old replicas. Adopt their GC thresholds
  *    last, because a threshold asserts that nothing below it is missing. If the operator has
  *    declared some replicas lost, at least half must remain. Data that only the lost replicas hold
@@ -78,9 +77,8 @@ export class Bootstrap {
   readonly #task: BackgroundTask;
   /** Tokens that have not completed step 2, and whose requests must wait. */
   #blocked = noTokens;
-  #blockedAtMs = 0;
-  #unblocked: Promise<void> = Promise.resolve();
-  #unblock: () => void = () => undefined;
+  /** The requests that wait for blocked tokens, oldest first. */
+  readonly #waiters: { readonly sinceMs: number; resolve(shouldRetry: boolean): void }[] = [];
   /** By token, the `changedAt` of the last placement under which this node streamed it. */
   readonly #streamedAt = new Map<Token, number>();
   /** The sources that have been streamed under one ring, so that a retry skips them. */
@@ -121,17 +119,27 @@ export class Bootstrap {
   }
 
   /**
-   * Whether blocked tokens may stay blocked until a peer returns. Their requests must then be refused,
-   * because waiting ones would fill the memory.
+   * Waits for blocked tokens. They can stay blocked for as long as a peer is down, so the wait is
+   * bounded to keep requests from filling the memory.
+   *
+   * @returns whether to retry the request instead of refusing it; `undefined` if no token is blocked.
    */
-  get isStalled(): boolean {
+  opening(tokens: readonly Token[]): Promise<boolean> | undefined {
     const { clock, ring } = this.#context;
-    return ring.isUncertain || clock.monotonicMs() - this.#blockedAtMs > requestLifeMsMax;
+    if (!tokens.some((token) => this.#blocked.has(token))) return undefined;
+    if (ring.isUncertain) return Promise.resolve(false);
+    return new Promise((resolve) => this.#waiters.push({ sinceMs: clock.monotonicMs(), resolve }));
   }
 
-  /** A promise to wait on if any of the tokens is blocked; otherwise `undefined`. */
-  opening(tokens: readonly Token[]): Promise<void> | undefined {
-    return tokens.some((token) => this.#blocked.has(token)) ? this.#unblocked : undefined;
+  #unblock(): void {
+    for (const { resolve } of this.#waiters.splice(0)) resolve(true);
+  }
+
+  /** Ends the wait of requests whose deadline has certainly passed. */
+  #expireWaiters(): void {
+    const cutoffMs = this.#context.clock.monotonicMs() - requestLifeMsMax;
+    const count = this.#waiters.findLastIndex(({ sinceMs }) => sinceMs < cutoffMs) + 1;
+    for (const { resolve } of this.#waiters.splice(0, count)) resolve(false);
   }
 
   /** Whether this node has all writes to a token from before it became a replica. */
@@ -157,19 +165,13 @@ export class Bootstrap {
 
   /** Blocks new tokens synchronously with the ring change, before a request can reach them. */
   #onRingChange(): void {
-    const { clock, node, ring, bootstrapStates } = this.#context;
+    const { node, ring, bootstrapStates } = this.#context;
     const held = ring.current.tokensHeld(node).tokens();
     const isNew = (token: Token) =>
       bootstrapStates.of(token)?.enteredAt !== enteredAt(ring.current, node, token);
     const blocked = TokenSet.of(held.filter(isNew));
-    if (!this.hasBlockedTokens) this.#blockedAtMs = clock.monotonicMs();
     this.#unblock();
     this.#blocked = blocked.isEmpty ? noTokens : blocked;
-    if (!blocked.isEmpty) {
-      this.#unblocked = new Promise((resolve) => {
-        this.#unblock = resolve;
-      });
-    }
     this.#hasRingChanged = true;
     this.#task.reschedule();
   }
@@ -186,6 +188,7 @@ export class Bootstrap {
     const dependencies = this.#dependencies;
     assert(dependencies !== undefined, 'bootstrap runs only after its start');
     this.#hasRingChanged = false;
+    this.#expireWaiters();
     // An obsolete ring may name former replicas, which have missed deletes.
     if (this.#context.ring.isUncertain) return;
     if (this.#blocked !== noTokens) await this.#prepare(dependencies, this.#blocked);
