@@ -24,7 +24,7 @@ export const rebuildMutants: readonly ScenarioPlant[] = [
   },
   {
     name: 'holds requests for blocked tokens indefinitely',
-    edits: [{ file: bootstrap, find: 'this.#expireWaiters();', replace: '' }],
+    edits: [{ file: bootstrap, find: 'sinceMs < cutoffMs', replace: 'false' }],
     test: [afterRingChanges, 'holds a request for at most'],
   },
   {

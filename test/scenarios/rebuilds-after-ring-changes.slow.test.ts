@@ -141,6 +141,18 @@ describe('a node whose bootstrap cannot start', () => {
     assert.ok(bootstrap.hasBlockedTokens && held() < before, `${held()} of ${before}`);
     await assertRebuildsLastWrite(cluster);
   });
+
+  it('does not accumulate requests during a long step', async () => {
+    const cluster = await withRegainedToken();
+    delayBootstraps(cluster, isUnblocking);
+    await cluster.loseDisk('replica0');
+    cluster.engine('replica0').parts.gcThresholds.begin = () => new Promise(() => undefined);
+    await cluster.time.advance(bootstrapDelayMs + 3_000);
+    const held = await heldAfterPut(cluster);
+    for (let second = 1; second <= 90; second++) await heldAfterPut(cluster);
+    // Each put sends two requests, and one put starts every second.
+    assert.ok(held() <= 2 * 32, `${held()}`);
+  });
 });
 
 describe('with four replicas and a lost machine', () => {

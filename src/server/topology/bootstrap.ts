@@ -128,6 +128,8 @@ export class Bootstrap {
     const { clock, ring } = this.#context;
     if (!tokens.some((token) => this.#blocked.has(token))) return undefined;
     if (ring.isUncertain) return Promise.resolve(false);
+    // The current step may be a stream that takes hours.
+    this.#expireWaiters();
     return new Promise((resolve) => this.#waiters.push({ sinceMs: clock.monotonicMs(), resolve }));
   }
 
