@@ -8,7 +8,7 @@ const seedGroups = [
   ['startup', [129, 275]],
   ['dense', [189]],
   ['liveness', [29]],
-  ['procedures', [15, 31, 154, 234, 270]],
+  ['procedures', [15, 31, 80, 154, 234, 270]],
   // These groups run only while a path is missing, since a change to the server can alter any run.
   ['safety', [36, 60, 137, 171, 280, 495, 574, 600, 612, 626, 827, 901]],
   ['startup', [55, 182, 211]],
