@@ -58,7 +58,7 @@ describe('real nodes and real faults, one node at a time', () => {
         roundsMin: 1,
       },
     };
-    const sustained = isLong ? options.rate : (await calibrate(options)).rate;
+    const sustained = (await calibrate(options)).rate;
     const rate = Math.min(Math.max(sustained, rateMin), options.rate);
     const report = await runNemesis({ ...options, rate });
     check(report, t);
