@@ -24,7 +24,7 @@ export const rebuildMutants: readonly ScenarioPlant[] = [
   },
   {
     name: 'holds requests for blocked tokens indefinitely',
-    edits: [{ file: bootstrap, find: 'sinceMs < cutoffMs', replace: 'false' }],
+    edits: [{ file: bootstrap, find: 'sinceMs >= cutoffMs', replace: 'true' }],
     test: [afterRingChanges, 'holds a request for at most'],
   },
   {

@@ -140,7 +140,8 @@ export class Bootstrap {
   /** Ends the wait of requests whose deadline has certainly passed. */
   #expireWaiters(): void {
     const cutoffMs = this.#context.clock.monotonicMs() - requestLifeMsMax;
-    const count = this.#waiters.findLastIndex(({ sinceMs }) => sinceMs < cutoffMs) + 1;
+    const firstLive = this.#waiters.findIndex(({ sinceMs }) => sinceMs >= cutoffMs);
+    const count = firstLive === -1 ? this.#waiters.length : firstLive;
     for (const { resolve } of this.#waiters.splice(0, count)) resolve(false);
   }
 
