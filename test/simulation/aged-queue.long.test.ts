@@ -3,13 +3,13 @@ import { it } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
 import { rangeOfPrefix } from '../../src/model/key-range.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
-import { isLong } from '../support/long-suite.ts';
+import { isSoak } from '../support/long-suite.ts';
 import { countScanned, firstKeys } from '../support/queue-head.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { numberedKeys, storeKeys } from '../support/stored-keys.ts';
 
-const minutes = Number(process.env['QUEUE_MINUTES'] ?? (isLong ? 30 : 18));
+const minutes = Number(process.env['QUEUE_MINUTES'] ?? (isSoak ? 30 : 18));
 const jobsPerMinute = 600;
 /** Tombstones are due after ten minutes, and a scan, a round and the purge take up to three more. */
 const tombstonesMax = 13 * jobsPerMinute;

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
+import { firstSimulatorSeed } from '../support/seed.ts';
 import { type Mode, modes } from './modes.ts';
 
 /** Runs the seeds and fails on the first violation. */
@@ -21,7 +22,11 @@ export async function checkSeeds(
   context.diagnostic(`${seeds.length} seeds, ${operations} operations`);
 }
 
-/** `count` consecutive seeds, starting at `first`. */
-export function seedsFrom(first: number, count: number): readonly number[] {
-  return Array.from({ length: count }, (_, index) => first + index);
+/**
+ * `count` consecutive seeds that depend on the test seed.
+ *
+ * @param offset how many seeds to skip, because another test runs them with the same profile.
+ */
+export function drawSeeds(count: number, offset = 0): readonly number[] {
+  return Array.from({ length: count }, (_, index) => firstSimulatorSeed + offset + index);
 }

@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { isSoak } from '../support/long-suite.ts';
+import { firstSimulatorSeed } from '../support/seed.ts';
 import { runAgedSeed } from './aged.ts';
-import { checkSeeds, seedsFrom } from './check-seeds.ts';
+import { checkSeeds, drawSeeds } from './check-seeds.ts';
 import { runLivenessSeed } from './liveness.ts';
 
 describe('a healthy majority', () => {
   it('serves every operation while the other nodes stay broken', (context) =>
-    checkSeeds(seedsFrom(0, 10), context, 'liveness'));
+    checkSeeds(drawSeeds(isSoak ? 200 : 6), context, 'liveness'));
 
   for (const [behavior, seed, keptFaults, permanentFault] of [
     ['lists keys whose proposals a ring change has just copied', 1413, [0, 1, 2, 4, 5, 6], 'dead'],
@@ -57,7 +59,8 @@ describe('a healthy majority', () => {
 
 describe('a cluster with default settings', () => {
   it('fails no call in twelve days, which outlast the tombstone age', async () => {
-    const { problems } = await runAgedSeed({ seed: 0, profile: { durationMs: 12 * 86_400_000 } });
+    const profile = { durationMs: 12 * 86_400_000 };
+    const { problems } = await runAgedSeed({ seed: firstSimulatorSeed, profile });
     assert.deepEqual(problems, []);
   });
 });

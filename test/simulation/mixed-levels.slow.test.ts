@@ -3,7 +3,8 @@ import { describe, it } from 'node:test';
 import { consistencyLevels } from '../../src/model/consistency-level.ts';
 import { callsByKey } from '../checkers/check-history.ts';
 import { type Anomaly, anomaliesIn, isAdmitted } from '../checkers/weak-levels.ts';
-import { isLong } from '../support/long-suite.ts';
+import { isSoak } from '../support/long-suite.ts';
+import { drawSeeds } from './check-seeds.ts';
 import type { Profile } from './profile.ts';
 import { runSeed } from './run-seed.ts';
 
@@ -21,16 +22,16 @@ const profile: Partial<Profile> = {
   faults: 5,
   faultKinds: ['isolate', 'cut', 'pause', 'kill'],
 };
-const seedsMin = isLong ? 25 : 5;
-const seedsMax = 25;
+const seedsMin = isSoak ? 25 : 5;
+const seedsMax = 100;
 const expected = ['staleRead', 'wentBack', 'flicker', 'lostUpdate'] as const;
 
 describe('a workload with mixed consistency levels', () => {
   it('produces exactly the anomalies that docs/consistency.md allows', async (context) => {
     const counts = new Map<Anomaly['name'], number>();
     const pairs = new Set<string>();
-    for (let seed = 0; seed < seedsMax; seed++) {
-      if (seed >= seedsMin && expected.every((name) => counts.has(name))) break;
+    for (const [index, seed] of drawSeeds(seedsMax).entries()) {
+      if (index >= seedsMin && expected.every((name) => counts.has(name))) break;
       const { calls, problems } = await runSeed({ seed, profile });
       assert.deepEqual(problems, [], `seed ${seed}`);
       for (const ofKey of callsByKey(calls).values()) {

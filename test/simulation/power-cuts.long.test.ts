@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
-import { isLong } from '../support/long-suite.ts';
+import { isSoak } from '../support/long-suite.ts';
 import { powerCutHistory } from '../support/power-cut-history.ts';
-import { testSeed } from '../support/seed.ts';
+import { drawSeeds } from './check-seeds.ts';
 
 const cyclesPerRun = 10;
-const runs = isLong ? 100 : 14;
-const seeds = Array.from({ length: runs }, (_, run) => testSeed + run);
+const seeds = drawSeeds(isSoak ? 100 : 14);
 
 /** Most runs disable read repair, so convergence depends on hints and anti-entropy alone. */
 const modes: readonly RepairMode[] = ['HINTED-HANDOFF', 'HINTED-HANDOFF', 'BOTH'];

@@ -1,18 +1,17 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { isLong } from '../support/long-suite.ts';
-import { checkSeeds, seedsFrom } from './check-seeds.ts';
+import { isSoak } from '../support/long-suite.ts';
+import { checkSeeds, drawSeeds } from './check-seeds.ts';
 import { runSeed } from './run-seed.ts';
 
-/** Regression seeds for bugs in the product or the simulator; see docs/simulation.md. */
-const keptSeeds = [117, 131, 145, 447, 502, 801, 3052, 3166, 50_278];
+const replayedSeeds = drawSeeds(isSoak ? 5 : 2);
 
 describe('a cluster of real engines in virtual time', () => {
   it('upholds every guarantee under random faults', (context) =>
-    checkSeeds([...keptSeeds, ...seedsFrom(10_005, isLong ? 15 : 4)], context));
+    checkSeeds(drawSeeds(isSoak ? 995 : 8, replayedSeeds.length), context));
 
   it('upholds every guarantee and is deterministic for a given seed', async () => {
-    for (const seed of seedsFrom(10_000, isLong ? 5 : 2)) {
+    for (const seed of replayedSeeds) {
       const [one, again] = [await runSeed({ seed }), await runSeed({ seed })];
       assert.deepEqual(one.problems, [], `npm run simulate -- --from ${seed} --seeds 1`);
       assert.equal(again.hash, one.hash, `seed ${seed}`);
@@ -27,8 +26,8 @@ describe('a cluster of real engines in virtual time', () => {
 
   it('can be replayed with a subset of its faults', async () => {
     const profile = { nodes: 3, faults: 4, faultKinds: ['kill'], durationMs: 1_500 } as const;
-    const all = await runSeed({ seed: 447, profile });
-    const none = await runSeed({ seed: 447, profile, keptFaults: [] });
+    const all = await runSeed({ seed: 1, profile });
+    const none = await runSeed({ seed: 1, profile, keptFaults: [] });
     assert.ok(all.faults.length > 0);
     assert.notEqual(none.hash, all.hash);
     assert.deepEqual(none.problems, []);

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { seedsFrom } from './check-seeds.ts';
+import { drawSeeds } from './check-seeds.ts';
 import { profileOf, withTypedCallers } from './profile.ts';
 import { runSeed } from './run-seed.ts';
 import type { TypedCall } from './typed-operation.ts';
 
 describe('typed clients in the simulator', () => {
   it('take part in about a quarter of the seeds', () => {
-    const seeds = seedsFrom(0, 1_000);
+    const seeds = drawSeeds(10_000);
     const { length } = seeds.filter((seed) => withTypedCallers(seed, profileOf(seed)).typedCallers);
-    assert.ok(length > 200 && length < 300, `${length} of 1,000`);
+    assert.ok(length > 2_000 && length < 3_000, `${length} of 10,000`);
   });
 
   it('succeed with every method during faults, and also see both kinds of failure', async () => {
@@ -24,7 +24,8 @@ describe('typed clients in the simulator', () => {
       faults: 2,
     };
     const calls: TypedCall[] = [];
-    for (const seed of seedsFrom(0, 4)) {
+    // Each seed omits some methods, so four seeds that change with the test seed could miss one.
+    for (let seed = 0; seed < 4; seed++) {
       const { problems, typedCalls = [] } = await runSeed({ seed, profile });
       assert.deepEqual(problems, [], `seed ${seed}`);
       calls.push(...typedCalls);

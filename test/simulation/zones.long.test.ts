@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { seedsFrom } from './check-seeds.ts';
+import { drawSeeds } from './check-seeds.ts';
 import { modes } from './modes.ts';
 
 describe('a cluster that loses whole zones', () => {
   for (const mode of ['safety', 'liveness'] as const) {
     it(`passes the ${mode} checks`, async () => {
-      for (const seed of seedsFrom(0, 4)) {
+      for (const seed of drawSeeds(4)) {
         const { faults, problems } = await modes[mode]({ seed, profile: { hasZones: true } });
         assert.ok(faults.some(({ kind }) => kind.endsWith('-zone')));
         assert.deepEqual(
