@@ -215,7 +215,7 @@ function names(files: readonly SourceFile[]): Findings {
     const vague = parts.find((part) => vagueFolders.includes(part));
     if (vague !== undefined) findings.push(`${path}:1 "${vague}" says nothing: name the concept`);
     const kebab =
-      /^[a-z0-9]+(-[a-z0-9]+)*(\.exclusive)?(\.slow|\.long)?(\.test|\.check|\.d)?(\.[a-z]+)?$/;
+      /^[a-z0-9]+(-[a-z0-9]+)*(\.timed)?(\.exclusive|\.isolated)?(\.slow|\.long)?(\.test|\.check|\.d)?(\.[a-z]+)?$/;
     const other = parts.find((part) => !kebab.test(part));
     if (other !== undefined) findings.push(`${path}:1 "${other}" is not kebab-case: rename it`);
     return findings;
