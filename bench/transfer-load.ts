@@ -1,10 +1,12 @@
 /** Measures client latency before, during and after a transfer, under an open-loop load. */
 import type { Column } from '../src/cli/bench/columns.ts';
 import { LatencyHistogram } from '../src/cli/bench/latency-histogram.ts';
+import { say } from '../src/cli/framework/terminal.ts';
 import type { Cluster } from './cluster.ts';
 import type { OpenIntensity, Pace, ThreadOutcome } from './load-spec.ts';
 import { sumOf } from './load-threads.ts';
 import { figuresOfThreads } from './measure.ts';
+import { median } from './median.ts';
 import { usageOf } from './node-usage.ts';
 import type { RunScope } from './run-scope.ts';
 import { ThreadLoad } from './thread-load.ts';
@@ -44,16 +46,17 @@ export const loadColumns: readonly Column<LoadPhase & { readonly build: string }
 ];
 
 const closedLoop = { kind: 'closed', inFlight: 64, durationMs: 5_000 } as const;
+const throughputSamples = 7;
 /** Each phase is a series of loads of this length. */
 const intervalMs = 5_000;
 const inFlightMax = 65_536;
 
-/** Runs `join` under a load of 50% gets and 50% puts on uniformly random keys. */
+/** Runs `join` under a load of 50% gets and 50% puts on uniformly random keys. Also returns the offered rate. */
 export async function joinUnderLoad(
   scope: RunScope,
   { cluster, client, keys, rate, seconds }: LoadOptions,
   join: () => Promise<unknown>,
-): Promise<readonly LoadPhase[]> {
+): Promise<{ readonly perSecond: number; readonly phases: readonly LoadPhase[] }> {
   const { clock, random, signal } = scope;
   const clients = [{ ...workloadClient(random, client, workloads['ycsb-a']), inFlightMax }];
   const run = (pace: Pace) => {
@@ -63,9 +66,7 @@ export async function joinUnderLoad(
   // The first closed loop warms up the JIT.
   await run(closedLoop);
   const perSecond =
-    rate.kind === 'open'
-      ? rate.perSecond
-      : rate.ofPeak * figuresOfThreads(await run(closedLoop)).callsPerSecond;
+    rate.kind === 'open' ? rate.perSecond : rate.ofPeak * (await measureThroughput(run));
   const measurePhase = async (phase: LoadPhase['phase'], isDone: (ms: number) => boolean) => {
     const [startMs, before] = [clock.monotonicMs(), usageOf(cluster.pids())];
     const outcomes: ThreadOutcome[] = [];
@@ -93,5 +94,18 @@ export async function joinUnderLoad(
       hasJoined = true;
     }),
   ]);
-  return [before, joining, await measurePhase('after', isLongEnough)];
+  return { perSecond, phases: [before, joining, await measurePhase('after', isLongEnough)] };
+}
+
+/** The median rate of several closed loops. Prints their range, because single samples vary widely. */
+async function measureThroughput(run: (pace: Pace) => Promise<ThreadOutcome>): Promise<number> {
+  const rates: number[] = [];
+  while (rates.length < throughputSamples) {
+    rates.push(Math.round(figuresOfThreads(await run(closedLoop)).callsPerSecond));
+  }
+  const range = `${Math.min(...rates)} to ${Math.max(...rates)}`;
+  say(
+    `bench: 100% is ${median(rates)} calls/s, the median of ${rates.length} samples from ${range}`,
+  );
+  return median(rates);
 }

@@ -26,8 +26,9 @@ const help = `npm run bench:transfer -- [options]: times bulk transfers on four 
   --keys N         keys in the cluster, with values of 100 bytes; 1000000
   --transfers A,B  import (an export, into a new cluster), rebuild (one node), join (a fifth node); all
   --rate N[%]      measure only the join, and its effect on clients, under this many QUORUM calls per
-                   second: half gets, half puts. A percentage is relative to the throughput of
-                   64 concurrent callers. Without --rate, the cluster is idle
+                   second: half gets, half puts. A percentage is relative to this build's median
+                   throughput with 64 concurrent callers. The baseline gets the same rate, so use
+                   bench:workloads to compare throughput. Without --rate, the cluster is idle
   --seconds N      with --rate, how long to measure before and after the join; 20
   --json           print the result as JSON
 
@@ -152,7 +153,7 @@ const options = {
 await runMain(help, options, async (values, { signal }) => {
   const keys = readWholeNumber(values.keys, '--keys', 1, keysMax);
   const seconds = readWholeNumber(values.seconds, '--seconds', 1, 600);
-  const rate = values.rate === undefined ? undefined : readRate(values.rate);
+  let rate = values.rate === undefined ? undefined : readRate(values.rate);
   const allowed: readonly TransferName[] = rate === undefined ? transferNames : ['join'];
   const chosen = readChoices(values.transfers ?? allowed.join(), transferNames, '--transfers');
   if (chosen.some((name) => !allowed.includes(name))) {
@@ -177,9 +178,10 @@ await runMain(help, options, async (values, { signal }) => {
         say(`bench: ${build}: the join took ${timing.seconds.toFixed(1)} s`);
       };
       const load = { cluster, client, keys, rate, seconds };
-      for (const phase of await joinUnderLoad(scope, load, addAndJoin)) {
-        phases.push({ ...phase, build });
-      }
+      const measured = await joinUnderLoad(scope, load, addAndJoin);
+      phases.push(...measured.phases.map((phase) => ({ ...phase, build })));
+      // The baseline gets the same load, so that the latencies are comparable.
+      rate = { kind: 'open', perSecond: measured.perSecond };
       return;
     }
     for (const transfer of transferNames.filter((name) => chosen.includes(name))) {
