@@ -8,6 +8,8 @@ import { nodeFaults } from '../support/node-faults.ts';
 import { forwarded, startSharedLock as start } from '../support/shared-lock.ts';
 
 const request = { ttl: durationToWire(60_000), firstTtl: durationToWire(3_000) };
+/** A holder may rely on its TTL, less 10% for clock drift and 500 ms for clock skew. */
+const validMsOf = (ttlMs: number) => 0.9 * ttlMs - 500;
 
 describe('a grant with a first TTL', () => {
   for (const isForwarded of [false, true]) {
@@ -38,21 +40,24 @@ describe('a grant with a first TTL', () => {
     await time.settle(acquire(first, { name: 'warm-up' }));
     for (const node of cluster.names) cluster.disk(node).fileSystem.slownessMs = 300;
     const { validFor } = await time.settle(acquire(first, request));
-    assert.equal(Math.round((durationToMs(validFor) ?? 0) / 100), 22);
+    assert.equal(Math.round((durationToMs(validFor) ?? 0) / 100) * 100, validMsOf(3_000));
   });
 
   it('gets the full TTL with its first renewal', async () => {
     const { time, first, second, third, at, acquire } = await start();
     const { lease } = await time.settle(acquire(first, request));
-    assert.equal(durationToMs((await time.settle(at(second).renew(lease))).validFor), 53_500);
-    await time.advance(53_500);
+    assert.equal(
+      durationToMs((await time.settle(at(second).renew(lease))).validFor),
+      validMsOf(60_000),
+    );
+    await time.advance(validMsOf(60_000));
     assert.equal((await time.settle(acquire(third, { noWait: true }))).acquired, false);
   });
 
   it('lasts no longer than its TTL', async () => {
     const { time, first, second, acquire } = await start();
     const grant = await time.settle(acquire(first, { ...request, ttl: durationToWire(2_000) }));
-    assert.equal(Math.round((durationToMs(grant.validFor) ?? 0) / 100), 13);
+    assert.equal(Math.round((durationToMs(grant.validFor) ?? 0) / 100) * 100, validMsOf(2_000));
     await time.settle(acquire(second), 2_500);
   });
 

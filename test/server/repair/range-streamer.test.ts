@@ -42,15 +42,13 @@ describe('RangeStreamer', () => {
     await give('replica0', k2, 'own', at(-5));
     await give('replica1', k2, 'older', at(-15));
     await give('replica0', k3, 'deleted since', at(-30));
-    await cluster.give('replica2', k3, { version: at(-3), value: undefined });
+    const deletedAt = at(-3);
+    await cluster.give('replica2', k3, { version: deletedAt, value: undefined });
     await give('replica1', other, 'not asked for', at(-20));
     assert.equal(await copied(1n, [5]), true);
     assert.equal(held(k1), 'new');
     assert.equal(held(k2), 'own');
-    assert.deepEqual(
-      cluster.engine('replica0').parts.storage.versionOf(k3)?.clock !== undefined,
-      true,
-    );
+    assert.deepEqual(cluster.engine('replica0').parts.storage.versionOf(k3), deletedAt);
     assert.equal(held(k3), undefined);
     assert.equal(held(other), undefined);
   });
@@ -133,7 +131,7 @@ describe('RangeStreamer', () => {
     assert.equal(held(keyOf(70, 1)), undefined);
   });
 
-  it('copies accepted proposals except for locally corrupt keys', async () => {
+  it('copies accepted proposals except for locally corrupt keys', async (t) => {
     const [corrupt, whole] = [keyOf(5, 1), keyOf(5, 2)];
     const origin = { madeAt: at(-10).clock, requestId: 'a', keyAbsentSince: undefined };
     const record = { version: { ...at(-20), number: 1 }, value: undefined, origin };
@@ -143,8 +141,14 @@ describe('RangeStreamer', () => {
     }
     const { streamer, storage } = cluster.engine('replica0').parts;
     await cluster.time.settle(storage.markCorrupt([corrupt]));
+    const { mock } = t.mock.method(storage, 'propose');
     const copied = streamer.copyProposals('replica1', TokenSet.of([5]));
     assert.notEqual(await cluster.time.settle(copied), undefined);
     assert.deepEqual(storage.proposalOf(whole)?.record.version, record.version);
+    const proposed = mock.calls.flatMap(({ arguments: [proposals] }) => proposals);
+    assert.deepEqual(
+      proposed.map(({ key }) => Uint8Array.from(key)),
+      [whole],
+    );
   });
 });
