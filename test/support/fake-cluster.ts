@@ -139,6 +139,11 @@ export class FakeNode {
     return this.messages.flat();
   }
 
+  /** The length of {@link calls}, without copying them. */
+  get callCount(): number {
+    return this.messages.reduce((sum, { length }) => sum + length, 0);
+  }
+
   /** Simulates a crash: connections break and new ones are refused. */
   kill(): void {
     this.#isDead = true;

@@ -11,7 +11,7 @@ for (const isPipelining of [true, false]) {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect({ isPipelining });
     const node = cluster.node('a');
-    const received = () => node.calls.length + node.unaryCalls;
+    const received = () => node.callCount + node.unaryCalls;
     return { time: cluster.time, node, client, received };
   };
 
@@ -74,7 +74,7 @@ describe('a burst on a slow link', () => {
         const call = (key: number): Promise<unknown> =>
           isWrite ? client.put(key, 'x', { timeoutMs }) : client.get(key, { timeoutMs });
         await cluster.time.settle(Promise.all(times(count, call)));
-        assert.equal(node.calls.length, count);
+        assert.equal(node.callCount, count);
       }
     });
   }
@@ -158,13 +158,13 @@ describe('a saturated node', () => {
     node.workMs = 0.25;
     let completed = 0;
     const callUntil = async (total: number) => {
-      while (node.calls.length < total)
+      while (node.callCount < total)
         await client.get(1, { timeoutMs: 10_000 }).then(() => completed++);
     };
     await cluster.time.settle(Promise.all(times(10, () => callUntil(600))));
     const callers = Promise.all(times(2_000, () => callUntil(9_000)));
     await cluster.time.advance(1_800);
-    const queued = node.calls.length - completed;
+    const queued = node.callCount - completed;
     assert.ok(queued >= 500 && queued < 1_500, `${queued} calls are on the node`);
     await cluster.time.settle(callers);
   });
@@ -179,7 +179,7 @@ describe('calls that were abandoned', () => {
       const gets = times(1_500, (key) => client.get(key, { timeoutMs: 100 }));
       await cluster.time.settle(Promise.allSettled(gets));
     }
-    assert.equal(cluster.node('a').calls.length, 2_048);
+    assert.equal(cluster.node('a').callCount, 2_048);
   });
 
   it('show that a node is overloaded when all its responses are late', async () => {
