@@ -26,6 +26,30 @@ export const proofMutants: readonly Mutant[] = [
     name: 'denies a proposal that it accepted before a restart',
     edits: [{ file: outcomeCache, find: "isComplete ? 'never' : 'forgotten'", replace: "'never'" }],
   },
+  {
+    ...dense,
+    name: 'reports a write as not applied once its own ballot has lost',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/conditional-core.js',
+        find: 'return this.#own !== undefined;',
+        replace: 'return this.#own !== undefined && this.#ownBallots.lost().length === 0;',
+      },
+    ],
+  },
+  {
+    name: 'has a client that draws a new request ID after a lost response',
+    mode: 'typed',
+    profile: {},
+    edits: [
+      {
+        file: 'src/client/routing/call.js',
+        find: 'const retry = idempotentRetry(this.outgoing, failure);',
+        replace: `if (failure.fate === 'lost') this.outgoing = withRequestId(this.outgoing, this.#context.random);
+          const retry = idempotentRetry(this.outgoing, failure);`,
+      },
+    ],
+  },
 ];
 
 export const proofScenarioMutants: readonly ScenarioPlant[] = [

@@ -162,3 +162,23 @@ describe('an increment is counted once', () => {
     await assertCounted();
   });
 });
+
+describe('an increment that times out after its ballot has lost', () => {
+  it('is uncertain, because the next proposer completes it', async () => {
+    const { cluster, time, increment } = await start(2);
+    await time.settle(increment(author, 0));
+    // After its restart, a replica refuses the ballot that the author has cached.
+    await time.settle(cluster.stopNode(first));
+    await time.settle(cluster.boot(first));
+    await time.settle(cluster.stopNode(third));
+    await time.advance(100);
+    const links = new ScriptedLinks(cluster);
+    links.stallAt(author, 'prepare', [first]);
+    const write = cluster.writeIf(author, key, { kind: 'add', by: 1n });
+    await assert.rejects(write, { mayHaveApplied: true });
+    links.onRequest = () => undefined;
+    links.resume(author, first);
+    await time.settle(increment(first, 10));
+    assert.equal(await cluster.get(first, key), '11');
+  });
+});

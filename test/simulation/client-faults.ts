@@ -15,7 +15,8 @@ interface Route {
 
 /**
  * Faults between typed clients and nodes. Connections are reset, drained or stalled in one
- * direction, a client loses all its connections, and other consumers hold most of a node's response quota for a while.
+ * direction, responses are lost, a client loses all its connections, and other consumers
+ * hold most of a node's response quota for a while.
  */
 export class ClientFaults {
   readonly #cluster: SimulatedCluster;
@@ -25,6 +26,8 @@ export class ClientFaults {
   readonly #routes = new Map<string, Route>();
   /** The fraction of request messages after which a consumer takes the quota. */
   readonly #consumerShare: number;
+  /** The fraction of response messages whose connection is reset before they arrive. */
+  readonly #lostShare: number;
   #endMs = 0;
   #offlineClient: number | undefined;
 
@@ -33,6 +36,7 @@ export class ClientFaults {
     this.#random = random;
     this.#delayMsMax = random.pick([1, 3, 10]);
     this.#consumerShare = random.pick([0, 0.05, 0.25]);
+    this.#lostShare = random.pick([0, 0.02, 0.1]);
   }
 
   /** Opens a connection that is subject to the faults. */
@@ -40,13 +44,16 @@ export class ClientFaults {
     const stalls = { requestsUntilMs: 0, responsesUntilMs: 0 };
     const delayMs = (untilMs: number) =>
       Math.max(0, untilMs - this.#cluster.time.nowMs) + 1 + this.#random.below(this.#delayMsMax);
-    const connection = new SimulatedConnection(this.#cluster, node, {
+    const connection: SimulatedConnection = new SimulatedConnection(this.#cluster, node, {
       requestDelayMs: () => {
         const arrivalInMs = delayMs(stalls.requestsUntilMs);
         this.#mayHoldQuota(node, arrivalInMs);
         return arrivalInMs;
       },
-      responseDelayMs: () => delayMs(stalls.responsesUntilMs),
+      responseDelayMs: () => {
+        this.#mayLoseResponse(connection);
+        return delayMs(stalls.responsesUntilMs);
+      },
     });
     this.#routes.set(`${client} ${node}`, { client, connection, stalls });
     if (client === this.#offlineClient) connection.close();
@@ -91,6 +98,13 @@ export class ClientFaults {
       else if (kind === 'stall-requests') stalls.requestsUntilMs = untilMs;
       else stalls.responsesUntilMs = untilMs;
     }
+  }
+
+  /** A reset at a random time rarely falls between a write's commit and the arrival of its response. */
+  #mayLoseResponse(connection: SimulatedConnection): void {
+    const { time } = this.#cluster;
+    if (time.nowMs >= this.#endMs || this.#random.fraction() >= this.#lostShare) return;
+    time.at(time.nowMs, () => connection.close());
   }
 
   /**

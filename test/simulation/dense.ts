@@ -25,7 +25,9 @@ export async function runDenseSeed({
   ...options
 }: RunOptions): Promise<RunOutcome> {
   const choices = new SeededRandom(seed * 2 + 41);
-  const profile = { ...denseProfileOf(seed, choices), ...options.profile };
+  const hasBareQuorum = seed % 4 === 3;
+  const drawn = denseProfileOf(seed, choices);
+  const profile = { ...(hasBareQuorum ? forBareQuorum(drawn) : drawn), ...options.profile };
   const triggers = planTriggers(choices, profile, callsPerSeed);
   const random = new SeededRandom(choices.below(1e9));
   const cluster = new SimulatedCluster({
@@ -39,6 +41,7 @@ export async function runDenseSeed({
   });
   const { network, time } = cluster;
   await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+  if (hasBareQuorum) cluster.kill(random.pick(cluster.replicasOf(key)));
   const faults = new Faults(cluster, [key]);
   const triggered = new TriggeredFaults(cluster, faults, triggers, keptFaults);
   const trace = new TraceHash();
@@ -84,6 +87,22 @@ function denseProfileOf(seed: number, random: SeededRandom): Profile {
     faultMsMax: 2_000,
     lingerMs: 0,
     hasZookeeper: false,
+  };
+}
+
+/**
+ * In a quarter of the seeds, one replica is down. A single refusal then defeats a ballot, and the next
+ * proposer inherits its proposal. Some calls time out within a few rounds, before they learn of that.
+ */
+function forBareQuorum(profile: Profile): Profile {
+  return {
+    ...profile,
+    nodes: 3,
+    replicationFactor: 3,
+    timeoutsMs: [60, 150, 500],
+    // Every fault now affects the whole quorum.
+    faultKinds: ['slow'],
+    faultMsMax: 500,
   };
 }
 

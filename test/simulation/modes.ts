@@ -4,11 +4,13 @@ import { runLivenessSeed } from './liveness.ts';
 import { runProceduresSeed } from './procedures.ts';
 import { runSeed } from './run-seed.ts';
 import { runStartupSeed } from './startup.ts';
+import { runTypedSeed } from './typed.ts';
 
 /** The simulator's modes, by the name that `--mode` takes. */
 export const modes = {
   safety: runSeed,
   dense: runDenseSeed,
+  typed: runTypedSeed,
   liveness: runLivenessSeed,
   aged: runAgedSeed,
   procedures: runProceduresSeed,

@@ -168,7 +168,8 @@ export class CallRecorder {
         outcome: mayHaveApplied ? 'uncertain' : 'failed',
         version: '',
         text,
-        left: typeof attempt === 'string' ? parseAttempt(attempt) : undefined,
+        // A retry replaces its call in the history, which would hide a false denial.
+        left: mayHaveApplied && typeof attempt === 'string' ? parseAttempt(attempt) : undefined,
       };
     }
   }

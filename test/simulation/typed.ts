@@ -1,0 +1,20 @@
+/** The typed mode: the safety mode with only typed callers, which most of its own seeds lack. */
+import type { Profile } from './profile.ts';
+import { type RunOptions, type RunOutcome, runSeed } from './run-seed.ts';
+
+/** Only typed callers, on a small cluster with the seed's own faults. */
+const typedProfile: Partial<Profile> = {
+  nodes: 3,
+  typedCallers: 12,
+  durationMs: 3_000,
+  clients: 0,
+  lockers: 0,
+  expirers: 0,
+  listers: 0,
+  watchers: 0,
+  bulkKeys: 0,
+};
+
+export function runTypedSeed(options: RunOptions): Promise<RunOutcome> {
+  return runSeed({ ...options, profile: { ...typedProfile, ...options.profile } });
+}
