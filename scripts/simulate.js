@@ -2,14 +2,18 @@
  * `npm run simulate`: runs the simulator on many seeds, on all cores, and says what it found.
  *
  *   node scripts/simulate.js --seeds 1000 --from 0   seeds 0 to 999, each twice to compare hashes
- *   node scripts/simulate.js --seeds 1 --from 447 --faults 0,3   one seed with some of its faults
+ *   node scripts/simulate.js --seeds 1 --from 12 --faults 0,3   one seed with some of its faults
  *
  *   --mode M   safety (default): no response is ever wrong
  *              dense: every kind of write on one key, while peer messages trigger stalls and restarts
+ *              typed: only typed clients, whose connections fail and lose responses
  *              liveness: a healthy majority serves every operation while the other nodes stay broken
  *              aged: no call fails in 30 days with default settings
  *              procedures: imports, backups, restores, rebuilds and ring changes under load and faults
  *              startup: late first starts, boots without the data volume, clones, and wiped clusters
+ *              all: every mode, with the minimum numbers of seeds in test/simulation/sweep.ts
+ *   --from N   the first seed; derived from QUORATE_TEST_SEED if that is set, and otherwise 0
+ *   --minutes N  continues with more seeds until N minutes have passed
  *   --paths    lists how often the seeds took each rare path of the server
  *   --zones    with safety or liveness: the nodes run in three zones, and whole zones fail
  *   --jobs N   how many at a time; one a core by default
@@ -18,24 +22,30 @@
  *
  * Exits with 1 if a seed fails.
  */
+import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
-import { Worker } from 'node:worker_threads';
 import { prepare } from './prepare.js';
 import { fail, root } from './process.js';
+import { chooseTestSeed, describeCommit } from './test-seed.js';
+
+/** Test files run the seeds before this offset. */
+const sweepOffset = 10_000;
+const progressEveryMs = 15_000;
 
 const { values } = readArgs();
 const { mode } = values;
-if (!['safety', 'dense', 'liveness', 'aged', 'procedures', 'startup'].includes(mode)) {
-  fail(`--mode is "${mode}": use safety, dense, liveness, aged, procedures or startup.`, 2);
-}
 if (values.zones && !['safety', 'liveness'].includes(mode))
   fail('--zones needs --mode safety or liveness.', 2);
-const from = wholeNumber('from', values.from);
-const seeds = wholeNumber('seeds', values.seeds ?? (mode === 'aged' ? '20' : '1000'));
+if (mode === 'all' && (values.seeds ?? values.faults) !== undefined)
+  fail('--seeds and --faults need a single mode.', 2);
+const minutes = wholeNumber('minutes', values.minutes);
+const seedsDefault = mode === 'aged' ? '20' : '1000';
+const seeds = wholeNumber('seeds', values.seeds ?? (minutes > 0 ? '1' : seedsDefault));
 const jobs = wholeNumber('jobs', values.jobs ?? String(availableParallelism()));
+if (jobs === 0) fail('--jobs must be at least 1.', 2);
 const keptFaults = values.faults
   ?.split(',')
   .filter((text) => text !== '')
@@ -43,16 +53,28 @@ const keptFaults = values.faults
 
 if (!(await prepare())) process.exit(1);
 
+const load = (path) => import(pathToFileURL(join(root, 'dist', path)));
+const { rarePaths } = await load('src/base/rare-paths.js');
+const { allModes, sweep } = await load('test/simulation/sweep.js');
+const { startSeedWorker } = await load('test/simulation/start-seed-worker.js');
+const modeNames = [...new Set(allModes.map((part) => part.mode)), 'all'];
+if (!modeNames.includes(mode)) fail(`--mode is "${mode}": use ${modeNames.join(', ')}.`, 2);
+const parts = mode === 'all' ? allModes : [{ mode, hasZones: values.zones, seedsMin: seeds }];
+const seedsMin = parts.reduce((sum, part) => sum + part.seedsMin, 0);
+const from = await firstSeed();
+const commit = describeCommit();
+
 const startMs = performance.now();
 const totals = { seeds: 0, operations: 0, failed: 0, withGcRound: 0, withZookeeper: 0 };
 const busyMs = [];
-const { rarePaths } = await import(
-  pathToFileURL(join(root, 'dist', 'src', 'base', 'rare-paths.js'))
-);
+const failures = [];
 const pathCounts = Object.fromEntries(rarePaths.map((path) => [path, 0]));
-let next = from;
-await Promise.all(Array.from({ length: Math.min(jobs, seeds) }, (_, job) => runJob(job)));
-tell();
+/** The number of finished seeds, by the flags that select their mode. */
+const seedCounts = {};
+let progressAtMs = startMs;
+const tasks = sweep(parts, from, () => performance.now() - startMs < minutes * 60_000);
+await Promise.all(Array.from({ length: jobs }, (_, job) => runJob(job)));
+printSummary();
 
 function readArgs() {
   try {
@@ -60,7 +82,8 @@ function readArgs() {
       options: {
         mode: { type: 'string', default: 'safety' },
         seeds: { type: 'string' },
-        from: { type: 'string', default: '0' },
+        from: { type: 'string' },
+        minutes: { type: 'string', default: '0' },
         jobs: { type: 'string' },
         faults: { type: 'string' },
         zones: { type: 'boolean', default: false },
@@ -75,40 +98,46 @@ function readArgs() {
 }
 
 function wholeNumber(name, text) {
-  if (/^\d{1,9}$/.test(text)) return Number(text);
+  if (/^\d{1,10}$/.test(text)) return Number(text);
   return fail(`--${name} is "${text}": give a whole number.`, 2);
 }
 
-/** One worker, which takes the next seed whenever it has finished one. */
-function runJob(job) {
-  busyMs[job] = 0;
-  return new Promise((resolve, reject) => {
-    const worker = new Worker(join(root, 'dist', 'test', 'simulation', 'seed-worker.js'));
-    const giveNext = () => {
-      if (next >= from + seeds) {
-        resolve(worker.terminate());
-        return;
-      }
-      worker.postMessage({
-        mode,
-        seed: next++,
-        isTwice: !values.once,
-        isShrunk: true,
-        ...(values.zones && { profile: { hasZones: true } }),
-        ...(keptFaults !== undefined && { keptFaults }),
-      });
-    };
-    worker.on('message', (report) => {
-      busyMs[job] += report.tookMs;
-      add(report);
-      giveNext();
-    });
-    worker.on('error', reject);
-    giveNext();
-  });
+async function firstSeed() {
+  if (values.from !== undefined) return wholeNumber('from', values.from);
+  if (!process.env.QUORATE_TEST_SEED) return 0;
+  chooseTestSeed();
+  return (await load('test/support/seed.js')).firstSimulatorSeed + sweepOffset;
 }
 
-function add({ seed, operations, problems, paths, faults, keptFaults: kept }) {
+/** One worker, which takes the next seed whenever it has finished one. */
+async function runJob(job) {
+  busyMs[job] = 0;
+  let worker;
+  for (const task of tasks) {
+    worker ??= startSeedWorker(join(root, 'dist'));
+    worker.postMessage({ ...task, isTwice: !values.once, isShrunk: true, keptFaults });
+    try {
+      const [report] = await once(worker, 'message');
+      busyMs[job] += report.tookMs;
+      add(task, report);
+    } catch (error) {
+      worker = undefined;
+      add(task, { problems: [`uncaught exception: ${error?.stack ?? error}`] });
+    }
+  }
+  await worker?.terminate();
+}
+
+function add({ mode, seed, profile }, report) {
+  const {
+    problems,
+    operations = 0,
+    paths = {},
+    faults = [],
+    keptFaults: kept = keptFaults,
+  } = report;
+  const flags = `--mode ${mode}${profile?.hasZones ? ' --zones' : ''}`;
+  seedCounts[flags] = (seedCounts[flags] ?? 0) + 1;
   for (const [path, count] of Object.entries(paths)) pathCounts[path] += count;
   totals.seeds++;
   if (paths['gc: round commits'] > 0) totals.withGcRound++;
@@ -118,23 +147,23 @@ function add({ seed, operations, problems, paths, faults, keptFaults: kept }) {
   if (problems.length === 0) return;
   totals.failed++;
   process.exitCode = 1;
-  const again = `npm run simulate -- --mode ${mode}${values.zones ? ' --zones' : ''} --from ${seed} --seeds 1 --faults=${kept.join(',')}`;
-  const lines = [`\nseed ${seed} fails: ${again}`, ...faults, ...problems];
-  process.stderr.write(`${lines.join('\n  ')}\n`);
+  const command = `npm run simulate -- ${flags} --from ${seed} --seeds 1${kept ? ` --faults=${kept}` : ''}`;
+  const heading = `seed ${seed} fails on ${commit}: ${command}`;
+  failures.push(heading);
+  process.stderr.write(`\n${[heading, ...faults, ...problems].join('\n  ')}\n`);
 }
 
 function showProgress() {
-  const { seeds: done, failed } = totals;
-  const line = `${done} of ${seeds} seeds, ${perSecond(done)} per second, ${failed} failed`;
+  const goal = minutes > 0 ? `at least ${seedsMin}` : seedsMin;
+  const line = `${totals.seeds} of ${goal} seeds, ${totals.failed} failed`;
   if (process.stderr.isTTY) process.stderr.write(`\r${line} `);
-  else if (done < seeds && done % Math.ceil(seeds / 20) === 0) process.stderr.write(`${line}\n`);
+  else if (performance.now() - progressAtMs >= progressEveryMs) {
+    progressAtMs = performance.now();
+    process.stderr.write(`${line}\n`);
+  }
 }
 
-function perSecond(count) {
-  return Math.round((count * 1_000) / (performance.now() - startMs));
-}
-
-function tell() {
+function printSummary() {
   // Excludes the second run of each seed, which only checks determinism.
   const firstRunsMs = Math.max(...busyMs, 1);
   const figures = {
@@ -143,6 +172,8 @@ function tell() {
     seedsPerSecond: Math.round((totals.seeds * 1_000) / firstRunsMs),
     operationsPerSecond: Math.round((totals.operations * 1_000) / firstRunsMs),
     jobs,
+    from,
+    ...(mode === 'all' && { modes: seedCounts }),
     ...(values.paths && { paths: pathCounts }),
   };
   if (values.json) {
@@ -153,6 +184,10 @@ function tell() {
   for (const [path, count] of Object.entries(figures.paths ?? {})) {
     process.stdout.write(`${String(count).padStart(9)}  ${path}\n`);
   }
+  for (const [flags, count] of Object.entries(figures.modes ?? {})) {
+    process.stdout.write(`Ran ${flags} --from ${from} --seeds ${count}\n`);
+  }
+  if (totals.seeds > 1) for (const line of failures) process.stderr.write(`${line}\n`);
   const { operations, failed, seconds } = figures;
   process.stdout.write(
     `${totals.seeds} seed${totals.seeds === 1 ? '' : 's'}, ${operations} operations, ${failed} failed, in ${seconds} s; ${totals.withGcRound} with a GC round, ${totals.withZookeeper} with ZooKeeper; ` +

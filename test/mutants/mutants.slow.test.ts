@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { availableParallelism } from 'node:os';
 import { describe, it } from 'node:test';
 import { isLong, skipUnlessLong } from '../support/long-suite.ts';
 import { representatives, scenarioMutants, simulatorMutants } from './all-mutants.ts';
@@ -21,11 +22,11 @@ function itCatches<T extends { readonly name: string }>(
   if (omitted > 0) it(`has one of ${omitted} other bugs`, { skip: skipUnlessLong });
 }
 
-describe('the simulator finds a cluster that', { concurrency: 2 }, () => {
+describe('the simulator finds a cluster that', { concurrency: availableParallelism() }, () => {
   itCatches(simulatorMutants, runInSimulator);
 });
 
-describe('a scenario finds a cluster that', { concurrency: 2 }, () => {
+describe('a scenario finds a cluster that', { concurrency: availableParallelism() }, () => {
   itCatches(scenarioMutants, runScenario);
 });
 

@@ -6,8 +6,9 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
-import { Worker } from 'node:worker_threads';
 import type { SeedReport, SeedTask } from '../simulation/seed-worker.ts';
+import { startSeedWorker } from '../simulation/start-seed-worker.ts';
+import type { SweepSeed } from '../simulation/sweep.ts';
 import { brokenCopy, removeCopy } from './broken-copy.ts';
 import type { Mutant, ScenarioPlant } from './mutants.ts';
 
@@ -15,27 +16,45 @@ export interface Verdict {
   readonly outcome: 'caught' | 'survived' | 'crashed';
   /** The failed check, the crash, or the extent of the search. */
   readonly detail: string;
+  readonly failedSeed?: SweepSeed;
 }
+
+/** Ends the search if a profile makes hardly any calls. */
+const seedsMax = 5_000;
 
 /** Runs seeds against the mutated code until one fails or `operationsMax` operations have run. */
 export function runInSimulator(mutant: Mutant, operationsMax = 100_000): Promise<Verdict> {
   const { firstSeed = 0, mode, profile } = mutant;
+  const seeds = Array.from({ length: seedsMax }, (_, index) => ({
+    mode,
+    profile,
+    seed: firstSeed + index,
+  }));
+  return runSeeds(mutant, seeds, operationsMax);
+}
+
+/** Runs the given seeds against the mutated code until one fails. */
+export function runSeeds(
+  mutant: Mutant | ScenarioPlant,
+  seeds: Iterable<SweepSeed>,
+  operationsMax = Infinity,
+): Promise<Verdict> {
   return withCopy(mutant, async (folder, execArgv) => {
-    const program = join(folder, 'test/simulation/seed-worker.js');
-    const worker = new Worker(program, { execArgv, stderr: true });
+    const worker = startSeedWorker(folder, { execArgv, stderr: true });
     try {
       let operations = 0;
-      for (let seed = firstSeed; operations < operationsMax; seed++) {
-        assert.ok(seed < firstSeed + 5_000, 'a scenario without calls');
-        const task: SeedTask = { mode, seed, isTwice: false, isShrunk: false, profile };
-        worker.postMessage(task);
+      for (const task of seeds) {
+        if (operations >= operationsMax) break;
+        worker.postMessage({ ...task, isTwice: false, isShrunk: false } satisfies SeedTask);
         const [report] = (await once(worker, 'message')) as [SeedReport];
         operations += report.operations;
         const [problem] = report.problems;
         if (problem === undefined) continue;
         const outcome = problem.startsWith('the run broke off') ? 'crashed' : 'caught';
-        return { outcome, detail: `seed ${seed}, ${operations} operations: ${problem}` };
+        const detail = `${task.mode ?? 'safety'} seed ${task.seed}, ${operations} operations: ${problem}`;
+        return { outcome, detail, failedSeed: task };
       }
+      assert.ok(operations > 0, 'the seeds made no calls');
       return { outcome: 'survived', detail: `not found in ${operations} operations` };
     } catch (error: unknown) {
       return { outcome: 'crashed', detail: String(error) };

@@ -30,7 +30,8 @@ export interface SeedReport {
   readonly paths: Readonly<Record<string, number>>;
   /** The faults needed to reproduce the failure; empty if the run passed or was not shrunk. */
   readonly faults: readonly string[];
-  readonly keptFaults: readonly number[];
+  /** The indices of `faults`; absent if the run threw, which leaves the needed faults unknown. */
+  readonly keptFaults?: readonly number[];
 }
 
 async function report({
@@ -64,7 +65,7 @@ parentPort?.on('message', (task: SeedTask) => {
     (made) => parentPort?.postMessage(made),
     (error: unknown) => {
       const problems = [`the run broke off: ${error instanceof Error ? error.stack : error}`];
-      const nothing = { operations: 0, tookMs: 0, paths: {}, faults: [], keptFaults: [] };
+      const nothing = { operations: 0, tookMs: 0, paths: {}, faults: [] };
       parentPort?.postMessage({ ...nothing, seed: task.seed, problems } satisfies SeedReport);
     },
   );

@@ -1,0 +1,54 @@
+/**
+ * `node dist/test/mutants/sample-main.js [NAME...]`: measures how many mutants an unsteered sweep of
+ * all modes finds. Without names, it draws the mutants from `QUORATE_TEST_SEED`, as it does the seeds.
+ */
+import assert from 'node:assert/strict';
+import { modes } from '../simulation/modes.ts';
+import { allModes, type SweepSeed, sweep } from '../simulation/sweep.ts';
+import { firstSimulatorSeed, testSeed } from '../support/seed.ts';
+import { SeededRandom } from '../support/simulated-time.ts';
+import { simulatorMutants } from './all-mutants.ts';
+import { runSeeds } from './run-mutant.ts';
+
+const sampleSize = 15;
+const cpuSecondsMax = 180;
+
+const candidates = [...simulatorMutants];
+const random = new SeededRandom(testSeed);
+const names = new Set(process.argv.slice(2));
+const size = names.size || sampleSize;
+while (names.size < size) names.add(random.pick(candidates).name);
+
+let found = 0;
+for (const name of names) {
+  const mutant = candidates.find((each) => each.name === name);
+  assert.ok(mutant, `no simulator mutant is named "${name}"`);
+  const startSeconds = cpuSeconds();
+  const { outcome, detail, failedSeed } = await runSeeds(
+    mutant,
+    seedsUntil(startSeconds + cpuSecondsMax),
+  );
+  const seconds = Math.round(cpuSeconds() - startSeconds);
+  if (outcome === 'caught' && failedSeed !== undefined) {
+    const { problems } = await modes[failedSeed.mode ?? 'safety'](failedSeed);
+    assert.deepEqual(problems, [], `${JSON.stringify(failedSeed)} also fails without the mutant`);
+    if (seconds <= cpuSecondsMax) found++;
+  }
+  process.stdout.write(`${outcome} after ${seconds} s: ${name}\n  ${detail.split('\n', 1)}\n`);
+}
+process.stdout.write(
+  `Found ${found} of ${size} within ${cpuSecondsMax} CPU-seconds each, with seed ${testSeed}.\n`,
+);
+
+function* seedsUntil(endSeconds: number): Generator<SweepSeed> {
+  for (const seed of sweep(allModes, firstSimulatorSeed, () => true)) {
+    if (cpuSeconds() >= endSeconds) return;
+    yield seed;
+  }
+}
+
+/** Includes the worker threads. */
+function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1e6;
+}

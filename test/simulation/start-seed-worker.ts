@@ -1,0 +1,9 @@
+import { join } from 'node:path';
+import { Worker, type WorkerOptions } from 'node:worker_threads';
+
+/** Starts seed-worker.ts from a folder of compiled code. */
+export function startSeedWorker(folder: string, options: WorkerOptions = {}): Worker {
+  // The simulator allocates quickly, and a larger young generation needs fewer collections.
+  const resourceLimits = { maxYoungGenerationSizeMb: 192 };
+  return new Worker(join(folder, 'test/simulation/seed-worker.js'), { resourceLimits, ...options });
+}

@@ -1,0 +1,47 @@
+/** Decides which seeds of which modes a sweep runs. */
+import type { Mode } from './modes.ts';
+import type { SeedTask } from './seed-worker.ts';
+
+/** One mode's share of a sweep. */
+export interface SweepPart {
+  readonly mode: Mode;
+  readonly hasZones?: boolean;
+  readonly seedsMin: number;
+}
+
+/** The sweep of `--mode all`, which the release check runs. */
+export const allModes: readonly SweepPart[] = [
+  { mode: 'safety', seedsMin: 100 },
+  { mode: 'dense', seedsMin: 100 },
+  { mode: 'typed', seedsMin: 30 },
+  { mode: 'liveness', seedsMin: 20 },
+  { mode: 'procedures', seedsMin: 20 },
+  { mode: 'startup', seedsMin: 30 },
+  { mode: 'safety', hasZones: true, seedsMin: 5 },
+  { mode: 'liveness', hasZones: true, seedsMin: 5 },
+  { mode: 'aged', seedsMin: 1 },
+];
+
+/** A seed, with the mode and the profile overrides to run it with. */
+export type SweepSeed = Pick<SeedTask, 'mode' | 'seed' | 'profile'>;
+
+/**
+ * Interleaves the parts in proportion to their minimums, each with consecutive seeds. Ends when
+ * every part has its minimum and `hasTime` returns false.
+ */
+export function* sweep(
+  parts: readonly SweepPart[],
+  firstSeed: number,
+  hasTime: () => boolean,
+): Generator<SweepSeed> {
+  const counts = parts
+    .filter(({ seedsMin }) => seedsMin > 0)
+    .map((part) => ({ ...part, seeds: 0 }));
+  const progressOf = ({ seeds, seedsMin }: (typeof counts)[number]) => (seeds + 1) / seedsMin;
+  for (;;) {
+    const [next] = counts.toSorted((left, right) => progressOf(left) - progressOf(right));
+    if (next === undefined || (next.seeds >= next.seedsMin && !hasTime())) return;
+    const { mode, hasZones } = next;
+    yield { mode, seed: firstSeed + next.seeds++, ...(hasZones && { profile: { hasZones } }) };
+  }
+}
