@@ -47,6 +47,13 @@ export function runNpm(args, options) {
   return status === 0;
 }
 
+/** Returns a signal that SIGINT and SIGTERM abort, instead of ending the process. */
+export function interruptSignal() {
+  const interrupt = new AbortController();
+  for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => interrupt.abort());
+  return interrupt.signal;
+}
+
 export function readJson(path) {
   return JSON.parse(readFileSync(path, 'utf8'));
 }

@@ -1,8 +1,14 @@
 /**
  * Assigns test files to suites by name: `NAME.test.ts` is fast, `NAME.slow.test.ts` is slow, and
- * `NAME.long.test.ts` runs only in the long suite. Paths are relative to dist/test/.
+ * `NAME.long.test.ts` runs only in the release check and the long suite.
+ * Paths are relative to dist/test/.
  */
 import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { root } from './process.js';
+
+export const testFolder = join(root, 'dist', 'test');
+export const sourceOf = (path) => `test/${path.replace(/\.js$/, '.ts')}`;
 
 const isSlow = (path) => path.endsWith('.slow.test.js');
 const isLongOnly = (path) => path.endsWith('.long.test.js');
@@ -11,10 +17,28 @@ const isIntegration = (path) => path.startsWith('integration/');
 
 /** These run in virtual time, so they can wait for the CPU while real nodes are idle. */
 export const isSlowSimulation = (path) =>
-  !isFast(path) && /^(mutants|scenarios|simulation)\//.test(path);
+  !isFast(path) && /^(mutants|scenarios|simulation)\/(?!nemesis)/.test(path);
 
 /** A file named `NAME.exclusive.*` keeps two cores busy, so no other file runs beside it. */
 export const needsAllCores = (path) => path.includes('.exclusive.');
+
+/** A file named `NAME.timed.*` asserts durations or rates in the longer runs, where it runs alone. */
+export const isTimed = (path) => path.includes('.timed.');
+
+/** Whether a file may share a process with others. `NAME.isolated.*` depends on process-wide state. */
+export const sharesProcess = (path) =>
+  !path.includes('.isolated.') &&
+  (isSlowSimulation(path) || (isFast(path) && !isIntegration(path)));
+
+/** The one stage of the release check that runs a file. */
+export function releaseStageOf(path) {
+  if (path.startsWith('integration/nemesis.')) return 'nemesis';
+  if (isTimed(path)) return 'timing';
+  if (path.startsWith('upgrade/')) return 'upgrades';
+  if (isFast(path)) return 'fast';
+  if (path.startsWith('mutants/')) return isSlowSimulation(path) ? 'mutants' : 'nemesis-mutants';
+  return isSlowSimulation(path) ? 'scenarios' : 'integration';
+}
 
 export const suites = {
   fast: isFast,
@@ -22,19 +46,20 @@ export const suites = {
   all: () => true,
   unit: (path) => !isIntegration(path),
   integration: isIntegration,
+  'release-check': () => true,
   long: (path) => !isFast(path) || /^(simulation|upgrade)\//.test(path),
 };
 
 /** Lists a suite's files, cheapest kind first. With filters, a path must contain one of them. */
-export function findTests(folder, suite, filters) {
-  if (!existsSync(folder)) return [];
+export function findTests(suite, filters) {
+  if (!existsSync(testFolder)) return [];
   // Slow scenarios are short enough to fill the cores while the last simulation ends.
   const slowCost = (path) => (path.startsWith('scenarios/') ? 3 : 2);
   const cost = (path) => (isFast(path) ? Number(isIntegration(path)) : slowCost(path));
   const parts = filters.map((filter) =>
     filter.replace(/^(\.\/)?(dist\/)?test\//, '').replace(/\.ts$/, '.js'),
   );
-  return readdirSync(folder, { recursive: true })
+  return readdirSync(testFolder, { recursive: true })
     .filter((path) => path.endsWith('.test.js') && suites[suite](path))
     .filter((path) => parts.length === 0 || parts.some((part) => path.includes(part)))
     .sort((left, right) => cost(left) - cost(right) || (left < right ? -1 : 1));

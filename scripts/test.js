@@ -1,20 +1,12 @@
 /** `npm test` and `npm run test:*`: installs, compiles, runs the static checks and then a suite. */
-import { randomInt } from 'node:crypto';
 import { availableParallelism, totalmem } from 'node:os';
-import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { check } from './check.js';
 import { prepare } from './prepare.js';
-import { fail, root } from './process.js';
-import { runTestFile } from './test-file.js';
-import { runTestFileInBackground } from './test-file-in-background.js';
-import {
-  findTests,
-  isSlowSimulation,
-  needsAllCores,
-  suites,
-  timeoutMinutes,
-} from './test-suites.js';
+import { fail, interruptSignal } from './process.js';
+import { runFiles } from './test-schedule.js';
+import { chooseTestSeed, describeCommit } from './test-seed.js';
+import { findTests, releaseStageOf, sourceOf, suites } from './test-suites.js';
 
 const help = `npm test -- [SUITE] [FILTER...] [options]
 
@@ -23,10 +15,13 @@ const help = `npm test -- [SUITE] [FILTER...] [options]
   all           every file
   unit          all tests outside test/integration/
   integration   all tests in test/integration/
+  release-check every file at the length that "npm run release:check" uses
   long          *.long.test.ts, and the slow and simulation tests at full length, one file at a time (several hours)
 
   FILTER        run only files whose path contains this text, with source maps and no static checks
   --jobs N      run N files at once; by default one per core, with 1 GiB of memory for each
+  --stage NAME  run only the files of this stage of the release check
+  --isolate     run each file in a process of its own
   --times       list the time of each file, slowest first
   --verbose     print every test and its output
   --list        list the selected files without running them
@@ -35,15 +30,15 @@ const help = `npm test -- [SUITE] [FILTER...] [options]
   QUORATE_TEST_SEED           the seed of generated input: an integer (default 1) or "random"
   QUORATE_TEST_REQUIRE_TOOLS  if set, a missing tool fails its tests instead of skipping them`;
 
-const progressEveryMs = 15_000;
 /** Enough for a test with a cluster of processes, and a simulation in the background. */
 const bytesPerJob = 2 ** 30;
-const testFolder = join(root, 'dist', 'test');
-const sourceOf = (path) => `test/${path.replace(/\.js$/, '.ts')}`;
+/** The only reason for a skip that the release check accepts, since no installation can avoid it. */
+const otherNodeVersion = /^only Node\.js /;
 
 const { suite, filters, options } = readArguments();
 const jobs = readJobs();
-const seed = readSeed();
+const seed = chooseTestSeed();
+const commit = describeCommit();
 if (!options['no-build'] && !(await prepare())) {
   finish({ passed: 0, failed: 1, skips: [] }, ['compilation']);
 } else {
@@ -53,11 +48,12 @@ if (!options['no-build'] && !(await prepare())) {
 }
 
 function readArguments() {
-  const flags = ['times', 'verbose', 'list', 'no-build', 'help'];
+  const flags = ['isolate', 'times', 'verbose', 'list', 'no-build', 'help'];
   try {
     const { values, positionals } = parseArgs({
       options: {
         ...Object.fromEntries(flags.map((name) => [name, { type: 'boolean' }])),
+        stage: { type: 'string' },
         jobs: { type: 'string' },
       },
       allowPositionals: true,
@@ -83,28 +79,24 @@ function readJobs() {
   return Number(options.jobs);
 }
 
-/** Chooses one seed for all test files, which read it in test/support/seed.ts. */
-function readSeed() {
-  const given = process.env.QUORATE_TEST_SEED || '1';
-  if (!/^(\d{1,15}|random)$/.test(given))
-    fail('QUORATE_TEST_SEED must be an integer or "random".', 2);
-  process.env.QUORATE_TEST_SEED = given === 'random' ? String(randomInt(2 ** 30)) : given;
-  return process.env.QUORATE_TEST_SEED;
-}
-
 function selectFiles() {
-  const unmatched = filters.find((filter) => findTests(testFolder, suite, [filter]).length === 0);
+  const unmatched = filters.find((filter) => findTests(suite, [filter]).length === 0);
   if (unmatched !== undefined) fail(`no file of the suite "${suite}" matches "${unmatched}".`, 2);
-  const files = findTests(testFolder, suite, filters);
+  const files = findTests(suite, filters);
   if (files.length === 0) fail('dist/ has no tests: run "npm run build".', 2);
-  return files;
+  if (options.stage === undefined) return files;
+  const staged = files.filter((path) => releaseStageOf(path) === options.stage);
+  if (staged.length === 0) fail(`no selected file belongs to the stage "${options.stage}".`, 2);
+  return staged;
 }
 
 async function runSuite(files) {
   const hasChecks = ['fast', 'all'].includes(suite) && filters.length === 0;
-  const [failedChecks, results] = await Promise.all([
+  const isIsolated = options.isolate || files.length === 1 || suite === 'long';
+  prepareEnvironment();
+  const [failedChecks, { results, lateFailures }] = await Promise.all([
     hasChecks ? check({ isCompiled: !options['no-build'] }) : [],
-    runFiles(files),
+    runFiles(files, { jobs, isIsolated, isVerbose: options.verbose, signal: interruptSignal() }),
   ]);
   if (options.times) {
     for (const { label, elapsedMs } of results.toSorted((a, b) => b.elapsedMs - a.elapsedMs)) {
@@ -115,15 +107,21 @@ async function runSuite(files) {
     `Ran ${results.length} of ${files.length} files in ${Math.round(process.uptime())} s (jobs: ${jobs}, seed: ${seed}).`,
   );
   if (results.length < files.length) process.exitCode = 1;
+  results.push(...lateFailures);
   const failedFiles = results.filter(({ failed }) => failed > 0);
   if (failedFiles.length > 0) {
     const labels = failedFiles.map(({ label }) => label).join(' ');
-    console.log(`To reproduce: QUORATE_TEST_SEED=${seed} npm test -- ${suite} ${labels}`);
+    console.log(
+      `To reproduce on ${commit}: QUORATE_TEST_SEED=${seed} npm test -- ${suite} ${labels}`,
+    );
   }
   const skips = results.flatMap((result) => result.skips);
   if (suite === 'slow' && filters.length === 0) {
-    const omitted = findTests(testFolder, 'long', ['.long.test.']);
-    skips.push(...omitted.map(() => 'the whole file runs only in test:long'));
+    const omitted = findTests('long', ['.long.test.']);
+    skips.push(...omitted.map(() => 'the whole file runs only in release:check and test:long'));
+  }
+  if (suite === 'release-check' && skips.some((reason) => !otherNodeVersion.test(reason))) {
+    failedChecks.push('the release check must not skip tests');
   }
   const sum = (count) => results.reduce((total, result) => total + result[count], 0);
   finish({ passed: sum('passed'), failed: sum('failed') + failedChecks.length, skips }, [
@@ -132,58 +130,16 @@ async function runSuite(files) {
   ]);
 }
 
-async function runFiles(files) {
+function prepareEnvironment() {
   if (suite === 'long') process.env.QUORATE_TEST_LONG = '1';
-  const isLong = process.env.QUORATE_TEST_LONG !== undefined;
+  if (suite === 'release-check') process.env.QUORATE_TEST_LONG = 'release';
   // Source maps cost every process a fifth more CPU time, so whole suites run without them.
   if (filters.length > 0)
     process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --enable-source-maps`.trim();
   // Parsing extra CA certificates costs every process 0.1 s, and the fast suite downloads nothing.
-  if (suite === 'fast') delete process.env.NODE_EXTRA_CA_CERTS;
+  if ((options.stage ?? suite) === 'fast') delete process.env.NODE_EXTRA_CA_CERTS;
   // node:test adds process listeners for every file.
   process.setMaxListeners(0);
-  const interrupt = new AbortController();
-  for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => interrupt.abort());
-  const { signal } = interrupt;
-
-  const running = new Set();
-  const results = [];
-  const worker = async (queue, run = runTestFile) => {
-    while (queue.length > 0 && !signal.aborted) {
-      const path = queue.shift();
-      const label = sourceOf(path);
-      const timeoutMs = (isLong ? 120 : timeoutMinutes(path)) * 60_000;
-      const startMs = performance.now();
-      running.add(label);
-      const counts = await run(join(testFolder, path), {
-        label,
-        timeoutMs,
-        signal,
-        isVerbose: options.verbose,
-      });
-      running.delete(label);
-      results.push({ ...counts, label, elapsedMs: performance.now() - startMs });
-    }
-  };
-  const progress = setInterval(() => {
-    console.log(`${results.length}/${files.length} files done; running ${[...running].join(', ')}`);
-  }, progressEveryMs);
-  // Full-length tests take measurements, so they run alone.
-  const background = files.filter((path) => !isLong && isSlowSimulation(path));
-  const foreground = files.filter((path) => !background.includes(path));
-  const exclusive = foreground.filter((path) => isLong || needsAllCores(path));
-  const shared = foreground.filter((path) => !exclusive.includes(path));
-  const workers = (queue, run) =>
-    Promise.all(Array.from({ length: jobs }, () => worker(queue, run)));
-  const runAll = async () => {
-    await workers(shared);
-    await worker(exclusive);
-    await worker(background);
-  };
-  // Real nodes often leave the cores idle, so background workers run in addition.
-  await Promise.all([runAll(), workers(background, runTestFileInBackground)]);
-  clearInterval(progress);
-  return results;
 }
 
 function finish({ passed, failed, skips }, failures) {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { after, type TestContext } from 'node:test';
+import type { TestContext } from 'node:test';
 import type { Clock } from '../../../../src/runtime/clock.ts';
 import type { LogData } from '../../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
@@ -37,7 +37,8 @@ import { healthyStatus, helloOf, sampleStats } from '../fake-streams.ts';
 export const host = '127.0.0.1';
 const realClock = new SystemClock();
 const folder = temporaryFolder();
-after(() => folder.remove());
+// Several test files may share this module, so it must outlive the first one.
+process.once('exit', folder.remove);
 new CertificateFolder(
   { clock: realClock, random: new SystemRandom() },
   folder.path,

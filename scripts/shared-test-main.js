@@ -1,0 +1,48 @@
+/** The program of a SharedTestProcess. Runs each file that its parent names as one top-level suite. */
+import { createHook } from 'node:async_hooks';
+import { before, describe, mock } from 'node:test';
+import { pathToFileURL } from 'node:url';
+
+const { takeReachedPaths } = await import(
+  new URL('../dist/src/base/rare-paths.js', import.meta.url)
+);
+const isSimulation = process.argv.includes('--simulation');
+/**
+ * node:test follows every promise with an async hook, to find the test that declares another one or
+ * throws. That takes a third of a simulation's time, so the hook is off once its tests are declared.
+ */
+let trackingHooks;
+
+process.on('message', (file) => {
+  if (file === 'stop') return process.disconnect();
+  mock.reset();
+  takeReachedPaths();
+  // With an empty event loop, node:test fails a test that can never finish instead of waiting for it.
+  process.channel.unref();
+  if (trackingHooks === undefined) trackingHooks = hooksEnabledBy(() => declare(file));
+  else declare(file);
+});
+
+// node:test would report an error that belongs to no running test only after the last file.
+for (const event of ['uncaughtException', 'unhandledRejection']) {
+  process.on(event, (error) => {
+    console.error(error);
+    process.exit(1);
+  });
+}
+
+function declare(file) {
+  for (const hook of trackingHooks ?? []) hook.enable();
+  describe(file, async () => {
+    await import(pathToFileURL(file));
+    before(() => {
+      if (isSimulation) for (const hook of trackingHooks) hook.disable();
+    });
+  });
+}
+
+function hooksEnabledBy(action) {
+  const spy = mock.method(Object.getPrototypeOf(createHook({})), 'enable').mock;
+  action();
+  return spy.calls.map((call) => call.this);
+}

@@ -1,0 +1,24 @@
+/** A node:test reporter that sends the events of a SharedTestProcess to its parent. */
+import { describeFailure } from './test-report.js';
+
+// biome-ignore lint/style/noDefaultExport: node:test loads a reporter's default export.
+export default async function* report(events) {
+  for await (const { type, data } of events) {
+    const { name, nesting, message, skip, todo, details } = data;
+    if (!process.connected) {
+      // Errors that occur after their test has ended are reported when the process exits.
+      if (type === 'test:diagnostic') yield `${message}\n`;
+      continue;
+    }
+    // Keeps the process alive until the next file arrives.
+    if (type === 'test:pass' && nesting === 0) process.channel.ref();
+    const error = details?.error && {
+      failureType: details.error.failureType,
+      cause: describeFailure(details.error),
+    };
+    process.send({
+      type,
+      data: { name, nesting, message, skip, todo, details: { ...details, error } },
+    });
+  }
+}
