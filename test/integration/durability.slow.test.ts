@@ -2,12 +2,14 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KillLoad } from '../support/kill-load.ts';
-import { isLong } from '../support/long-suite.ts';
+import { byLength } from '../support/long-suite.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import { testSeed } from '../support/seed.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
-const cycles = Number(process.env['QUORATE_TEST_CYCLES'] ?? (isLong ? 300 : 6));
+const cycles = Number(
+  process.env['QUORATE_TEST_CYCLES'] ?? byLength({ ci: 6, release: 15, soak: 300 }),
+);
 
 describe('a cluster with its data on disk', () => {
   let cluster: ProcessCluster;

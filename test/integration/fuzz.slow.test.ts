@@ -1,16 +1,16 @@
-/** Fuzzes the client and peer ports. QUORATE_TEST_LONG=1 sends a million messages. */
+/** Fuzzes the client and peer ports. The long suite sends a million messages. */
 
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { throwBytes, throwCalls } from '../support/fuzzer.ts';
-import { isLong } from '../support/long-suite.ts';
+import { byLength, isLong } from '../support/long-suite.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
 import { testSeed } from '../support/seed.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
-const rounds = isLong ? 100 : 1;
+const rounds = byLength({ ci: 1, release: 3, soak: 100 });
 /** Calls per port per round. Each round also opens a tenth as many connections. */
 const callsPerRound = isLong ? 4_500 : 1_500;
 

@@ -7,11 +7,11 @@ import { fileURLToPath } from 'node:url';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { type greedyKinds, largeKey } from '../support/greedy-clients.ts';
-import { isLong } from '../support/long-suite.ts';
+import { byLength } from '../support/long-suite.ts';
 import { type ProcessCluster, startCluster } from '../support/processes.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
 
-const attackMs = isLong ? 120_000 : 4_000;
+const attackMs = byLength({ ci: 4_000, release: 20_000, soak: 120_000 });
 /** Twice the response memory quota, to allow for garbage, plus the node's baseline. */
 const residentMiBMax = 650;
 const residentMiBMin = 220;

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
-import { isLong } from '../support/long-suite.ts';
+import { isSoak } from '../support/long-suite.ts';
 import { byFirstByte, type ProcessCluster, startCluster } from '../support/processes.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
 
-const puts = isLong ? 200_000 : 10_000;
+const puts = isSoak ? 200_000 : 10_000;
 /** Heaps settle within three to eight rounds; a leak makes each round larger than all before. */
 const roundsMax = 12;
 const growthMax = 1.03;

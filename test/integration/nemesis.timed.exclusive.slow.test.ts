@@ -10,10 +10,11 @@ import { allRingSteps } from '../nemesis/ring-operator.ts';
 import { type NemesisOptions, runNemesis } from '../nemesis/run-nemesis.ts';
 import { isLong } from '../support/long-suite.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
+import { testSeed } from '../support/seed.ts';
 
 /** A short `npm run nemesis` that can share a small machine with other tests. */
 const shortForm = {
-  seed: 1,
+  seed: testSeed,
   rate: 300,
   client: 'typed',
   warmUpMs: 2_000,

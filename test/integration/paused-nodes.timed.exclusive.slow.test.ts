@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import type { EntryResult } from '../../src/client/transport/responses.ts';
-import { isLong } from '../support/long-suite.ts';
+import { isSoak } from '../support/long-suite.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 
 const clientsPerNode = 50;
@@ -27,7 +27,7 @@ describe('four coordinators with 50 clients each on the same keys', () => {
       const capacity = await measureCapacity(clients);
       const pauseMs = Math.ceil((clients.length * clientsPerNode * 1_000) / (capacity / 2));
       const tally: Tally = { outcomes: new Map(), latestMs: 0, calls: 0 };
-      const runMs = isLong ? 60_000 : 10_000;
+      const runMs = isSoak ? 60_000 : 10_000;
       const load = runLoad(clients, pauseMs, runMs, tally);
       await pauseInTurn(cluster, runMs);
       await load;

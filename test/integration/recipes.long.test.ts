@@ -1,6 +1,6 @@
 /**
  * Recipes in multi-process services while nodes are killed, paused and restarted in turn.
- * QUORATE_TEST_LONG=1 extends each run to five minutes.
+ * The long suite extends each run to five minutes.
  *
  * Throughput depends on the machine, so only correctness is checked.
  */
@@ -12,12 +12,12 @@ import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { QuorateClient, QuorateError } from '../../src/client/index.ts';
-import { isLong } from '../support/long-suite.ts';
+import { byLength, isLong } from '../support/long-suite.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import type { WorkerOrder, WorkerReport } from '../support/recipe-worker.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
-const runMs = isLong ? 300_000 : 15_000;
+const runMs = byLength({ ci: 15_000, release: 40_000, soak: 300_000 });
 const worker = fileURLToPath(new URL('../support/recipe-worker.js', import.meta.url));
 const urlOf = (cluster: ProcessCluster) =>
   `quorate://${cluster.names.map((name) => cluster.address(name)).join(',')}`;

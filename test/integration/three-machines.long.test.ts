@@ -1,6 +1,7 @@
 /**
  * Runs the `sh` samples of the deployment pages verbatim, as one operator's session. The
- * recipes that add, restart and retire nodes or renew certificates run only in the long suite.
+ * recipes that add, restart and retire nodes or renew certificates run only in the release check and
+ * the long suite.
  */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';

@@ -8,12 +8,12 @@ import { readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateClient } from '../../src/client/index.ts';
-import { isLong } from '../support/long-suite.ts';
+import { byLength } from '../support/long-suite.ts';
 import { NumberLoad } from '../support/number-load.ts';
 import { isRunning, type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
 
-const kills = isLong ? 60 : 3;
+const kills = byLength({ ci: 3, release: 10, soak: 60 });
 
 describe('the worker processes of a node', { skip: skipWithoutLinux }, () => {
   let cluster: ProcessCluster;

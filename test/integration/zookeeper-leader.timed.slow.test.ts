@@ -9,7 +9,7 @@ import { silentLogger } from '../../src/runtime/logger.ts';
 import { LeaderElection } from '../../src/server/membership/leader-election.ts';
 import { ZookeeperError } from '../../src/zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
-import { isLong } from '../support/long-suite.ts';
+import { byLength, isLong, isSoak } from '../support/long-suite.ts';
 import { until } from '../support/processes.ts';
 import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import {
@@ -76,7 +76,7 @@ describe('the leader', { skip }, () => {
   };
 
   it('is replaced by its standby after the session timeout when killed', async (t) => {
-    const rounds = isLong ? 20 : 1;
+    const rounds = byLength({ ci: 1, release: 2, soak: 20 });
     const waits: number[] = [];
     for (let round = 0; round < rounds; round++) {
       await cluster.untilWhole();
@@ -97,7 +97,7 @@ describe('the leader', { skip }, () => {
   });
 
   it('steps down after a pause longer than its session timeout', async (t) => {
-    const rounds = isLong ? 5 : 1;
+    const rounds = isSoak ? 5 : 1;
     const waits: number[] = [];
     for (let round = 0; round < rounds; round++) {
       await cluster.untilWhole();

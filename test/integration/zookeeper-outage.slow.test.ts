@@ -6,15 +6,15 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { isLong } from '../support/long-suite.ts';
+import { byLength, isLong } from '../support/long-suite.ts';
 import { until } from '../support/processes.ts';
 import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import { logEvents, ZookeeperCluster } from '../support/zookeeper-cluster.ts';
 
 const skip = skipWithoutZookeeper();
 const sessionMs = isLong ? 6_000 : 2_000;
-const stoppedMs = isLong ? 30_000 : 3_000;
-const killedMs = isLong ? 60_000 : 3_000;
+const stoppedMs = byLength({ ci: 3_000, release: 10_000, soak: 30_000 });
+const killedMs = byLength({ ci: 3_000, release: 10_000, soak: 60_000 });
 
 describe('a cluster under load', { skip }, () => {
   let cluster: ZookeeperCluster;

@@ -7,7 +7,7 @@ import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
 import { encodeMember } from '../../src/zookeeper/znode-data.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
-import { isLong } from '../support/long-suite.ts';
+import { isLong, isSoak } from '../support/long-suite.ts';
 import { contextOf, ringOf } from '../support/node-context.ts';
 import { byFirstByte, until } from '../support/processes.ts';
 import { skipWithoutZookeeper } from '../support/zookeeper.ts';
@@ -35,7 +35,7 @@ describe('a node that comes back', { skip }, () => {
   after(() => cluster?.stop());
 
   it('after a pause of three session timeouts rejoins every view and gets its hints', async (t) => {
-    const rounds = isLong ? 3 : 1;
+    const rounds = isSoak ? 3 : 1;
     const seen: number[] = [];
     const replayed: number[] = [];
     for (let round = 0; round < rounds; round++) {
@@ -76,7 +76,7 @@ describe('a node that comes back', { skip }, () => {
   });
 
   it('after a restart within its session timeout stays registered in every view', async (t) => {
-    const rounds = isLong ? 20 : 3;
+    const rounds = isSoak ? 20 : 3;
     const name = 'replica1';
     const others = cluster.names.filter((other) => other !== name);
     const noticesOf = (other: string) =>
@@ -116,7 +116,7 @@ describe('a node that comes back', { skip }, () => {
   });
 
   it('is detected by observers that were blocked during its restart', async (t) => {
-    const rounds = isLong ? 50 : 10;
+    const rounds = isSoak ? 50 : 10;
     const root = '/busy';
     const names = ['observer0', 'observer1', 'restarting'];
     const sessions = names.map(() => createSession(cluster.zookeeper, { root }));

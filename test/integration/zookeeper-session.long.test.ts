@@ -22,7 +22,7 @@ import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { zookeeperSessionConformance } from '../conformance/zookeeper-session.ts';
 import { FakeZookeeper } from '../support/fake-zookeeper.ts';
-import { isLong } from '../support/long-suite.ts';
+import { byLength, isSoak } from '../support/long-suite.ts';
 import { contextOf, ringOf } from '../support/node-context.ts';
 import { until } from '../support/processes.ts';
 import { settlesBeforeTimer } from '../support/timer-order.ts';
@@ -33,9 +33,9 @@ const skip = skipWithoutZookeeper();
 const clock = new SystemClock();
 const random = new SystemRandom();
 /** How often sessions are made to expire. */
-const rounds = isLong ? 100 : 4;
+const rounds = byLength({ ci: 4, release: 10, soak: 100 });
 /** The server expires a session on the first 500 ms tick after its timeout. */
-const idleMs = isLong ? 10 * sessionTimeoutMs : sessionTimeoutMs + 1_000;
+const idleMs = isSoak ? 10 * sessionTimeoutMs : sessionTimeoutMs + 1_000;
 const bytes = (text: string) => Buffer.from(text);
 
 let zookeeper: LocalZookeeper;

@@ -4,7 +4,7 @@ import { afterEach, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
-import { isLong } from '../support/long-suite.ts';
+import { isSoak } from '../support/long-suite.ts';
 import { until } from '../support/processes.ts';
 import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import { ZookeeperCluster } from '../support/zookeeper-cluster.ts';
@@ -19,7 +19,7 @@ describe('a cluster that is new to ZooKeeper', { skip }, () => {
   afterEach(() => cluster?.stop());
 
   it('creates one ring and becomes ready once, with all 8 nodes rejecting earlier requests', async (t) => {
-    const rounds = isLong ? 5 : 1;
+    const rounds = isSoak ? 5 : 1;
     for (let round = 0; round < rounds; round++) {
       cluster = await ZookeeperCluster.prepare({ nodes: 8, args });
       const session = await cluster.openSession();

@@ -5,14 +5,15 @@ import { describeCall } from '../checkers/call-lines.ts';
 import { callsByKey, problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
 import { isThreshold } from '../checkers/values.ts';
+import { drawSeeds } from '../simulation/check-seeds.ts';
 import { CallRecorder, type WantedCall } from '../support/call-recorder.ts';
-import { isLong } from '../support/long-suite.ts';
+import { isSoak } from '../support/long-suite.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 /** With seed 3 a disk is lost. */
-const seeds = isLong ? Array.from({ length: 60 }, (_, index) => index + 1) : [2, 3, 4];
-const durationMs = isLong ? 240_000 : 150_000;
+const seeds = drawSeeds(isSoak ? 60 : 3);
+const durationMs = isSoak ? 240_000 : 150_000;
 const groups = 12;
 const keysPerGroup = 12;
 const groupMs = 4_000;
