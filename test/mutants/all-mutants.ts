@@ -11,7 +11,9 @@ import {
 } from './mutants.ts';
 import { importMutants, procedureMutants } from './procedure-mutants.ts';
 import { proofMutants, proofScenarioMutants } from './proof-mutants.ts';
+import { rareMutants } from './rare-mutants.ts';
 import { rebuildMutants } from './rebuild-mutants.ts';
+import { regressionMutants } from './regression-mutants.ts';
 import { ringMutants } from './ring-mutants.ts';
 import { storageMutants, storageScenarioMutants } from './storage-mutants.ts';
 import { watchMutants, watchScenarioPlants } from './watch-mutants.ts';
@@ -45,6 +47,8 @@ export const scenarioMutants: readonly ScenarioPlant[] = [
   ...workloadScenarioMutants,
   ...clientScenarioMutants,
   ...rebuildMutants,
+  ...rareMutants,
+  ...regressionMutants,
 ];
 
 /** The mutants that the slow suite runs: one or two quick ones for each guarantee. */

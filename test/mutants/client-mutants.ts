@@ -134,28 +134,11 @@ export const clientMutants: readonly Mutant[] = [
         return calls.make(outgoing, endMs - calls.clock.monotonicMs(), signal, sumOf);
       })`,
   }),
-  {
-    ...mutant('has a client that deletes the key of a create that failed over', {
-      file: createFailover,
-      find: '!outcome.applied || version === reported',
-      replace: '!outcome.applied || (version === reported && open < 2)',
-    }),
-    firstSeed: 19,
-  },
   mutant('has a recipe that does not recognize the key that its lost put created', {
     file: create,
     find: 'if (!isHeldBy(holder, current))',
     replace: 'if (true)',
   }),
-  mutant(
-    'has a recipe that forgets its uncertain put when it gives up',
-    {
-      file: create,
-      find: 'return lost.error;',
-      replace: 'return lastError;',
-    },
-    outage,
-  ),
   mutant(
     'has a claim that denies its work when the result cannot be stored',
     {

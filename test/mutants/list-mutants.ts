@@ -13,9 +13,6 @@ const listing: Partial<Profile> = {
   watchers: 0,
 };
 
-/** Enough keys that a node misses the first write to some of them. */
-const manyKeys = Array.from({ length: 60 }, (_, index) => index);
-
 export const listMutants: readonly Mutant[] = [
   {
     name: 'lists from one replica and ignores the witnesses',
@@ -34,19 +31,6 @@ export const listMutants: readonly Mutant[] = [
       },
     ],
     profile: listing,
-  },
-  {
-    name: 'omits keys that the source replica missed from a list',
-    firstSeed: 4,
-    edits: [
-      {
-        file: core,
-        find: 'holdersOf(record.key)?.set(node, record);',
-        replace:
-          'if (node === [...slices.keys()][0] || found.has(record.mapKey)) holdersOf(record.key)?.set(node, record);',
-      },
-    ],
-    profile: { ...listing, nodes: 3, keys: manyKeys, writes: 0.5, deletes: 0 },
   },
 ];
 

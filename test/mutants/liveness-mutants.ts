@@ -1,8 +1,6 @@
 import type { Edit, Mutant, ScenarioPlant } from './mutants.ts';
 
 const acceptor = 'src/server/replica/key-acceptor.js';
-const leaseTimers = 'src/server/replica/lease-timers.js';
-const clockMonitor = 'src/server/protocol/clock-monitor.js';
 
 const thresholdHidesLiveKeys: Edit = {
   file: acceptor,
@@ -25,20 +23,6 @@ export const livenessMutants: readonly Mutant[] = [
     profile: {},
   },
   {
-    name: 'trusts a clock only if a majority of the other nodes agrees',
-    firstSeed: 1,
-    mode: 'liveness',
-    edits: [
-      {
-        file: clockMonitor,
-        find: 'countNear(all, aheadMs) > this.#nodeCount / 2',
-        replace: 'countNear(all, aheadMs) - 1 > (this.#nodeCount - 1) / 2',
-      },
-      { file: clockMonitor, find: 'hasReplicaQuorum && hasSampledAll', replace: 'false' },
-    ],
-    profile: {},
-  },
-  {
     name: 'ignores the request id under a cached ballot',
     mode: 'aged',
     edits: [
@@ -48,27 +32,6 @@ export const livenessMutants: readonly Mutant[] = [
         replace: 'false',
       },
     ],
-    profile: {},
-  },
-  {
-    name: 'lets a lease be taken over by the wall clock',
-    mode: 'liveness',
-    firstSeed: 43,
-    edits: [{ file: acceptor, find: 'leases.isRunning(key, record)', replace: 'undefined' }],
-    profile: {},
-  },
-  {
-    name: 'forgets the timers of leases when it restarts',
-    mode: 'liveness',
-    firstSeed: 12,
-    edits: [{ file: leaseTimers, find: 'if (!isLasting(bytes))', replace: 'if (false)' }],
-    profile: {},
-  },
-  {
-    name: 'collects a lease that may still have a holder',
-    mode: 'liveness',
-    firstSeed: 17,
-    edits: [{ file: leaseTimers, find: 'absentSince < threshold', replace: 'false' }],
     profile: {},
   },
 ];

@@ -11,7 +11,7 @@ export interface Mutant {
   readonly edits: readonly Edit[];
   /** `safety` by default. */
   readonly mode?: Mode | undefined;
-  /** The simulation settings that expose the bug. */
+  /** Settings under which at least one seed in five exposes the bug. The search starts at 0. */
   readonly profile: Partial<Profile>;
   /** The first seed to try. For a rarely triggered bug, the seed that last exposed it. */
   readonly firstSeed?: number | undefined;
@@ -25,7 +25,16 @@ export interface Edit {
   readonly replace: string;
 }
 
+/** Disables the costly parts of a run that a seed might otherwise add. */
+export const clientsOnly: Partial<Profile> = {
+  lockers: 0,
+  listers: 0,
+  watchers: 0,
+  hasZookeeper: false,
+};
+
 const busy: Partial<Profile> = {
+  ...clientsOnly,
   nodes: 4,
   replicationFactor: 3,
   keys: [7],
@@ -54,40 +63,39 @@ export const withCuts: Partial<Profile> = {
   faultMsMax: 1_500,
 };
 
-const withHints: Partial<Profile> = { ...withCuts, mode: 'HINTED-HANDOFF' };
-
-/** A node misses the last write to a key, and no client accesses the key again. */
-const missedWrites: Partial<Profile> = {
+/** One second of unconditional calls on a healthy cluster. */
+export const brief: Partial<Profile> = {
   ...busy,
-  mode: 'HINTED-HANDOFF',
-  keys: [7, 8, 9, 10, 11, 12, 13],
-  clients: 6,
-  restMsMax: 200,
-  durationMs: 2_000,
-  faults: 4,
-  faultKinds: ['isolate'],
-  faultMsMax: 6_000,
+  nodes: 3,
+  durationMs: 1_000,
+  lingerMs: 0,
+  writes: 0.5,
+  conditional: 0,
+  counters: 0,
+  slowFrames: 0,
+  slowFlushes: 0,
 };
 
-const beyondTheLimit: Partial<Profile> = { ...missedWrites, hintLimits: { hintsPerTargetMax: 1 } };
+/** Slow and uneven flushes leave a write on a single replica for the duration of several reads. */
+const partialWrites: Partial<Profile> = {
+  ...brief,
+  nodes: 4,
+  writes: 0.1,
+  delayMsMax: 3,
+  flushMsMax: 100,
+};
 
-/** Uses so many keys that reads rarely repair a stale replica. */
-const withLostDisk: Partial<Profile> = {
+/** A node of an otherwise idle cluster misses the only write to each of many keys. */
+export const missedWrites: Partial<Profile> = { ...brief, clients: 1, missedWrites: 60 };
+
+const beyondTheLimit: Partial<Profile> = {
   ...missedWrites,
-  mode: 'NONE',
-  nodes: 3,
-  keys: Array.from({ length: 60 }, (_, index) => index),
-  restMsMax: 60,
-  durationMs: 6_000,
-  writes: 0.3,
-  faults: 5,
-  faultKinds: ['lose-disk', 'kill'],
-  faultMsMax: 1_800,
+  mode: 'HINTED-HANDOFF',
+  hintLimits: { hintsPerTargetMax: 1 },
 };
 
 const read = 'src/server/coordinator/quorum/read-core.js';
 const write = 'src/server/coordinator/quorum/write-operation.js';
-const storage = 'src/server/storage/records/durable-storage.js';
 
 export const mutants: readonly Mutant[] = [
   {
@@ -103,7 +111,6 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'skips the write-back of a version that only one replica holds',
-    firstSeed: 8,
     edits: [
       {
         file: read,
@@ -111,11 +118,10 @@ export const mutants: readonly Mutant[] = [
         replace: 'if (true) {',
       },
     ],
-    profile: withCuts,
+    profile: partialWrites,
   },
   {
     name: 'counts stale replicas as holding the newest version',
-    firstSeed: 8,
     edits: [
       {
         file: read,
@@ -123,11 +129,10 @@ export const mutants: readonly Mutant[] = [
         replace: 'const holds = (node) => this.#held.has(node);',
       },
     ],
-    profile: withCuts,
+    profile: partialWrites,
   },
   {
     name: 'writes at QUORUM without asking for versions first',
-    firstSeed: 1,
     edits: [
       {
         file: write,
@@ -135,7 +140,7 @@ export const mutants: readonly Mutant[] = [
         replace: 'if (true) {',
       },
     ],
-    profile: { ...busy, clockSkewMsMax: 240 },
+    profile: { ...brief, clockSkewMsMax: 100 },
   },
   {
     name: 'does not advance its hybrid clock past observed versions',
@@ -154,27 +159,6 @@ export const mutants: readonly Mutant[] = [
     profile: { ...busy, clockSkewMsMax: 240 },
   },
   {
-    name: 'counts a hint as an acknowledgement',
-    firstSeed: 21,
-    edits: [
-      {
-        file: write,
-        find: "this.#phase = 'store';",
-        replace: `this.#phase = 'store';
-          for (const node of this.#core.takeHints('down')) {
-            this.#context.hints.keep(node, this.#plan.key, record);
-            this.#core.addStoreReply(node, { outcome: 'ok', version: record.version });
-          }`,
-      },
-      {
-        file: 'src/server/coordinator/quorum/write-core.js',
-        find: 'new QuorumTally(plan.quorums, plan.writable)',
-        replace: 'new QuorumTally(plan.quorums, plan.replicas)',
-      },
-    ],
-    profile: { ...withHints, nodes: 3, faults: 12, faultKinds: ['isolate', 'kill'] },
-  },
-  {
     name: 'counts one acknowledgement twice',
     edits: [
       {
@@ -186,21 +170,7 @@ export const mutants: readonly Mutant[] = [
     profile: withCuts,
   },
   {
-    name: 'counts a refusal as an acknowledgement',
-    firstSeed: 25,
-    edits: [
-      {
-        file: write,
-        find: 'this.#core.addStoreReply(node, reply);',
-        replace:
-          "this.#core.addStoreReply(node, reply.outcome === 'refused' ? { outcome: 'ok', version: this.#record.version } : reply);",
-      },
-    ],
-    profile: { ...busy, faults: 8, faultKinds: ['full', 'kill'], faultMsMax: 2_000 },
-  },
-  {
     name: 'reports a write as not applied when its connection broke',
-    firstSeed: 2,
     edits: [
       {
         file: 'src/server/peers/open-requests.js',
@@ -224,7 +194,6 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'acknowledges a superseded write before the newer version is durable',
-    firstSeed: 12,
     edits: [
       {
         file: 'src/server/storage/records/record-writer.js',
@@ -232,7 +201,7 @@ export const mutants: readonly Mutant[] = [
         replace: ';',
       },
     ],
-    profile: { ...withKills, faultKinds: ['kill-all'], clients: 40 },
+    profile: { ...brief, flushMsMax: 25, clients: 24 },
   },
   {
     name: 'ignores unflushed writes when comparing versions',
@@ -263,30 +232,6 @@ export const mutants: readonly Mutant[] = [
     profile: busy,
   },
   {
-    name: 'changes a record whose transaction has begun',
-    firstSeed: 8,
-    edits: [
-      {
-        file: 'src/server/storage/records/record-writer.js',
-        find: 'flight.waiting = undefined;',
-        replace: ';',
-      },
-    ],
-    profile: { ...withKills, faultKinds: ['kill-all'], clients: 40 },
-  },
-  {
-    name: 'reports the timestamp of the last write instead of the highest',
-    firstSeed: 27,
-    edits: [
-      {
-        file: 'src/server/storage/records/newest-clock.js',
-        find: 'this.#clock = laterClock(this.#clock, clock);',
-        replace: 'this.#clock = laterClock(clock, 0n);',
-      },
-    ],
-    profile: { ...busy, clockSkewMsMax: 240, keys: [7, 8] },
-  },
-  {
     name: 'deletes without a tombstone',
     edits: [
       {
@@ -299,7 +244,6 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'does not break ties between versions of two nodes',
-    firstSeed: 7,
     edits: [
       {
         file: 'src/model/version.js',
@@ -307,47 +251,17 @@ export const mutants: readonly Mutant[] = [
         replace: 'return 0;',
       },
     ],
-    profile: { ...busy, clients: 16, restMsMax: 5, durationMs: 1_000 },
-  },
-  {
-    name: 'ignores a failed flush',
-    firstSeed: 59,
-    edits: [
-      {
-        file: 'src/server/storage/tables/group-commit.js',
-        find: 'for (const { reject } of group)\n                    reject(error);',
-        replace: 'for (const { resolve } of group)\n                    resolve();',
-      },
-    ],
     profile: {
-      ...busy,
-      faults: 8,
-      faultKinds: ['full', 'full', 'kill-all'],
-      faultMsMax: 1_000,
-      flushMsMax: 5,
+      ...brief,
+      clients: 16,
+      restMsMax: 5,
+      durationMs: 500,
+      clockSkewMsMax: 0,
+      clockDriftMax: 0,
     },
   },
   {
-    name: 'removes hints before they are delivered',
-    firstSeed: 23,
-    edits: [
-      {
-        file: 'src/server/hinted-handoff/hint-dispatcher.js',
-        find: 'const reply = await askReplica(this.#context, this.#target, request);',
-        replace:
-          'backlog.hints.removeHint(this.#target, key, record.version);\n        const reply = await askReplica(this.#context, this.#target, request);',
-      },
-      {
-        file: 'src/server/hinted-handoff/hint-dispatcher.js',
-        find: 'return !this.#pause.isStopped && this.#context.replicas.takesWrites(this.#target);',
-        replace: 'return !this.#pause.isStopped;',
-      },
-    ],
-    profile: { ...missedWrites, faultKinds: ['isolate', 'kill'] },
-  },
-  {
     name: 'drops hints over the limit without marking tokens dirty',
-    firstSeed: 112,
     edits: [
       {
         file: 'src/server/hinted-handoff/hint-store.js',
@@ -358,40 +272,7 @@ export const mutants: readonly Mutant[] = [
     profile: beyondTheLimit,
   },
   {
-    name: 'stores no hint for a replica that timed out',
-    firstSeed: 20,
-    edits: [
-      {
-        file: write,
-        find: "this.#hint('all');\n        if (this.#core.decide())",
-        replace: 'if (this.#core.decide())',
-      },
-    ],
-    profile: {
-      ...missedWrites,
-      nodes: 3,
-      timeoutsMs: [150],
-      durationMs: 500,
-      lingerMs: 8_000,
-      faults: 2,
-      faultMsMax: 12_000,
-    },
-  },
-  {
-    name: 'marks no tokens dirty after a crash',
-    firstSeed: 76,
-    edits: [
-      {
-        file: 'src/server/hinted-handoff/dirty-tokens.js',
-        find: 'await this.markLostBacklog(ring.nodes, writing);',
-        replace: '',
-      },
-    ],
-    profile: { ...withKills, mode: 'HINTED-HANDOFF', faultKinds: ['kill-all'] },
-  },
-  {
     name: 'clears dirty tokens without repairing them',
-    firstSeed: 12,
     edits: [
       {
         file: 'src/server/hinted-handoff/repair-scheduler.js',
@@ -400,69 +281,6 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     profile: beyondTheLimit,
-  },
-  {
-    name: 'streams no tombstones',
-    firstSeed: 276,
-    edits: [
-      {
-        file: 'src/server/repair/range-streamer.js',
-        find: 'if (found.record === undefined)',
-        replace: 'if (found.record?.value === undefined)',
-      },
-      {
-        file: 'src/server/repair/range-streamer.js',
-        find: 'if (!this.#isNewerThanLocal(entry))',
-        replace: 'if (entry.record.value === undefined || !this.#isNewerThanLocal(entry))',
-      },
-    ],
-    profile: { ...beyondTheLimit, deletes: 0.8, faults: 6 },
-  },
-  {
-    name: 'ignores versions in anti-entropy digests',
-    firstSeed: 992,
-    edits: [
-      {
-        file: 'src/server/storage/records/version-sums.js',
-        find: 'this.#hash(record, clockOffset,',
-        replace: 'this.#hash(record, record.length,',
-      },
-    ],
-    profile: beyondTheLimit,
-  },
-  {
-    name: 'serves reads from a node that lost its disk',
-    firstSeed: 39,
-    edits: [
-      {
-        file: 'src/server/repair/rebuild.js',
-        find: 'replica.setStatus({ servesReads: false });',
-        replace: '',
-      },
-    ],
-    profile: withLostDisk,
-  },
-  {
-    name: 'treats a corrupt record as absent',
-    firstSeed: 157,
-    edits: [
-      {
-        file: 'src/server/storage/records/corrupt-keys.js',
-        find: "if (this.has(key))\n            throw new QuorateError('RECORD_DAMAGED');",
-        replace: '',
-      },
-      {
-        file: storage,
-        find: 'return decodeVersion(key, bytes) ?? this.#throwCorrupt(key);',
-        replace: 'return decodeVersion(key, bytes);',
-      },
-      {
-        file: storage,
-        find: 'return decodeRecord(key, bytes) ?? this.#throwCorrupt(key);',
-        replace: 'return decodeRecord(key, bytes);',
-      },
-    ],
-    profile: { ...busy, faults: 30, faultKinds: ['damage', 'kill'], writes: 0.3, restMsMax: 100 },
   },
   {
     name: 'serves values that have expired',
@@ -477,7 +295,6 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'overruns the deadline of a write',
-    firstSeed: 2,
     edits: [
       {
         file: write,
@@ -510,16 +327,6 @@ const votingWithCuts: Partial<Profile> = {
   faultMsMax: 600,
 };
 
-const votingWithKills: Partial<Profile> = {
-  ...voting,
-  conditional: 0.6,
-  flushMsMax: 25,
-  faults: 6,
-  faultKinds: ['kill', 'kill-all'],
-  faultMsMax: 600,
-  watchers: 0,
-};
-
 const conditional = 'src/server/coordinator/cas/conditional-operation.js';
 const conditionalCore = 'src/server/coordinator/cas/conditional-core.js';
 const acceptance = 'src/server/coordinator/cas/acceptance.js';
@@ -544,7 +351,6 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'rebases a retry although the first attempt may still apply',
-    firstSeed: 6,
     edits: [
       {
         file: conditionalCore,
@@ -567,7 +373,6 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'rejects a conditional write from a result cached before it arrived',
-    firstSeed: 2,
     edits: [
       {
         file: 'src/server/coordinator/cas/reject-from-last-write.js',
@@ -579,7 +384,6 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'does not complete an inherited proposal first',
-    firstSeed: 3,
     edits: [
       {
         file: prepare,
@@ -591,7 +395,6 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'accepts under a ballot below the one it has promised',
-    firstSeed: 13,
     edits: [
       { file: acceptor, find: 'if (!mayAccept(promised, ballot))', replace: 'if (false)' },
       // An assertion would stop the node before the checkers see a wrong response.
@@ -605,7 +408,6 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'exposes uncommitted proposals to reads',
-    firstSeed: 2,
     edits: [
       {
         file: 'src/server/replica/replica-reads.js',
@@ -617,20 +419,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: votingWithCuts,
   },
   {
-    name: 'accepts a proposal older than its stored record',
-    firstSeed: 543,
-    edits: [
-      {
-        file: acceptor,
-        find: 'if (compareVersions(newest, record.version) >= 0)',
-        replace: 'if (newest === record)',
-      },
-    ],
-    profile: { ...votingWithCuts, conditional: 0.5 },
-  },
-  {
     name: 'assumes an earlier attempt failed because a newer record exists',
-    firstSeed: 6,
     edits: [
       {
         file: prepare,
@@ -639,42 +428,6 @@ export const paxosMutants: readonly Mutant[] = [
       },
     ],
     profile: votingWithCuts,
-  },
-  {
-    name: 'serves reads after a restart that may have lost a visible write',
-    firstSeed: 70,
-    edits: [
-      {
-        file: 'src/server/replica/request-router.js',
-        find: 'if (isCounted && this.#context.storage.proposals.isDoubted(request.key))',
-        replace: 'if (false)',
-      },
-    ],
-    profile: votingWithKills,
-  },
-  {
-    name: 'evaluates conditions after a restart that may have lost a visible write',
-    firstSeed: 101,
-    edits: [
-      {
-        file: acceptor,
-        find: 'if (condition && storage.proposals.isDoubted(key))',
-        replace: 'if (false)',
-      },
-    ],
-    profile: votingWithKills,
-  },
-  {
-    name: 'trusts its records after a restart without Paxos repair',
-    firstSeed: 87,
-    edits: [
-      {
-        file: 'src/server/repair/paxos-repair.js',
-        find: 'const newest = await finish(key);',
-        replace: 'const newest = undefined;',
-      },
-    ],
-    profile: votingWithKills,
   },
 ];
 

@@ -1,47 +1,12 @@
-import type { Mutant, ScenarioPlant } from './mutants.ts';
+import { clientsOnly, type Mutant, type ScenarioPlant } from './mutants.ts';
 
-const procedures = { mode: 'procedures', profile: {} } as const;
 const bulkImport = 'test/scenarios/bulk-import.long.test.js';
 
-/** Bugs in operator procedures. Each `firstSeed` is a default seed that exposes the bug. */
+/** Bugs in operator procedures. Seeds of this mode are slow, so `rare-mutants.ts` has the others. */
 export const procedureMutants: readonly Mutant[] = [
   {
-    ...procedures,
-    name: 'moves the version baseline during an import',
-    firstSeed: 2,
-    edits: [
-      {
-        file: 'src/server/handlers/import-handler.js',
-        find: 'const records = request.entries.map(entryFromWire);',
-        replace: `const records = request.entries.map(entryFromWire);
-          const baseline = batch.hybridClock.next(batch.clock.realtimeMs());
-          await batch.ringChanges.decide((ring) =>
-            ring.versionBaseline >= baseline ? undefined : withBaseline(ring, baseline));`,
-      },
-      {
-        file: 'src/server/handlers/import-handler.js',
-        find: 'import { restoreRecords }',
-        replace:
-          "import { withBaseline } from '../ring/ring-change.js';\nimport { restoreRecords }",
-      },
-    ],
-  },
-  {
-    ...procedures,
-    name: 'rejects the rest of a restore after a GC round',
-    firstSeed: 50,
-    edits: [
-      {
-        file: 'src/server/handlers/import-handler.js',
-        find: 'named === clusterId',
-        replace: 'true',
-      },
-    ],
-  },
-  {
-    ...procedures,
+    mode: 'procedures',
     name: 'founds a second cluster when its first node rebuilds',
-    firstSeed: 1,
     edits: [
       {
         file: 'src/server/node/open-node-storage.js',
@@ -59,53 +24,7 @@ export const procedureMutants: readonly Mutant[] = [
         replace: 'if (false)',
       },
     ],
-  },
-  {
-    ...procedures,
-    name: 'shrinks a preference list without streaming',
-    firstSeed: 79,
-    edits: [
-      {
-        file: 'src/server/ring/ring-change.js',
-        find: 'next.length < replicas.length ? next :',
-        replace: '',
-      },
-    ],
-  },
-  {
-    ...procedures,
-    name: 'serves from an empty directory after a restore',
-    firstSeed: 145,
-    edits: [
-      {
-        file: 'src/server/repair/rebuild.js',
-        find: 'this.#tokens = new Map(',
-        replace: 'this.#tokens = this.#context.isRestored ? new Map() : new Map(',
-      },
-      {
-        file: 'src/server/repair/rebuild.js',
-        find: 'replica.setStatus({ servesReads: false });',
-        replace: 'replica.setStatus({ servesReads: context.isRestored });',
-      },
-      {
-        file: 'src/server/node/engine-parts.js',
-        find: 'progress: disk.rebuild,',
-        replace: 'progress: disk.rebuild, isRestored: disk.restoreMarker.isSet,',
-      },
-    ],
-  },
-  {
-    ...procedures,
-    name: 'has no baseline on a node that is restored without a snapshot',
-    firstSeed: 145,
-    edits: [
-      {
-        file: 'src/server/peers/cluster-joining.js',
-        find: 'await ring.setBaseline(identity.versionBaseline);',
-        replace:
-          'if (!(this.#isRestoring && ownData.origin.isRebuilding)) await ring.setBaseline(identity.versionBaseline);',
-      },
-    ],
+    profile: { ...clientsOnly, nodes: 1, clients: 1, faults: 0 },
   },
 ];
 

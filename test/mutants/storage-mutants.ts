@@ -1,5 +1,5 @@
 import type { Profile } from '../simulation/profile.ts';
-import type { Mutant, ScenarioPlant } from './mutants.ts';
+import { clientsOnly, type Mutant, type ScenarioPlant } from './mutants.ts';
 
 const journal = 'src/server/storage/tables/journal.js';
 const journaledTables = 'src/server/storage/tables/journaled-tables.js';
@@ -80,11 +80,10 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     name: 'lets the memtable overwrite a commit that bypasses the journal',
-    firstSeed: 3,
     edits: [
       { file: journaledTables, find: '...changes, ...others,', replace: '...others, ...changes,' },
     ],
-    profile: { ...alone, faultKinds: ['low-space'], faultMsMax: 1_500 },
+    profile: { ...alone, ...clientsOnly, faults: 16, faultKinds: ['low-space'], faultMsMax: 1_000 },
   },
 ];
 

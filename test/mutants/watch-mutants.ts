@@ -1,5 +1,5 @@
 import type { Profile } from '../simulation/profile.ts';
-import type { Mutant, ScenarioPlant } from './mutants.ts';
+import { clientsOnly, type Mutant, type ScenarioPlant } from './mutants.ts';
 
 /** Mutants that only watch clients can observe. */
 
@@ -35,7 +35,6 @@ const watched: Partial<Profile> = {
 export const watchMutants: readonly Mutant[] = [
   {
     name: 'emits watch events only for plain stores',
-    firstSeed: 1,
     edits: [
       {
         file: 'src/server/replica/replica-writes.js',
@@ -43,20 +42,7 @@ export const watchMutants: readonly Mutant[] = [
         replace: "if (versions[index] === record.version && stores[index].operation === 'store')",
       },
     ],
-    profile: { ...watched, conditional: 0.5 },
-  },
-  {
-    name: 'lets a fast clock advance a watch position past an undelivered expiry',
-    firstSeed: 23,
-    edits: [
-      {
-        file: expiries,
-        find: 'Math.min(liveUntilMs, this.#nowMs() - clockMarginMs)',
-        replace: 'this.#clock.realtimeMs() - clockMarginMs',
-      },
-      { file: expiries, find: ' || timeMs > this.#nowMs()', replace: '' },
-    ],
-    profile: { watchers: 1, clients: 6, durationMs: 1_500, faults: 0 },
+    profile: { ...clientsOnly, ...watched, conditional: 0.5 },
   },
 ];
 

@@ -1,5 +1,5 @@
 import type { Profile } from '../simulation/profile.ts';
-import type { Mutant, ScenarioPlant } from './mutants.ts';
+import { brief, type Mutant, type ScenarioPlant } from './mutants.ts';
 
 const incrementBatch = 'src/server/coordinator/cas/increment-batch.js';
 
@@ -11,7 +11,7 @@ const lockPauses = 'test/scenarios/lock-pauses.slow.test.js';
 const leaseTable = 'test/server/replica/advisory-lease-table.test.js';
 const locking: Partial<Profile> = { lockers: 3, clients: 2, durationMs: 6_000 };
 
-/** Bugs that only the counter, lock and TTL workloads can expose. */
+/** Bugs that only the counter and lock workloads can expose. */
 export const workloadMutants: readonly Mutant[] = [
   {
     name: 'derives the sums of a batch as if every step were 1',
@@ -43,27 +43,6 @@ export const workloadMutants: readonly Mutant[] = [
     profile: { ...counting, counterTtlMs: 2_500 },
   },
   {
-    name: 'lets Expire revive an expired key',
-    firstSeed: 13,
-    edits: [
-      {
-        file: 'src/server/coordinator/cas/expire.js',
-        find: 'requiresLiveValue: true',
-        replace: 'requiresLiveValue: false',
-      },
-    ],
-    profile: {
-      expirers: 6,
-      nodes: 3,
-      clients: 2,
-      ttlMsMax: 300,
-      slowFrames: 0.05,
-      faults: 0,
-      durationMs: 6_000,
-      timeoutsMs: [5_000],
-    },
-  },
-  {
     name: 'lets a lock holder trust its lease for longer than the TTL',
     edits: [
       {
@@ -75,37 +54,7 @@ export const workloadMutants: readonly Mutant[] = [
     profile: locking,
   },
   {
-    name: 'lets lock waiters ignore the tickets of other clients',
-    firstSeed: 16,
-    edits: [
-      {
-        file: 'src/locks/lock-contender.js',
-        find: 'queue.reservedMs(first) > 0',
-        replace: 'false',
-      },
-    ],
-    profile: locking,
-  },
-  {
-    name: 'derives the holder ID of a lock from the waiter ID',
-    firstSeed: 48,
-    edits: [
-      {
-        file: 'src/locks/lock-contender.js',
-        find: 'replaced, onAttempt }',
-        replace: 'replaced, onAttempt, id: waiter.waiterId }',
-      },
-      {
-        file: 'src/locks/create.js',
-        find: 'drawId(random)',
-        replace: 'options.id ?? drawId(random)',
-      },
-    ],
-    profile: locking,
-  },
-  {
     name: 'has a caller of LockService that works on a late grant without renewing it',
-    firstSeed: 14,
     edits: [
       {
         file: 'test/simulation/lock-service-caller.js',
@@ -113,7 +62,14 @@ export const workloadMutants: readonly Mutant[] = [
         replace: 'const validUntilMs = time.nowMs + 1_300',
       },
     ],
-    profile: locking,
+    profile: {
+      ...brief,
+      lockers: 2,
+      clients: 1,
+      restMsMax: 1_000,
+      durationMs: 12_000,
+      clockSkewMsMax: 0,
+    },
   },
 ];
 
