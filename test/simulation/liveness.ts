@@ -28,12 +28,7 @@ import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { probeFullDisks } from './full-disks.ts';
 import { keyOnToken } from './key-on-token.ts';
 import { type LivenessProfile, livenessProfileOf } from './liveness-profile.ts';
-import {
-  intermittentFaults,
-  type PermanentFault,
-  permanentFaults,
-  pickUnhealthy,
-} from './permanent-faults.ts';
+import { intermittentFaults, permanentFaults, pickUnhealthy } from './permanent-faults.ts';
 import { FailedRequest, Prober } from './prober.ts';
 import { Releases } from './releases.ts';
 import { clusterOf, type RunOptions, type RunOutcome } from './run-seed.ts';
@@ -46,17 +41,12 @@ const gcDueMs = 11 * 60_000;
 const reconnectMs = 4_000;
 const phaseMsMax = 300_000;
 
-interface LivenessOptions extends RunOptions {
-  /** Replaces the random permanent faults. */
-  readonly permanentFault?: PermanentFault | undefined;
-}
-
-export function runLivenessSeed(options: LivenessOptions): Promise<RunOutcome> {
+export function runLivenessSeed(options: RunOptions): Promise<RunOutcome> {
   return new LivenessRun(options).run();
 }
 
 class LivenessRun {
-  readonly #options: LivenessOptions;
+  readonly #options: RunOptions;
   readonly #profile: LivenessProfile;
   readonly #random: SeededRandom;
   readonly #releases: Releases;
@@ -66,7 +56,7 @@ class LivenessRun {
   readonly #prober: Prober;
   readonly #trace = new TraceHash();
 
-  constructor(options: LivenessOptions) {
+  constructor(options: RunOptions) {
     this.#options = options;
     this.#profile = livenessProfileOf(options.seed, options.profile);
     this.#random = new SeededRandom(options.seed);
@@ -80,11 +70,11 @@ class LivenessRun {
   }
 
   async run(): Promise<RunOutcome> {
-    const { seed, keptFaults, permanentFault } = this.#options;
+    const { seed, keptFaults } = this.#options;
     const cluster = this.#cluster;
     const { time, network } = cluster;
     const planned = planFaults(seed, cluster.names, this.#profile);
-    const unhealthy = pickUnhealthy(cluster.ring, planned, this.#random, permanentFault);
+    const unhealthy = pickUnhealthy(cluster.ring, planned, this.#random);
     const healthy = () => cluster.names.filter((node) => !unhealthy.has(node));
     network.onArrival = (from, to) => this.#trace.add(`${time.nowMs}${from}${to}`);
     await this.#age();
