@@ -9,22 +9,8 @@ const createFailover = 'src/client/routing/create-failover.js';
 const pipelineSender = 'src/client/routing/pipeline-sender.js';
 const create = 'src/locks/create.js';
 
-/** Only typed callers, on a small cluster with the seed's own faults. */
-const typed: Partial<Profile> = {
-  nodes: 3,
-  typedCallers: 12,
-  durationMs: 3_000,
-  clients: 0,
-  lockers: 0,
-  expirers: 0,
-  listers: 0,
-  watchers: 0,
-  bulkKeys: 0,
-};
-
 /** The whole cluster fails, often for longer than any call retries. */
 const outage: Partial<Profile> = {
-  ...typed,
   durationMs: 1_000,
   delayMsMax: 8,
   timeoutsMs: [500],
@@ -33,8 +19,8 @@ const outage: Partial<Profile> = {
   faultMsMax: 30_000,
 };
 
-function mutant(name: string, edit: Edit, profile = typed): Mutant {
-  return { name, edits: [edit], profile };
+function mutant(name: string, edit: Edit, profile: Partial<Profile> = {}): Mutant {
+  return { name, edits: [edit], mode: 'typed', profile };
 }
 
 export const clientMutants: readonly Mutant[] = [
@@ -58,7 +44,8 @@ export const clientMutants: readonly Mutant[] = [
         replace: '',
       },
     ],
-    profile: typed,
+    mode: 'typed',
+    profile: {},
   },
   mutant('has a client that resends a write whose response was lost', {
     file: retryPolicy,

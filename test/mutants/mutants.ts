@@ -13,8 +13,6 @@ export interface Mutant {
   readonly mode?: Mode | undefined;
   /** Settings under which at least one seed in five exposes the bug. The search starts at 0. */
   readonly profile: Partial<Profile>;
-  /** The first seed to try. For a rarely triggered bug, the seed that last exposed it. */
-  readonly firstSeed?: number | undefined;
 }
 
 export interface Edit {

@@ -3,7 +3,7 @@ import type { Mutant, ScenarioPlant } from './mutants.ts';
 const dense = { mode: 'dense', profile: {} } as const;
 const outcomeCache = 'src/server/storage/records/outcome-cache.js';
 
-/** Bugs in the proof that a proposal was never chosen. Release 0.4.0 had the first two. */
+/** Bugs in the proof that a proposal was never chosen. Release 0.4.0 had the first one. */
 export const proofMutants: readonly Mutant[] = [
   {
     ...dense,
@@ -15,11 +15,6 @@ export const proofMutants: readonly Mutant[] = [
         replace: 'outcome.firstBallot.node !== ballot.node',
       },
     ],
-  },
-  {
-    ...dense,
-    name: 'names the ballot of a proposal that it also accepted before a restart',
-    edits: [{ file: outcomeCache, find: '!isComplete || own', replace: 'own' }],
   },
   {
     ...dense,

@@ -468,4 +468,15 @@ export const rareMutants: readonly ScenarioPlant[] = [
       'includes keys that one of the queried replicas missed',
     ],
   },
+  {
+    name: 'names the ballot of a proposal that it also accepted before a restart',
+    edits: [
+      {
+        file: 'src/server/storage/records/outcome-cache.js',
+        find: '!isComplete || own',
+        replace: 'own',
+      },
+    ],
+    test: ['test/server/storage/records/votes.test.js', 'accepted again after a restart'],
+  },
 ];

@@ -24,12 +24,8 @@ const seedsMax = 5_000;
 
 /** Runs seeds against the mutated code until one fails or `operationsMax` operations have run. */
 export function runInSimulator(mutant: Mutant, operationsMax = 100_000): Promise<Verdict> {
-  const { firstSeed = 0, mode, profile } = mutant;
-  const seeds = Array.from({ length: seedsMax }, (_, index) => ({
-    mode,
-    profile,
-    seed: firstSeed + index,
-  }));
+  const { mode, profile } = mutant;
+  const seeds = Array.from({ length: seedsMax }, (_, seed) => ({ mode, profile, seed }));
   return runSeeds(mutant, seeds, operationsMax);
 }
 

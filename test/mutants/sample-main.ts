@@ -8,12 +8,14 @@ import { allModes, type SweepSeed, sweep } from '../simulation/sweep.ts';
 import { firstSimulatorSeed, testSeed } from '../support/seed.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { simulatorMutants } from './all-mutants.ts';
+import { rareMutants } from './rare-mutants.ts';
 import { runSeeds } from './run-mutant.ts';
 
 const sampleSize = 15;
 const cpuSecondsMax = 180;
 
-const candidates = [...simulatorMutants];
+/** Leaving out the rare mutants would overstate the result. */
+const candidates = [...simulatorMutants, ...rareMutants];
 const random = new SeededRandom(testSeed);
 const names = new Set(process.argv.slice(2));
 const size = names.size || sampleSize;
