@@ -47,10 +47,10 @@ export function runNpm(args, options) {
   return status === 0;
 }
 
-/** Returns a signal that SIGINT and SIGTERM abort, instead of ending the process. */
+/** Returns a signal that SIGINT, SIGTERM and SIGHUP abort, instead of ending the process. */
 export function interruptSignal() {
   const interrupt = new AbortController();
-  for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => interrupt.abort());
+  for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interrupt.abort());
   return interrupt.signal;
 }
 

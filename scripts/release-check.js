@@ -21,6 +21,7 @@ const help = `npm run release:check -- [STAGE...] [--minutes N]
 On Debian 12, ".ci/install-tools --release" installs the tools that the stages need.`;
 
 const { selected, minutes } = readArguments();
+if (process.platform !== 'linux') fail('the release check needs Linux.', 2);
 const seed = chooseTestSeed('random');
 const commit = describeCommit();
 process.env.QUORATE_TEST_REQUIRE_TOOLS = '1';
@@ -72,6 +73,8 @@ function printSummary(results) {
   printRow('Total', formatTime(performance.now()), total);
   const remaining = selected.filter((name) => !passed.includes(name));
   if (remaining.length === 0) return;
+  // Without the budget, the sweep could end before it reaches the seed that failed.
+  if (remaining.includes('seeds')) remaining.push(`--minutes ${minutes}`);
   console.log(
     `\nTo repeat: QUORATE_TEST_SEED=${seed} npm run release:check -- ${remaining.join(' ')}`,
   );

@@ -1,12 +1,17 @@
 /** Runs stages in their lanes, which release-stages.js describes, and records how each one ended. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync } from 'node:fs';
+import { chmodSync, closeSync, mkdtempSync, openSync, readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { root } from './process.js';
 
 const progressEveryMs = 60_000;
 const failureLinesMax = 40;
+/** A stage that runs this long after the time budget is considered hung. */
+const overrunMinutesMax = 120;
+/** The mark of node:test's spec reporter. scripts/test.js judges its own skips. */
+const skippedTest = /^ *﹣ /m;
 
 export class ReleaseRun {
   #options;
@@ -57,18 +62,32 @@ export class ReleaseRun {
     const { endMs, signal } = this.#options;
     const minutesLeft = Math.max(0, Math.round((endMs - performance.now()) / 60_000));
     const niceness = stage.lane === 'background' ? '19' : '0';
+    // `timeout` also creates a process group. `detached` would create a session instead, and Linux
+    // may then share the CPU equally between the stages, whatever their niceness.
+    const limit = ['--signal=KILL', `${minutesLeft + overrunMinutesMax}m`];
     const log = openSync(this.#logOf(stage), 'w');
-    const child = spawn('nice', ['-n', niceness, ...stage.command(minutesLeft)], {
-      cwd: root,
-      stdio: ['ignore', log, log],
-    });
+    const scratch = mkdtempSync(join(tmpdir(), 'quorate-'));
+    // Some tests run nodes as another user.
+    chmodSync(scratch, 0o1777);
+    const child = spawn(
+      'timeout',
+      [...limit, 'nice', '-n', niceness, ...stage.command(minutesLeft)],
+      {
+        cwd: root,
+        env: { ...process.env, TMPDIR: scratch },
+        stdio: ['ignore', log, log],
+      },
+    );
     closeSync(log);
-    const stop = () => child.kill();
+    const stop = () => child.kill('SIGKILL');
     signal.addEventListener('abort', stop);
     const [code] = await once(child, 'exit');
     signal.removeEventListener('abort', stop);
+    killGroup(child.pid);
+    spawnSync('rm', ['-rf', '--one-file-system', scratch], { stdio: 'inherit' });
     if (signal.aborted) return 'interrupted';
-    return code === 0 ? 'passed' : 'failed';
+    if (code !== 0) return code === null ? 'killed or timed out' : 'failed';
+    return skippedTest.test(readFileSync(this.#logOf(stage), 'utf8')) ? 'skipped a test' : 'passed';
   }
 
   #record({ name }, outcome, elapsedMs) {
@@ -90,6 +109,14 @@ export class ReleaseRun {
 
   #logOf({ name }) {
     return join(this.#options.logFolder, `${name}.log`);
+  }
+}
+
+function killGroup(pid) {
+  try {
+    process.kill(-pid, 'SIGKILL');
+  } catch (error) {
+    if (error.code !== 'ESRCH') throw error;
   }
 }
 

@@ -41,7 +41,15 @@ export const stages = [
     name: 'deploy',
     lane: 'light',
     needsRoot: true,
-    tools: ['helm', 'kubectl', 'kube-apiserver', 'etcd', 'docker-compose'],
+    tools: [
+      'helm',
+      'kubectl',
+      'kube-apiserver',
+      'kube-controller-manager',
+      'java',
+      'etcd',
+      'docker-compose',
+    ],
     command: () => [node, 'dist/test/deploy/main.js'],
   },
   {

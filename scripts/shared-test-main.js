@@ -1,6 +1,7 @@
 /** The program of a SharedTestProcess. Runs each file that its parent names as one top-level suite. */
 import { createHook } from 'node:async_hooks';
-import { before, describe, mock } from 'node:test';
+import { after, before, describe, mock } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 
 const { takeReachedPaths } = await import(
@@ -35,6 +36,8 @@ function declare(file) {
   for (const hook of trackingHooks ?? []) hook.enable();
   describe(file, async () => {
     await import(pathToFileURL(file));
+    // Lets an unhandled rejection of the last test surface before the next file starts.
+    after(() => setImmediate());
     before(() => {
       if (isSimulation) for (const hook of trackingHooks) hook.disable();
     });

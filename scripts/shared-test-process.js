@@ -54,7 +54,7 @@ export class SharedTestProcess {
       await this.#closed;
       this.#child = undefined;
       if (this.#labels.length > 0)
-        report.addOutput(`Its process had run: ${this.#labels.join(' ')}\n`);
+        report.addOutput(`If the file passes alone, add: --jobs 1 ${this.#labels.join(' ')}\n`);
     }
     this.#labels.push(label);
     return report.finish();

@@ -33,6 +33,7 @@ import { chooseTestSeed, describeCommit } from './test-seed.js';
 
 /** Test files run the seeds before this offset. */
 const sweepOffset = 10_000;
+const seedMinutesMax = 30;
 const progressEveryMs = 15_000;
 
 const { values } = readArgs();
@@ -116,13 +117,18 @@ async function runJob(job) {
   for (const task of tasks) {
     worker ??= startSeedWorker(join(root, 'dist'));
     worker.postMessage({ ...task, isTwice: !values.once, isShrunk: true, keptFaults });
+    const signal = AbortSignal.timeout(seedMinutesMax * 60_000);
     try {
-      const [report] = await once(worker, 'message');
+      const [report] = await once(worker, 'message', { signal });
       busyMs[job] += report.tookMs;
       add(task, report);
     } catch (error) {
+      await worker.terminate();
       worker = undefined;
-      add(task, { problems: [`uncaught exception: ${error?.stack ?? error}`] });
+      const problem = signal.aborted
+        ? `no result after ${seedMinutesMax} minutes`
+        : `uncaught exception: ${error?.stack ?? error}`;
+      add(task, { problems: [problem] });
     }
   }
   await worker?.terminate();

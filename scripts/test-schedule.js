@@ -20,7 +20,8 @@ const progressEveryMs = 15_000;
  * `lateFailures`, with the counts of each shared process that failed after its last file.
  */
 export async function runFiles(files, { jobs, isIsolated, isVerbose, signal }) {
-  const length = process.env.QUORATE_TEST_LONG;
+  const isRelease = process.env.QUORATE_TEST_LONG === 'release';
+  const isSoak = process.env.QUORATE_TEST_LONG !== undefined && !isRelease;
   const running = new Set();
   const results = [];
   const lateFailures = [];
@@ -29,7 +30,7 @@ export async function runFiles(files, { jobs, isIsolated, isVerbose, signal }) {
     while (queue.length > 0 && !signal.aborted) {
       const path = queue.shift();
       const label = sourceOf(path);
-      const timeoutMs = (length === undefined ? timeoutMinutes(path) : 120) * 60_000;
+      const timeoutMs = (isSoak ? 120 : timeoutMinutes(path) * (isRelease ? 3 : 1)) * 60_000;
       const task = [join(testFolder, path), { label, timeoutMs, signal, isVerbose }];
       const startMs = performance.now();
       running.add(label);
@@ -42,7 +43,7 @@ export async function runFiles(files, { jobs, isIsolated, isVerbose, signal }) {
   const isShared = (path) => !isIsolated && sharesProcess(path);
   const queueOf = (path) => {
     // The longer runs assert durations and rates. At full length, any file may saturate the machine.
-    if (length !== undefined && (length !== 'release' || isTimed(path))) return 'alone';
+    if (isSoak || (isRelease && isTimed(path))) return 'alone';
     if (isSlowSimulation(path) && isShared(path)) return 'background';
     return needsAllCores(path) ? 'exclusive' : 'parallel';
   };

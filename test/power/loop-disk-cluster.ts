@@ -29,7 +29,7 @@ export class LoopDiskCluster extends ProcessCluster {
     await Promise.all(names.map((name) => this.restart(name)));
   }
 
-  /** Cuts the power of the nodes at once, and mounts their disks again. */
+  /** Freezes all the nodes, cuts the power of their disks, and mounts the disks again. */
   async powerOff(names: readonly string[]): Promise<void> {
     for (const name of names) this.pause(name);
     const cut = ++this.#cuts;

@@ -67,6 +67,10 @@ export class WriteLedger {
       lost.length === 0,
       `${lost.length} acknowledged writes are lost: ${lost.slice(0, 5).join('; ')}`,
     );
+    // A write with an unknown outcome must not disappear once a read has returned it.
+    for (const [key, [, ...uncertain]] of this.#allowed) {
+      if (uncertain.includes(found.get(key))) this.#allowed.set(key, uncertain);
+    }
   }
 
   readonly #putOnce: Workload = async (client, key, signal) => {

@@ -12,7 +12,7 @@ import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 /** With seed 3 a disk is lost. */
-const seeds = drawSeeds(isSoak ? 60 : 3);
+const seeds = isSoak ? drawSeeds(60) : [2, 3, 4];
 const durationMs = isSoak ? 240_000 : 150_000;
 const groups = 12;
 const keysPerGroup = 12;

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import { temporaryFolder } from '../support/processes.ts';
+import { temporaryFolder, until } from '../support/processes.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 
 const load = (name: string) => import(new URL(`../../../scripts/${name}.js`, import.meta.url).href);
 const { ReleaseRun } = await load('release-run');
@@ -28,7 +31,7 @@ async function run(stages: readonly object[], interruptAt?: string) {
   };
 }
 
-describe('the release check', () => {
+describe('the release check', { skip: skipWithoutLinux }, () => {
   it('continues after a failed stage, and does not pass one whose tool is missing', async () => {
     const { outcomes, lines } = await run([
       stage('a', 'alone', 'echo the cause; exit 1'),
@@ -38,7 +41,7 @@ describe('the release check', () => {
     ]);
     assert.deepEqual(outcomes, {
       a: 'failed',
-      b: 'failed',
+      b: 'killed or timed out',
       c: 'skipped: needs no-such-tool',
       d: 'passed',
     });
@@ -48,6 +51,20 @@ describe('the release check', () => {
   it('does not pass an interrupted stage that exits with 0, and starts no other', async () => {
     const { outcomes } = await run([stage('a', 'alone'), stage('b', 'light')], 'a: started');
     assert.deepEqual(outcomes, { a: 'interrupted' });
+  });
+
+  it('does not pass a stage that skips a test', async () => {
+    const test = `require('node:test').it('test', { skip: 'reason' })`;
+    const script = `unset NODE_TEST_CONTEXT; "${process.execPath}" --test-reporter=spec -e "${test}"`;
+    assert.deepEqual((await run([stage('a', 'alone', script)])).outcomes, { a: 'skipped a test' });
+  });
+
+  it('removes the processes and temporary files that a stage leaves', async () => {
+    const { lines } = await run([stage('a', 'alone', 'sleep 60 & echo $!; mktemp; exit 1')]);
+    const [pid = '', file = ''] = lines.at(-1)?.split('\n') ?? [];
+    assert.ok(file.startsWith('/') && !existsSync(file));
+    const isAlive = () => spawnSync('grep', ['-q', 'sleep', `/proc/${pid}/cmdline`]).status === 0;
+    await until('the process has ended', () => !isAlive());
   });
 
   it('overlaps stages, except those that must run alone', async () => {

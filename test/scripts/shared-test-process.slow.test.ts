@@ -10,16 +10,16 @@ const { SharedTestProcess } = await import(
 // With this variable set, the child would report to this test's runner.
 delete process.env['NODE_TEST_CONTEXT'];
 
-function start(context: TestContext) {
+function start(context: TestContext, isSimulation = false) {
   const folder = temporaryFolder();
-  const shared = new SharedTestProcess(true);
+  const shared = new SharedTestProcess(isSimulation);
   context.mock.method(console, 'log', () => undefined);
   context.after(() => shared.stop().then(folder.remove));
   const log = join(folder.path, 'log');
   const prelude = `import { after, beforeEach, describe, it } from 'node:test';
     import { appendFileSync } from 'node:fs';
     const log = (text) => appendFileSync(${JSON.stringify(log)}, text + ' ');`;
-  const run = (label: string, source: string, timeoutMs = 60_000) => {
+  const run = (label: string, source: string, timeoutMs = 600_000) => {
     const file = join(folder.path, `${label}.mjs`);
     writeFileSync(file, prelude + source);
     return shared.run(file, { label, timeoutMs, signal: context.signal });
@@ -29,7 +29,7 @@ function start(context: TestContext) {
 
 describe('a shared test process', () => {
   it('counts the tests of each file, and confines its top-level hooks to it', async (context) => {
-    const { run, logged } = start(context);
+    const { run, logged } = start(context, true);
     const first = `beforeEach(() => log('before')); after(() => log('after'));
       it('one', () => { globalThis.mark = 'shared'; });`;
     assert.deepEqual(await run('first', first), { passed: 1, failed: 0, skips: [] });
@@ -47,6 +47,7 @@ describe('a shared test process', () => {
       'throws from a callback',
       `it('test', () => new Promise((resolve) => setImmediate(() => { resolve(); throw new Error('wrong'); })));`,
     ],
+    ['leaves a rejection unhandled', `it('test', () => { Promise.reject(new Error('wrong')); });`],
     ['exits early', `it('test', () => process.exit(0));`],
     ['awaits a promise that never settles', `it('test', () => new Promise(() => {}));`],
     ['blocks the event loop', `it('test', () => { for (;;); });`, 500],

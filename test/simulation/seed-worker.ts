@@ -1,5 +1,6 @@
 import { parentPort } from 'node:worker_threads';
 import { takeReachedPaths } from '../../src/base/rare-paths.ts';
+import { settlePromises } from '../support/simulated-time.ts';
 import { describeFault } from './faults.ts';
 import { type Mode, modes } from './modes.ts';
 import type { Profile } from './profile.ts';
@@ -57,6 +58,8 @@ async function report({
   const needed = first.faults.filter((_, index) => kept.includes(index));
   const { operations } = first;
   const faults = needed.map(describeFault);
+  // An unhandled rejection must surface before the report, or the next seed would be blamed.
+  await settlePromises();
   return { seed, operations, tookMs, problems, paths, faults, keptFaults: kept };
 }
 

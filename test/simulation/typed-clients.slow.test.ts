@@ -1,11 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { drawSeeds } from './check-seeds.ts';
+import { isSoak } from '../support/long-suite.ts';
+import { checkSeeds, drawSeeds } from './check-seeds.ts';
 import { profileOf, withTypedCallers } from './profile.ts';
 import { runSeed } from './run-seed.ts';
 import type { TypedCall } from './typed-operation.ts';
 
 describe('typed clients in the simulator', () => {
+  it('see only true outcomes under random faults', (context) =>
+    checkSeeds(drawSeeds(isSoak ? 300 : 3), context, 'typed'));
+
   it('take part in about a quarter of the seeds', () => {
     const seeds = drawSeeds(10_000);
     const { length } = seeds.filter((seed) => withTypedCallers(seed, profileOf(seed)).typedCallers);

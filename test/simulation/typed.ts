@@ -1,4 +1,4 @@
-/** The typed mode: the safety mode with only typed callers, which most of its own seeds lack. */
+/** The typed mode: like the safety mode, but every caller uses the typed client. */
 import type { Profile } from './profile.ts';
 import { type RunOptions, type RunOutcome, runSeed } from './run-seed.ts';
 

@@ -58,8 +58,11 @@ function build(commit: string): string {
     run('npm', 'ci', '--omit=dev', '--ignore-scripts', '--prefer-offline', '--no-audit');
     run(join(root, 'node_modules', '.bin', 'tsc'), '--noCheck', '--declaration', 'false');
     renameSync(draft, join(cache, commit));
-    return entryIn(cache, commit);
+  } catch (error: unknown) {
+    // Another test process may have finished the same build first.
+    if (builtProgram(commit) === undefined) throw error;
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }
+  return entryIn(cache, commit);
 }
