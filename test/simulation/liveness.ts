@@ -28,7 +28,12 @@ import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { probeFullDisks } from './full-disks.ts';
 import { keyOnToken } from './key-on-token.ts';
 import { type LivenessProfile, livenessProfileOf } from './liveness-profile.ts';
-import { intermittentFaults, permanentFaults, pickUnhealthy } from './permanent-faults.ts';
+import {
+  intermittentFaults,
+  type PermanentFault,
+  permanentFaults,
+  pickUnhealthy,
+} from './permanent-faults.ts';
 import { FailedRequest, Prober } from './prober.ts';
 import { Releases } from './releases.ts';
 import { clusterOf, type RunOptions, type RunOutcome } from './run-seed.ts';
@@ -41,12 +46,17 @@ const gcDueMs = 11 * 60_000;
 const reconnectMs = 4_000;
 const phaseMsMax = 300_000;
 
-export function runLivenessSeed(options: RunOptions): Promise<RunOutcome> {
+interface LivenessOptions extends RunOptions {
+  /** Replaces the random permanent faults. */
+  readonly permanentFault?: PermanentFault | undefined;
+}
+
+export function runLivenessSeed(options: LivenessOptions): Promise<RunOutcome> {
   return new LivenessRun(options).run();
 }
 
 class LivenessRun {
-  readonly #options: RunOptions;
+  readonly #options: LivenessOptions;
   readonly #profile: LivenessProfile;
   readonly #random: SeededRandom;
   readonly #releases: Releases;
@@ -56,7 +66,7 @@ class LivenessRun {
   readonly #prober: Prober;
   readonly #trace = new TraceHash();
 
-  constructor(options: RunOptions) {
+  constructor(options: LivenessOptions) {
     this.#options = options;
     this.#profile = livenessProfileOf(options.seed, options.profile);
     this.#random = new SeededRandom(options.seed);
@@ -70,11 +80,11 @@ class LivenessRun {
   }
 
   async run(): Promise<RunOutcome> {
-    const { seed, keptFaults } = this.#options;
+    const { seed, keptFaults, permanentFault } = this.#options;
     const cluster = this.#cluster;
     const { time, network } = cluster;
     const planned = planFaults(seed, cluster.names, this.#profile);
-    const unhealthy = pickUnhealthy(cluster.ring, planned, this.#random);
+    const unhealthy = pickUnhealthy(cluster.ring, planned, this.#random, permanentFault);
     const healthy = () => cluster.names.filter((node) => !unhealthy.has(node));
     network.onArrival = (from, to) => this.#trace.add(`${time.nowMs}${from}${to}`);
     await this.#age();

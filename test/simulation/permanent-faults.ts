@@ -39,7 +39,7 @@ export const permanentFaults = {
   },
 } satisfies Record<string, (cluster: SimulatedCluster, node: string) => void>;
 
-type PermanentFault = keyof typeof permanentFaults;
+export type PermanentFault = keyof typeof permanentFaults;
 
 /** Faults under which a node serves some requests and fails others, whatever its status says. */
 export const intermittentFaults: ReadonlySet<PermanentFault | undefined> = new Set([
@@ -73,6 +73,7 @@ export function pickUnhealthy(
   ring: Ring,
   faults: readonly Fault[],
   random: SeededRandom,
+  wanted?: PermanentFault,
 ): ReadonlyMap<string, PermanentFault> {
   if (ring.hasZones) return pickZone(ring, faults, random);
   // A ring change may put any nodes into one replica set, and each leave may shorten the sets.
@@ -91,7 +92,7 @@ export function pickUnhealthy(
     const isLost = (replica: string) => replica === node || unhealthy.has(replica);
     if (replicaSets.some((replicas) => replicas.filter(isLost).length > minority)) continue;
     const drawn = random.fraction() < 0.3 ? 'dead' : random.pick(kinds);
-    unhealthy.set(node, drawn);
+    unhealthy.set(node, wanted ?? drawn);
   }
   return unhealthy;
 }
