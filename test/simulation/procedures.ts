@@ -39,7 +39,27 @@ const superviseEveryMs = 8_000;
 const exportAgeMs = 8 * 60 * 60 * 1_000;
 const lifeMsMax = 60 * 60 * 1_000;
 
-export async function runProceduresSeed(options: RunOptions): Promise<RunOutcome> {
+/** The procedures that keep the size of the cluster, in the proportions in which seeds draw them. */
+const maintenanceKinds = ['rearrange', 'rearrange', 'replace', 'lose-disk'] as const;
+
+/** What the operator does in one run. */
+interface Plan {
+  /** The numbers of nodes to which the cluster grows or shrinks, in order. */
+  readonly sizes: readonly number[];
+  /** The operator draws one of these procedures at each size, and sometimes in between. */
+  readonly maintenance: readonly (typeof maintenanceKinds)[number][];
+  /** The probability that a node changes its address at each size. */
+  readonly moveShare: number;
+  readonly restore: 'none' | 'export' | 'snapshots';
+  readonly losesSnapshot: boolean;
+}
+
+export interface ProceduresOptions extends RunOptions {
+  /** Overrides for the seed's plan. */
+  readonly plan?: Partial<Plan>;
+}
+
+export async function runProceduresSeed(options: ProceduresOptions): Promise<RunOutcome> {
   const run = new ProceduresRun(options);
   await run.run().catch((error: unknown) => run.problems.push(String(error)));
   return run.outcome();
@@ -69,6 +89,17 @@ function proceduresProfileOf(seed: number, wanted: Partial<Profile> = {}): Profi
   };
 }
 
+function drawPlan(random: SeededRandom): Plan {
+  const peak = random.pick([2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6, 8]);
+  return {
+    sizes: [peak, random.pick([1, 1, 2, 3, peak])],
+    maintenance: maintenanceKinds,
+    moveShare: 0.3,
+    restore: random.pick(['none', 'none', 'export', 'snapshots', 'snapshots'] as const),
+    losesSnapshot: random.fraction() < 0.6,
+  };
+}
+
 /** A cluster with the objects that act on it. */
 interface Site {
   readonly cluster: OperatedCluster;
@@ -81,6 +112,7 @@ class ProceduresRun {
   readonly problems: string[] = [];
   readonly #options: RunOptions;
   readonly #profile: Profile;
+  readonly #plan: Plan;
   /** For timing and workloads. How often it is used depends on the server's behavior. */
   readonly #random: SeededRandom;
   /** For the choice of procedures, so that a seed keeps them when the server changes. */
@@ -92,20 +124,17 @@ class ProceduresRun {
   readonly #histories: Call[][] = [];
   readonly #sites: Site[] = [];
 
-  constructor(options: RunOptions) {
+  constructor(options: ProceduresOptions) {
     this.#options = options;
     this.#profile = proceduresProfileOf(options.seed, options.profile);
     this.#choices = new SeededRandom(options.seed * 2 + 22);
     this.#moves = new SeededRandom(options.seed * 2 + 91);
     this.#random = new SeededRandom(this.#choices.below(1e9));
+    this.#plan = { ...drawPlan(this.#choices), ...options.plan };
   }
 
   async run(): Promise<void> {
-    const choices = this.#choices;
-    const peak = choices.pick([2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6, 8]);
-    const sizes = [peak, choices.pick([1, 1, 2, 3, peak])];
-    const restore = choices.pick(['none', 'none', 'export', 'snapshots', 'snapshots']);
-    const losesSnapshot = choices.fraction() < 0.6;
+    const { sizes, restore, losesSnapshot } = this.#plan;
     const site = this.#start(this.#newCluster(this.#profile), this.#profile);
     const backups = await this.#operate(site, sizes);
     if (this.problems.length > 0) return;
@@ -223,19 +252,20 @@ class ProceduresRun {
       operator.loseDisk();
       await operator.untilWhole();
     };
-    const others = [
-      () => operator.rearrange(),
-      () => operator.rearrange(),
-      () => operator.replace(),
-      loseDisk,
-    ];
+    const procedures = {
+      rearrange: () => operator.rearrange(),
+      replace: () => operator.replace(),
+      'lose-disk': loseDisk,
+    };
+    const { maintenance, moveShare } = this.#plan;
+    const others = maintenance.map((kind) => procedures[kind]);
     for (const size of sizes) {
       for (let left = Math.abs(size - cluster.names.length); left > 0; left--) {
         await step(() => (cluster.names.length < size ? operator.grow() : operator.shrink()));
         if (random.fraction() < 0.15) await step(random.pick(others));
       }
       await step(random.pick(others));
-      if (moves.fraction() < 0.3) await step(() => operator.changeAddress(moves), moves);
+      if (moves.fraction() < moveShare) await step(() => operator.changeAddress(moves), moves);
     }
     await operator.untilWhole();
   }
