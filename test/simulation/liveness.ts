@@ -46,7 +46,8 @@ const gcDueMs = 11 * 60_000;
 const reconnectMs = 4_000;
 const phaseMsMax = 300_000;
 
-interface LivenessOptions extends RunOptions {
+export interface LivenessOptions extends RunOptions {
+  readonly profile?: Partial<LivenessProfile>;
   /** Replaces the random permanent faults. */
   readonly permanentFault?: PermanentFault | undefined;
 }

@@ -1,29 +1,42 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { rarePaths, takeReachedPaths } from '../../src/base/rare-paths.ts';
-import { checkSeeds } from './check-seeds.ts';
+import { type RarePath, rarePaths, takeReachedPaths } from '../../src/base/rare-paths.ts';
+import { skipUnlessLong } from '../support/long-suite.ts';
+import { drawSeeds } from './check-seeds.ts';
+import { rarePathGroups } from './rare-path-groups.ts';
+import { rarePathScenarios } from './rare-path-scenarios.ts';
 
-const seedGroups = [
-  ['safety', [13, 23, 24, 50, 57, 73, 111, 142, 149, 198, 643, 37_653]],
-  ['startup', [129, 275]],
-  ['dense', [189]],
-  ['liveness', [29]],
-  ['procedures', [15, 31, 80, 154, 234, 270]],
-  // These groups run only while a path is missing, since a change to the server can alter any run.
-  ['safety', [36, 60, 137, 171, 280, 495, 574, 600, 612, 626, 827, 901]],
-  ['startup', [55, 182, 211]],
-  ['liveness', [37]],
-  ['procedures', [4, 19, 22, 68, 229, 266]],
-] as const;
+/** If one seed in ten reaches a path, this many all miss it with a probability below 1e-9. */
+const seedsMax = 200;
 
-describe('the simulator', () => {
-  it('reaches every rare path with default profiles', async (context) => {
-    const missing = new Set(rarePaths);
-    for (const [mode, seeds] of seedGroups) {
-      if (missing.size === 0) break;
-      await checkSeeds(seeds, context, mode);
-      for (const path of takeReachedPaths().keys()) missing.delete(path);
-    }
-    assert.deepEqual([...missing], []);
+describe('rare paths', () => {
+  it('each belong to one group or scenario', () => {
+    const grouped = rarePathGroups.flatMap(({ paths }) => paths);
+    assert.deepEqual([...grouped, ...Object.keys(rarePathScenarios)].sort(), [...rarePaths].sort());
   });
+
+  for (const [index, { name, isInCi, run, paths }] of rarePathGroups.entries()) {
+    it(`are reached by ${name}`, { skip: !isInCi && skipUnlessLong }, async (context) => {
+      const missing = new Set(paths);
+      let runs = 0;
+      takeReachedPaths();
+      for (const seed of drawSeeds(seedsMax, index * seedsMax)) {
+        const { problems } = await run(seed);
+        assert.deepEqual(problems, [], [`seed ${seed} of "${name}":`, ...problems].join('\n'));
+        runs++;
+        for (const path of takeReachedPaths().keys()) missing.delete(path);
+        if (missing.size === 0) break;
+      }
+      context.diagnostic(`${runs} of at most ${seedsMax} seeds`);
+      assert.deepEqual([...missing], []);
+    });
+  }
+
+  for (const [path, run] of Object.entries(rarePathScenarios)) {
+    it(`include "${path}" in a scenario`, async () => {
+      takeReachedPaths();
+      await run();
+      assert.ok(takeReachedPaths().has(path as RarePath), 'the scenario missed its path');
+    });
+  }
 });
