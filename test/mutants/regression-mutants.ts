@@ -100,4 +100,15 @@ export const regressionMutants: readonly ScenarioPlant[] = [
     ],
     test: [faultsTest, 'during the check of its status'],
   },
+  {
+    name: 'admits a directory through ZooKeeper after a peer has refused it',
+    edits: [
+      {
+        file: 'src/server/peers/link-set.js',
+        find: 'meanwhile.\n        this.#joining.stop();',
+        replace: '',
+      },
+    ],
+    test: ['test/scenarios/empty-directories.slow.test.js', 'after a peer has refused it'],
+  },
 ];

@@ -65,6 +65,22 @@ describe('an empty directory of a node that has run before', () => {
     await assertRecovers(cluster);
   });
 
+  it('does not join through ZooKeeper after a peer has refused it', async () => {
+    const cluster = new OperatedCluster({ nodes: 3, hasZookeeper: true });
+    for (const node of ['replica0', 'replica1']) void cluster.boot(node);
+    await cluster.time.advance(3_000);
+    // ZooKeeper records neither the first directory of replica2 nor that the cluster is ready.
+    setZookeeper(cluster, 'down');
+    for (const node of all) cluster.zookeeper?.expire(node);
+    await start(cluster, all, 'mount');
+    await cluster.put('replica0', 7, 'kept', 'ALL');
+    // The peers refuse replica2 at once, but its startup waits for them to register.
+    setZookeeper(cluster, 'up', ['replica2']);
+    await start(cluster, ['replica2'], 'unmount');
+    assert.equal(cluster.disk('replica2').clusterId, '');
+    await assertRecovers(cluster);
+  });
+
   it('is not admitted by that member as a seed either', async () => {
     const cluster = await withLateMember();
     cluster.announcing.add('replica1');

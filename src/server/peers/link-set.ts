@@ -364,6 +364,8 @@ export class LinkSet {
 
   #onRefused(refusal: Refusal): void {
     if (refusal.reason !== 'data') return;
+    // Startup may still be waiting for ZooKeeper, which must not admit the refused directory meanwhile.
+    this.#joining.stop();
     for (const listener of this.#dataRefusedListeners) listener(refusal);
   }
 
