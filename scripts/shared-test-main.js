@@ -13,9 +13,12 @@ const isSimulation = process.argv.includes('--simulation');
  * throws. That takes a third of a simulation's time, so the hook is off once its tests are declared.
  */
 let trackingHooks;
+/** node:test restores mocks oldest first, so a method that one test has mocked twice stays mocked. */
+const mockedMethods = recordMockedMethods();
 
 process.on('message', (file) => {
   if (file === 'stop') return process.disconnect();
+  for (const method of mockedMethods.splice(0).reverse()) method.mock.restore();
   mock.reset();
   takeReachedPaths();
   // With an empty event loop, node:test fails a test that can never finish instead of waiting for it.
@@ -42,6 +45,17 @@ function declare(file) {
       if (isSimulation) for (const hook of trackingHooks) hook.disable();
     });
   });
+}
+
+function recordMockedMethods() {
+  const tracker = Object.getPrototypeOf(mock);
+  const { method } = tracker;
+  const mocked = [];
+  tracker.method = function (...args) {
+    mocked.push(method.apply(this, args));
+    return mocked.at(-1);
+  };
+  return mocked;
 }
 
 function hooksEnabledBy(action) {

@@ -64,6 +64,16 @@ describe('a shared test process', () => {
     });
   }
 
+  it('restores a method that a test has mocked twice', async (context) => {
+    const { run, logged } = start(context);
+    await run(
+      'first',
+      `it('test', ({ mock }) => { for (const n of [1, 2]) mock.method(Math, 'cbrt', () => n); });`,
+    );
+    await run('second', `it('test', () => log(Math.cbrt(27)));`);
+    assert.equal(logged(), '3');
+  });
+
   it('fails if a test throws after it has ended', async (context) => {
     const { shared, run } = start(context);
     await run(
