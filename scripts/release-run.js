@@ -4,12 +4,14 @@ import { once } from 'node:events';
 import { chmodSync, closeSync, mkdtempSync, openSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { root } from './process.js';
 
 const progressEveryMs = 60_000;
 const failureLinesMax = 40;
-/** A stage that runs this long after the time budget is considered hung. */
-const overrunMinutesMax = 120;
+const stopGraceMs = 3_000;
+/** A stage may take the rest of the budget and this much more, which exceeds the limit of a file. */
+const overrunMinutesMax = 150;
 /** The mark of node:test's spec reporter. scripts/test.js judges its own skips. */
 const skippedTest = /^ *﹣ /m;
 
@@ -54,7 +56,8 @@ export class ReleaseRun {
       const outcome = await this.#execute(stage);
       this.#running.delete(stage);
       this.#record(stage, outcome, performance.now() - startMs);
-      if (outcome === 'failed') print(this.#lastLines(stage, failureLinesMax).join('\n'));
+      if (outcome !== 'passed' && !signal.aborted)
+        print(this.#lastLines(stage, failureLinesMax).join('\n'));
     }
   }
 
@@ -79,10 +82,16 @@ export class ReleaseRun {
       },
     );
     closeSync(log);
-    const stop = () => child.kill('SIGKILL');
+    let stopping;
+    const stop = () => {
+      // `timeout` forwards the signal to its group. Benchmarks need it to stop their detached servers.
+      child.kill('SIGINT');
+      stopping = sleep(stopGraceMs).then(() => child.kill('SIGKILL'));
+    };
     signal.addEventListener('abort', stop);
     const [code] = await once(child, 'exit');
     signal.removeEventListener('abort', stop);
+    await stopping;
     killGroup(child.pid);
     spawnSync('rm', ['-rf', '--one-file-system', scratch], { stdio: 'inherit' });
     if (signal.aborted) return 'interrupted';

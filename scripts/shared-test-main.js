@@ -18,10 +18,12 @@ const mockedMethods = recordMockedMethods();
 
 process.on('message', (file) => {
   if (file === 'stop') return process.disconnect();
-  for (const method of mockedMethods.splice(0).reverse()) method.mock.restore();
   mock.reset();
+  for (const method of mockedMethods.splice(0).reverse()) method.mock.restore();
+  // Resets the counters.
   takeReachedPaths();
   // With an empty event loop, node:test fails a test that can never finish instead of waiting for it.
+  // shared-test-reporter.js refs the channel again when the file has passed.
   process.channel.unref();
   if (trackingHooks === undefined) trackingHooks = hooksEnabledBy(() => declare(file));
   else declare(file);

@@ -54,7 +54,9 @@ export class SharedTestProcess {
       await this.#closed;
       this.#child = undefined;
       if (this.#labels.length > 0)
-        report.addOutput(`If the file passes alone, add: --jobs 1 ${this.#labels.join(' ')}\n`);
+        report.addOutput(
+          `If the file passes alone, run it after the same files: --jobs 1 ${this.#labels.join(' ')} ${label}\n`,
+        );
     }
     this.#labels.push(label);
     return report.finish();

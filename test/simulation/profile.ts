@@ -158,7 +158,6 @@ export function withGcRounds(seed: number, profile: Profile): Profile {
 
 /** In a quarter of the seeds, callers of the typed client replace most of the direct callers. */
 export function withTypedCallers(seed: number, profile: Profile): Profile {
-  // This offset leaves the seeds that tests pin without typed callers.
   const random = new SeededRandom(seed * 2 + 18_364);
   if (random.fraction() >= 0.26 || profile.bulkKeys > 0) return profile;
   return {
