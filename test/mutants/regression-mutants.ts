@@ -111,4 +111,15 @@ export const regressionMutants: readonly ScenarioPlant[] = [
     ],
     test: ['test/scenarios/empty-directories.slow.test.js', 'after a peer has refused it'],
   },
+  {
+    name: 'misses a restart when ZooKeeper reuses a czxid',
+    edits: [
+      {
+        file: 'src/server/membership/member-list.js',
+        find: ' || incarnation !== before.incarnation',
+        replace: '',
+      },
+    ],
+    test: ['test/server/membership/member-list.test.js', 'has reused the czxid'],
+  },
 ];

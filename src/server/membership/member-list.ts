@@ -3,15 +3,15 @@ import type { RingView } from '../../model/ring.ts';
 /**
  * Computes membership changes from successive lists of registrations. Performs no I/O.
  *
- * Recovery is detected by a new czxid, because a node that re-registers between two reads keeps its
- * name. A list that is empty, or has lost most members at once, more likely indicates a ZooKeeper
- * fault than node failures. Such a list is ignored and raises an alarm.
+ * Recovery is detected by a new czxid or incarnation, because a node that re-registers between two
+ * reads keeps its name. A list that is empty, or has lost most members at once, more likely indicates
+ * a ZooKeeper fault than node failures. Such a list is ignored and raises an alarm.
  */
 
 /** The registration of a live node. */
 export interface Registration {
   readonly node: string;
-  /** The ID of the creating transaction, unique to each registration. */
+  /** The ID of the creating transaction. IDs repeat after ZooKeeper has lost its data. */
   readonly czxid: bigint;
   readonly incarnation: bigint;
 }
@@ -54,7 +54,7 @@ export class MemberList {
     const before = this.#members;
     this.#members = new Map(known.map((registration) => [registration.node, registration]));
     return {
-      recovered: known.filter(({ node, czxid }) => before.get(node)?.czxid !== czxid),
+      recovered: known.filter((registration) => isNew(registration, before.get(registration.node))),
       gone: [...before.keys()].filter((node) => !this.#members.has(node)),
       alarm: undefined,
     };
@@ -70,4 +70,8 @@ export class MemberList {
       ? 'shrunk'
       : undefined;
   }
+}
+
+function isNew({ czxid, incarnation }: Registration, before: Registration | undefined): boolean {
+  return czxid !== before?.czxid || incarnation !== before.incarnation;
 }

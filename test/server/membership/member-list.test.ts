@@ -29,6 +29,11 @@ describe('a member list', () => {
     );
   });
 
+  it('detects a restart although ZooKeeper has reused the czxid after losing its data', () => {
+    const restarted = { ...member('a', 1n), incarnation: 9n };
+    assert.deepEqual(filled().update([restarted, ...all.slice(1)]).recovered, [restarted]);
+  });
+
   it('reports departed and recovered members', () => {
     const list = filled();
     assert.deepEqual(list.update(all.slice(1)).gone, ['a']);
