@@ -295,6 +295,9 @@ describe('a users file that changes', () => {
     await refusalOf('LockService/Release', admin, '');
     await denied;
     assert.ok(await leaseOf('own/revoked', admin));
+    // A node that has not reloaded yet would log this change together with that of the next test.
+    const reloads = () => cluster.log.filter((event) => event.includes('"changed":"locker"'));
+    await until('every node has reloaded', () => reloads().length >= cluster.nodes.length);
     cluster.log.length = 0;
   });
 
