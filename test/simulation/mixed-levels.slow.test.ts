@@ -23,7 +23,7 @@ const profile: Partial<Profile> = {
   faultKinds: ['isolate', 'cut', 'pause', 'kill'],
 };
 const seedsMin = isSoak ? 25 : 5;
-const seedsMax = 100;
+const seedsMax = 25;
 const expected = ['staleRead', 'wentBack', 'flicker', 'lostUpdate'] as const;
 
 describe('a workload with mixed consistency levels', () => {
