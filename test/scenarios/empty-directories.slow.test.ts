@@ -114,6 +114,18 @@ describe('an empty directory of a node that has run before', () => {
     await start(cluster, ['replica2'], 'unmount');
     assert.deepEqual(cluster.joined, []);
   });
+
+  it('does not serve alone if the real one never reached ZooKeeper', async () => {
+    const cluster = await founded(['replica0', 'replica1']);
+    setZookeeper(cluster, 'down', ['replica2']);
+    await start(cluster, ['replica2'], 'mount');
+    await cluster.put('replica0', 7, 'kept', 'ALL');
+    for (const node of all) cluster.kill(node);
+    setZookeeper(cluster, 'up');
+    await start(cluster, ['replica2'], 'unmount');
+    await assert.rejects(cluster.get('replica2', 7, 'ONE'), { code: 'NODE_NOT_READY' });
+    await assertRecovers(cluster);
+  });
 });
 
 describe('a new cluster', () => {

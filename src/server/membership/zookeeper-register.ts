@@ -112,6 +112,14 @@ export class ZookeeperRegister implements ClusterRegister {
     });
   }
 
+  isLastToClaim(): Promise<boolean | undefined> {
+    const { node, ring, session } = this.#context;
+    return ifReachable(async () => {
+      const claimed = (await session.children(foundingPath)) ?? [];
+      return ring.current.nodes.every((each) => claimed.includes(each) === (each !== node));
+    });
+  }
+
   /** Stores an identity unless the root has one, and returns the stored ID. */
   async ensure({ clusterId, versionBaseline }: ClusterIdentity): Promise<string> {
     const { session } = this.#context;

@@ -25,7 +25,8 @@
  *    - The node that generated the ID under rule 3, and so met every node of the first ring, welcomes it.
  *    - Every other node welcomes it as a member. A node without an ID may have lost its data too.
  * 9. After the startup window, a node that is still missing peers may adopt the ID in ZooKeeper, if
- *    its claim is granted. An in-memory node may do so unless its claim is denied.
+ *    its claim is granted. An in-memory node may do so unless its claim is denied. The last node
+ *    to claim must meet a member instead: all the others may have admitted it without ZooKeeper.
  *
  * A crash before a new ID is durable is harmless, because the ID has not been announced. This
  * module makes the decisions; `cluster-joining.ts` collects the inputs and acts on them.

@@ -228,9 +228,10 @@ export class ClusterJoining {
 
   /** Rule 9. */
   async #adopt(stored: ClusterIdentity): Promise<ClusterIdentity | undefined> {
-    const { logger, ownData, ring } = this.#context;
-    const claim = await this.#firstDirectory.claim(stored.clusterId);
+    const { logger, ownData, register, ring } = this.#context;
     const isInMemory = ownData.origin.id === '';
+    if (!isInMemory && (await register?.isLastToClaim()) !== false) return undefined;
+    const claim = await this.#firstDirectory.claim(stored.clusterId);
     if (claim !== 'granted' && !(isInMemory && claim === 'unrecorded')) return undefined;
     if (isInMemory) {
       logger.warn(

@@ -97,6 +97,8 @@ export interface ClusterRegister {
    * @returns `undefined` if the register is unreachable.
    */
   claim(clusterId: string, dataId: string): Promise<DirectoryClaim | undefined>;
+  /** Whether this is the only node without a recorded directory; `undefined` if unreachable. */
+  isLastToClaim(): Promise<boolean | undefined>;
 }
 
 /**

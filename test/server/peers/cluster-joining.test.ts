@@ -39,6 +39,7 @@ function join(
     register: {
       agree,
       replace: async (identity) => identity,
+      isLastToClaim: async () => false,
       claim: async () => undefined,
       isStartupWindowOver: false,
     },
