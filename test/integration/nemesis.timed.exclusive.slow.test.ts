@@ -22,7 +22,7 @@ const shortForm = {
   zookeeper: false,
   log: () => undefined,
 } satisfies Partial<NemesisOptions>;
-/** A lower rate makes too few calls for a success percentage. */
+/** In the short form, a lower rate makes too few calls for a success percentage. */
 const rateMin = 100;
 const quickProcedures = ['import', 'import as new', 'export', 'snapshot'] as const;
 /** The 99.9% and 100% success targets, relaxed for a shared machine. */
@@ -60,7 +60,7 @@ describe('real nodes and real faults, one node at a time', () => {
       },
     };
     const sustained = (await calibrate(options)).rate;
-    const rate = Math.min(Math.max(sustained, rateMin), options.rate);
+    const rate = Math.min(isLong ? sustained : Math.max(sustained, rateMin), options.rate);
     const report = await runNemesis({ ...options, rate });
     check(report, t);
     assert.ok(Object.values(report.procedures).every((count) => count > 0));
@@ -100,7 +100,7 @@ describe('real nodes and real faults, one node at a time', () => {
       faultMs: [0, 0],
       durationMs: 0,
     };
-    const rate = isLong ? Math.max((await calibrate(options)).rate, rateMin) : rateMin;
+    const rate = isLong ? (await calibrate(options)).rate : rateMin;
     check(await runNemesis({ ...options, rate }), t);
   });
 
