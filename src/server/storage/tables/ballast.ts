@@ -3,7 +3,7 @@
  *
  * A file of filler holds back part of the quota. When a write fails for lack of space, the file is
  * deleted, which makes room for deletes even on a copy-on-write file system. The remaining quota is
- * then measured by test writes, until it has grown to twice the reserve.
+ * then measured by test writes, until it has room for the file and for more data.
  */
 import { dirname, join } from 'node:path';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -29,6 +29,8 @@ export interface QuotaSpace {
 }
 
 const mebibyte = 1024 * 1024;
+/** Room for the checkpoint of a full journal, which must succeed before any delete can. */
+const ballastBytesMin = 8 * mebibyte;
 const ballastBytesMax = 32 * mebibyte;
 /** With less free space, the file system is the limit, and filler would only bring it closer. */
 const freeBytesMin = 256 * mebibyte;
@@ -40,7 +42,8 @@ export class Ballast {
   readonly #components: BallastComponents;
   readonly #dataPath: string;
   readonly #path: string;
-  #targetBytes = 0;
+  /** An eighth of the data, within limits. */
+  #reserveBytes = mebibyte;
   #heldBytes: number | undefined;
   /** The size that the data file can reach; `undefined` unless a quota is near. */
   #limitBytes: number | undefined;
@@ -60,17 +63,18 @@ export class Ballast {
     return { sizeBytes, freeBytes, reserveBytes: this.#reserveBytes };
   }
 
-  /** Moves the file one step toward an eighth of the data, or measures a known quota again. */
+  /** Moves the file one step toward its target size, or measures a known quota again. */
   maintain(dataBytes: number, freeBytes: number): void {
     const { appendFiller, clock, files } = this.#components;
-    this.#targetBytes = Math.min(ballastBytesMax, Math.floor(dataBytes / 8 / mebibyte) * mebibyte);
+    const eighthBytes = Math.floor(dataBytes / 8 / mebibyte) * mebibyte;
+    this.#reserveBytes = Math.min(ballastBytesMax, Math.max(mebibyte, eighthBytes));
     if (this.#limitBytes !== undefined) {
       if (clock.monotonicMs() - this.#measuredAtMs >= measureEveryMs) this.release();
       return;
     }
     const heldBytes = files.size(this.#path);
     // The previous run or a writer of another file may have deleted the ballast for lack of space.
-    const isMissing = heldBytes === 0 && (this.#heldBytes ?? this.#targetBytes) > 0;
+    const isMissing = heldBytes === 0 && (this.#heldBytes ?? dataBytes) >= mebibyte;
     if (isMissing || heldBytes > this.#targetBytes + mebibyte) return void this.release();
     this.#heldBytes = heldBytes;
     if (heldBytes + mebibyte > this.#targetBytes || freeBytes < freeBytesMin) return;
@@ -92,15 +96,16 @@ export class Ballast {
     files.remove(this.#path);
     this.#heldBytes = 0;
     const isVisible = files.space(this.#dataPath).freeBytes < freeBytesMin;
-    const fitted = isVisible ? undefined : this.#testWrite(2 * this.#reserveBytes);
+    const ampleBytes = Math.max(2 * this.#reserveBytes, ballastBytesMin + 2 * mebibyte);
+    const fitted = isVisible ? undefined : this.#testWrite(ampleBytes);
     if (fitted === 'no-file' && !hasCommitFailed) return false;
     const leftBytes = fitted === 'no-file' ? 0 : fitted;
     this.#limitBytes = leftBytes === undefined ? undefined : files.size(this.#dataPath) + leftBytes;
     return leftBytes !== undefined && leftBytes - releasedBytes < exhaustedBelowBytes;
   }
 
-  get #reserveBytes(): number {
-    return Math.max(mebibyte, this.#targetBytes);
+  get #targetBytes(): number {
+    return Math.max(ballastBytesMin, this.#reserveBytes);
   }
 
   /** @returns how many bytes fit; `undefined` if all do. */

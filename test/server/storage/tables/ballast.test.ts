@@ -17,11 +17,11 @@ const quotaError = Object.assign(new Error('Unknown system error -122'), {
   errno: -constants.errno.EDQUOT,
 });
 
-/** A data file of 64 MiB, on a large file system with a quota that `space` does not show. */
-function setUp(quotaMebibytes: number) {
+/** A data file on a large file system with a quota that `space` does not show. */
+function setUp(quotaMebibytes: number, dataMebibytes = 64) {
   const time = new SimulatedTime();
   const clock = new SimulatedHost(time);
-  const sizes = new Map([[dataPath, 64 * mebibyte]]);
+  const sizes = new Map([[dataPath, dataMebibytes * mebibyte]]);
   const disk = { quotaBytes: quotaMebibytes * mebibyte, reusableBytes: 0, hasInodes: true };
   const size = (path: string): number => sizes.get(path) ?? 0;
   const files = {
@@ -67,6 +67,22 @@ describe('a hidden disk quota', () => {
     disk.reusableBytes = 10 * mebibyte;
     await time.advance(1_000);
     assert.equal(reserve.isRaised, false);
+  });
+
+  for (const dataMebibytes of [0, 6, 21]) {
+    it(`leaves a store of ${dataMebibytes} MiB room to checkpoint its journal`, async () => {
+      const { ballast, disk, sizes, time } = setUp(100, dataMebibytes);
+      await time.advance(10_000);
+      disk.quotaBytes = dataMebibytes * mebibyte + (sizes.get(ballastPath) ?? 0);
+      assert.equal(ballast.release(true), true);
+      assert.equal(ballast.quota?.freeBytes, 8 * mebibyte);
+    });
+  }
+
+  it('admits writes if it is smaller than the ballast, but has room for them', async () => {
+    const { reserve, sizes, time } = setUp(6, 0);
+    await time.advance(30_000);
+    assert.deepEqual([reserve.isRaised, sizes.has(ballastPath)], [false, false]);
   });
 
   it('is forgotten after it was raised', async () => {
