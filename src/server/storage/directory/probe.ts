@@ -10,7 +10,14 @@ const mainPath = fileURLToPath(new URL('./probe-main.js', import.meta.url));
 /** A disk that needs longer than this for a few thousand pages is not usable. */
 const probeMsMax = 30_000;
 /** Signals from an operator or the OOM killer. They say nothing about the data. */
-const externalSignals: readonly NodeJS.Signals[] = ['SIGKILL', 'SIGTERM', 'SIGINT', 'SIGHUP'];
+const externalSignals: readonly NodeJS.Signals[] = [
+  'SIGKILL',
+  'SIGTERM',
+  'SIGINT',
+  'SIGHUP',
+  'SIGQUIT',
+  'SIGUSR2',
+];
 
 /** The result of an integrity check. */
 export interface ProbeResult {
@@ -23,7 +30,11 @@ export interface ProbeResult {
 /** Checks a database in a child process, so that an LMDB crash cannot kill the caller. */
 export function probe(path: string, clock: Clock): Promise<ProbeResult> {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [mainPath, path], { stdio: ['ignore', 'pipe', 'pipe'] });
+    // Detached, because the node ignores some signals that are sent to its process group.
+    const child = spawn(process.execPath, [mainPath, path], {
+      detached: true,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
     const output: Buffer[] = [];
     const errors: Buffer[] = [];
     const timer = clock.schedule(probeMsMax, () => child.kill('SIGKILL'));
