@@ -99,15 +99,12 @@ describe('a version far ahead of the clocks', () => {
 });
 
 describe('a put at ONE', () => {
-  it('is refused by a node that has not compared its clock with a majority of the others', async () => {
+  it('is refused by a node that has not compared its clock with any other', async () => {
     const cluster = new SimulatedCluster();
     const start = cluster.boot('replica0');
     await cluster.time.settle(start);
     assert.equal(await codeOf(cluster.put('replica0', 7, 'x', 'ONE')), 'CLOCK_SKEW');
     void cluster.boot('replica1');
-    await cluster.time.advance(2_000);
-    assert.equal(await codeOf(cluster.put('replica0', 7, 'x', 'ONE')), 'CLOCK_SKEW');
-    void cluster.boot('replica2');
     await cluster.time.advance(2_000);
     assert.equal(await codeOf(cluster.put('replica0', 7, 'x', 'ONE')), 'OK');
   });

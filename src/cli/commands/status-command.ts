@@ -161,7 +161,7 @@ function membershipOf(cluster: DescribedCluster): string {
 
 const clockDescriptions = {
   agrees: 'agrees with the others',
-  uncompared: 'is not confirmed by a majority, so it rejects writes at ONE, TWO or THREE',
+  uncompared: 'is not confirmed by the other nodes, so it rejects writes at ONE, TWO or THREE',
   apart: 'differs from the others, so it rejects writes',
 } as const;
 

@@ -4,6 +4,7 @@ import type { LinkSet } from '../peers/link-set.ts';
 import { ClockMonitor, type ClockVerdict } from '../protocol/clock-monitor.ts';
 import { clockDriftMsMax, HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { ClockConfirmation } from './clock-confirmation.ts';
 import type { Disk } from './disk.ts';
 
 type Links = Pick<LinkSet, 'linkTo'>;
@@ -32,6 +33,7 @@ export class ClockSupervisor {
   readonly hybridClock: HybridClock;
   readonly #context: NodeContext;
   readonly #disk: Disk;
+  readonly #confirmation: ClockConfirmation;
   /** Covers the records of earlier runs. */
   readonly #storedClock: bigint;
   #versionBaseMs = Number.NEGATIVE_INFINITY;
@@ -48,10 +50,12 @@ export class ClockSupervisor {
     this.hybridClock.raiseTo(ring.current.versionBaseline);
     disk.ring.onChange(({ versionBaseline }) => this.hybridClock.raiseTo(versionBaseline));
     this.monitor = new ClockMonitor(readClock(clock), ring.current.nodes.length - 1);
+    this.#confirmation = new ClockConfirmation(clock, this.monitor, disk.clockConfirmation);
   }
 
   start(links: Links, onVerdict?: (verdict: ClockVerdict) => void): void {
     this.#recoverVersionClock(links);
+    this.#confirmation.update();
     this.#report(onVerdict);
     this.#timer = this.#context.clock.schedule(checkEveryMs, () => this.start(links, onVerdict));
   }
@@ -96,11 +100,12 @@ export class ClockSupervisor {
     return sleep(clock, Math.max(0, Math.min(clockDriftMsMax, aheadMs)));
   }
 
-  /** Waits a bounded time for the first verdict, unless `isWorthWaiting` turns false. */
+  /** Waits a bounded time for the first verdict, while one is imminent or `isWorthWaiting` holds. */
   async untilCompared(isWorthWaiting: () => boolean): Promise<void> {
     const { clock } = this.#context;
     const untilMs = clock.monotonicMs() + comparisonWaitMsMax;
-    while (this.verdict === 'uncompared' && isWorthWaiting() && clock.monotonicMs() < untilMs) {
+    const mayChange = () => this.monitor.isUnopposed(readClock(clock)) || isWorthWaiting();
+    while (this.verdict === 'uncompared' && mayChange() && clock.monotonicMs() < untilMs) {
       await sleep(clock, comparisonPollMs);
     }
   }
@@ -109,7 +114,7 @@ export class ClockSupervisor {
     const { clock, ring } = this.#context;
     const { gcThresholds, promises } = this.#disk;
     const now = readClock(clock);
-    if (!this.monitor.isTrusted(now)) return;
+    if (!this.monitor.isConfirmedByQuorum(now)) return;
     const clocks = [
       this.#storedClock,
       this.hybridClock.last,

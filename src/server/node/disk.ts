@@ -29,6 +29,7 @@ import { SnapshotTime } from '../storage/state/snapshot-time.ts';
 import type { StateFile } from '../storage/state/state-file.ts';
 import type { StoredRing } from '../storage/state/stored-ring.ts';
 import { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
+import { OptionalRow } from '../storage/state/text-row.ts';
 import type { Tables } from '../storage/tables/tables.ts';
 import { BootstrapStates } from '../topology/bootstrap-states.ts';
 import { DurableWriteGuard } from './durable-write-guard.ts';
@@ -58,6 +59,10 @@ export interface Disk {
   readonly snapshotTime: SnapshotTime;
   /** When this node last completed a snapshot. */
   readonly lastSnapshots: StoredTimestamps;
+  /** See ClockConfirmation. */
+  readonly clockConfirmation: OptionalRow;
+  /** The ZooKeeper root under which this directory, while empty, found another cluster running. */
+  readonly refusedRoot: OptionalRow;
   readonly ownData: OwnData;
   readonly peerData: PeerDataStore;
   readonly writeGuard: WriteGuard;
@@ -177,6 +182,8 @@ export async function openDisk(
     restoreMarker: new RestoreMarker(tables),
     snapshotTime: new SnapshotTime(tables),
     lastSnapshots: new StoredTimestamps(tables, 'last-snapshot'),
+    clockConfirmation: new OptionalRow(tables, 'clock-confirmation'),
+    refusedRoot: new OptionalRow(tables, 'refused-root'),
     ownData: new DurableOwnData(
       state,
       dataId,

@@ -7,6 +7,9 @@ import type { ClockReading } from '../../model/clock-reading.ts';
  * A clock is trusted when a majority of the nodes, including this one, agrees with it. A sample
  * locates the peer's clock only to within half the round trip, so a peer disagrees only if the
  * whole interval exceeds the skew limit. A step of the local clock invalidates every sample.
+ *
+ * While most nodes are down, requests may also rely on a clock that one peer confirms and none
+ * disputes. For a node that starts alone, a confirmation from its previous run can replace that peer.
  */
 
 /** Maximum tolerated clock skew. */
@@ -35,6 +38,8 @@ interface Sample {
 interface Assessment {
   readonly isApart: boolean;
   readonly hasMajority: boolean;
+  /** Whether any peer's last sample disagrees. */
+  readonly isDisputed: boolean;
   /** Whether enough reachable nodes agree to form a quorum of one key's replicas. */
   readonly hasReplicaQuorum: boolean;
 }
@@ -47,6 +52,7 @@ export class ClockMonitor {
   #hasStepped = false;
   #stepBaseMs: number;
   #samplingSinceMs: number;
+  #trustedAloneUntilMs = Number.NEGATIVE_INFINITY;
   #assessment: Assessment | undefined;
 
   /** @param otherNodes number of other nodes in the ring. */
@@ -63,6 +69,11 @@ export class ClockMonitor {
     this.#replicaCount = replicaCount;
     for (const node of this.#samples.keys()) if (!nodes.includes(node)) this.#samples.delete(node);
     this.#assessment = undefined;
+  }
+
+  /** Accepts an earlier confirmation until a monotonic time, a step or a disagreeing sample. */
+  trustAloneUntil(monotonicMs: number): void {
+    this.#trustedAloneUntilMs = monotonicMs;
   }
 
   /**
@@ -84,9 +95,10 @@ export class ClockMonitor {
       isLive: true,
     };
     if (roundTripMs > sampleRoundTripMsMax && isNear(sample, 0)) return false;
-    if (Math.abs(baseMs(received) - baseMs(sent)) >= clockStepMsMin) return false;
+    if (isStepBetween(sent, received)) return false;
     this.#noticeStep(received);
     this.#stepBaseMs = baseMs(received);
+    if (!isNear(sample, 0)) this.#trustedAloneUntilMs = Number.NEGATIVE_INFINITY;
     const previous = this.#samples.get(node);
     if (previous?.isLive && isMorePrecise(previous, sample)) return true;
     this.#samples.set(node, sample);
@@ -112,7 +124,10 @@ export class ClockMonitor {
     if (isApart) return 'apart';
     // Two nodes have no majority to decide which clock is wrong, so skew only blocks expiry.
     const isComparedPair = this.#nodeCount === 2 && this.#samples.size === 1;
-    return hasMajority || isComparedPair ? 'agrees' : 'uncompared';
+    if (hasMajority || isComparedPair) return 'agrees';
+    return this.isConfirmedByLivePeer(now) || this.#isTrustedWithoutQuorum(now)
+      ? 'agrees'
+      : 'uncompared';
   }
 
   /** Whether a majority of all nodes confirms the clock, as garbage collection requires. */
@@ -122,19 +137,40 @@ export class ClockMonitor {
   }
 
   /**
-   * Whether requests may set and evaluate TTLs. A key can have a quorum while most nodes are down,
-   * so a majority of the reachable nodes suffices if it is as large as a replica quorum.
+   * Whether a quorum confirms the clock. A key can have a quorum while most nodes are down, so a
+   * majority of the reachable nodes suffices if it is as large as a replica quorum.
    */
-  isTrusted(now: ClockReading): boolean {
+  isConfirmedByQuorum(now: ClockReading): boolean {
     const { isApart, hasMajority, hasReplicaQuorum } = this.#assess(now);
-    const hasSampledAll = now.monotonicMs - this.#samplingSinceMs >= samplingMs;
-    return !isApart && (hasMajority || (hasReplicaQuorum && hasSampledAll));
+    return !isApart && (hasMajority || (hasReplicaQuorum && !this.#isSampling(now)));
+  }
+
+  /** Whether requests may set and evaluate TTLs. */
+  isTrusted(now: ClockReading): boolean {
+    return this.isConfirmedByQuorum(now) || this.#isTrustedWithoutQuorum(now);
+  }
+
+  /** Whether the clock is trusted, and a reachable peer still agrees with it. */
+  isConfirmedByLivePeer(now: ClockReading): boolean {
+    const agrees = (sample: Sample) => sample.isLive && isNear(sample, 0);
+    return this.isTrusted(now) && [...this.#samples.values()].some(agrees);
+  }
+
+  isDisputed(now: ClockReading): boolean {
+    return this.#assess(now).isDisputed;
+  }
+
+  /** Whether a peer or the previous run confirms the clock, and no peer has disagreed so far. */
+  isUnopposed(now: ClockReading): boolean {
+    if (this.isDisputed(now)) return false;
+    const isInherited = !this.#hasStepped && now.monotonicMs < this.#trustedAloneUntilMs;
+    return this.#samples.size > 0 || isInherited;
   }
 
   /** Whether the clock may be so far ahead that a ballot made from it would block later ones. */
   mayBeFarAhead(now: ClockReading): boolean {
     if (this.isTrusted(now)) return false;
-    const isResampling = this.#hasStepped && now.monotonicMs - this.#samplingSinceMs < samplingMs;
+    const isResampling = this.#hasStepped && this.#isSampling(now);
     return isResampling || this.aheadOfOthersMs() > 2 * clockSkewMsMax;
   }
 
@@ -153,6 +189,14 @@ export class ClockMonitor {
   isAlarming(): boolean {
     const live = [...this.#samples.values()].filter(({ isLive }) => isLive);
     return live.length === 1 && countNear(live, 0) === 0;
+  }
+
+  #isTrustedWithoutQuorum(now: ClockReading): boolean {
+    return this.isUnopposed(now) && !this.#isSampling(now);
+  }
+
+  #isSampling(now: ClockReading): boolean {
+    return now.monotonicMs - this.#samplingSinceMs < samplingMs;
   }
 
   #noticeStep(now: ClockReading): void {
@@ -177,6 +221,7 @@ export class ClockMonitor {
     this.#assessment = {
       isApart: Math.abs(medianMs) > clockSkewMsMax,
       hasMajority: isMajorityNear(0) || isMajorityNear(medianMs),
+      isDisputed: countNear(all, 0) < all.length,
       hasReplicaQuorum: countNear(live, 0) > Math.max(this.#replicaCount, live.length) / 2,
     };
     return this.#assessment;
@@ -184,6 +229,11 @@ export class ClockMonitor {
 }
 
 const localSample: Sample = { aheadMs: 0, uncertaintyMs: 0, takenAtMs: 0, isLive: true };
+
+/** Whether the wall clock was stepped between two readings. */
+export function isStepBetween(earlier: ClockReading, later: ClockReading): boolean {
+  return Math.abs(baseMs(later) - baseMs(earlier)) >= clockStepMsMin;
+}
 
 function baseMs({ realtimeMs, monotonicMs }: ClockReading): number {
   return realtimeMs - monotonicMs;

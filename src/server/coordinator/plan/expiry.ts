@@ -38,7 +38,7 @@ export function hadExpired(
 
 /** The error message for a request that must evaluate a TTL while the clock is not trusted. */
 export function expiryUnknown(node: string): string {
-  return `${node} cannot tell whether a value has expired: its clock disagrees with the other nodes, or has not been compared with enough of them yet; ask another node, or try again`;
+  return `${node} cannot tell whether a value has expired: its clock disagrees with the other nodes, or has not been compared with enough of them yet; start another node if it runs alone; otherwise ask another node, or try again`;
 }
 
 type Clocks = Pick<CoordinatorContext, 'clock' | 'clockMonitor'>;

@@ -28,8 +28,13 @@ export function requireTrustedClock(context: OperationContext, plan: ReplicaPlan
   const message =
     verdict === 'apart'
       ? `the clock of ${context.node} differs from the other nodes by more than 250 ms: check NTP`
-      : `writes at ${plan.level} require synchronized clocks, and ${context.node} has not compared its clock with a majority of the other nodes yet: try again, or write at QUORUM`;
+      : `writes at ${plan.level} require synchronized clocks, and ${unconfirmedClock(context.node)}`;
   throw new QuorateError('CLOCK_SKEW', { verdict, mayHaveApplied: false }, message);
+}
+
+/** The cause and remedy of a CLOCK_SKEW error under the verdict `uncompared`. */
+export function unconfirmedClock(node: string): string {
+  return `the other nodes have not confirmed the clock of ${node}: start another node if it runs alone; otherwise check NTP, and try again`;
 }
 
 /** @throws QuorateError NOT_ENOUGH_REPLICAS unless the `able` replicas meet every quorum. */

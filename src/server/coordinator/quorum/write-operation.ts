@@ -3,6 +3,7 @@ import { QuorateError, type QuorateErrorCode } from '../../../base/quorate-error
 import type { Explanation, WriteRequest, WriteResult } from '../../../model/request.ts';
 import { formatVersion, type Version } from '../../../model/version.ts';
 import { expiringValue, recordBytes, type VersionedValue } from '../../../model/versioned-value.ts';
+import { readClock } from '../../../runtime/clock.ts';
 import type { Deadline } from '../../../runtime/deadlines.ts';
 import type { NodeMap } from '../../protocol/node-set.ts';
 import {
@@ -14,6 +15,7 @@ import {
 import type { Operation, OperationContext } from '../plan/context.ts';
 import { expireTimeAfter } from '../plan/expiry.ts';
 import { describeReplicas, ResponseTimes } from '../plan/explanation.ts';
+import { unconfirmedClock } from '../plan/plan-checks.ts';
 import { haveCapacity, isCutOff, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import { WriteCore } from './write-core.ts';
 import { nextWeakClock } from './write-order.ts';
@@ -150,7 +152,7 @@ export class WriteOperation implements Operation {
     // A coordinator that was paused must not act on stale replies.
     if (this.#isPastDeadline()) return this.#onOverdue();
     const record = this.#nextRecord(newestSeen);
-    if (record === undefined) return this.#fail('CLOCK_SKEW', {});
+    if (record === undefined) return this.#failOnClock();
     this.#phase = 'cover';
     // An existing version does not consume one of this node's clock values.
     const made = this.#request.version === undefined ? record.version.clock : 0n;
@@ -291,18 +293,28 @@ export class WriteOperation implements Operation {
   }
 
   /** Fails before anything was stored. */
-  #fail(code: QuorateErrorCode, details: Record<string, number | boolean>): void {
+  #failOnClock(): void {
+    const { clock, clockMonitor, node } = this.#context;
+    const isUncompared = clockMonitor.verdict(readClock(clock)) === 'uncompared';
+    this.#fail('CLOCK_SKEW', {}, isUncompared ? unconfirmedClock(node) : undefined);
+  }
+
+  #fail(code: QuorateErrorCode, details: Record<string, number | boolean>, message?: string): void {
     this.#end();
     const waiting = code === 'WRITE_TIMEOUT' ? 'timed-out' : 'pending';
     const stateOf = (node: string) => this.#core.queryState(node, waiting);
     this.#listener.onError(
-      new QuorateError(code, {
-        required: this.#plan.required,
-        received: this.#core.versionsReceived,
-        mayHaveApplied: false,
-        ...details,
-        replicas: describeReplicas(this.#plan, stateOf),
-      }),
+      new QuorateError(
+        code,
+        {
+          required: this.#plan.required,
+          received: this.#core.versionsReceived,
+          mayHaveApplied: false,
+          ...details,
+          replicas: describeReplicas(this.#plan, stateOf),
+        },
+        message,
+      ),
     );
   }
 

@@ -4,6 +4,7 @@ import { checksum } from '../tables/checksum.ts';
 import type { TableChange, Tables } from '../tables/tables.ts';
 
 const checksumBytes = 4;
+const optionalRowFormat = 1;
 
 /** Returns the change that stores the fields, which must not contain spaces. */
 export function encodeTextRow(
@@ -27,4 +28,34 @@ export function readTextRow(
   const text = row.subarray(checksumBytes);
   const [rowFormat, ...fields] = text.toString().split(' ');
   return Number(rowFormat) === format && row.readUInt32BE() === checksum(text) ? fields : undefined;
+}
+
+/** A text row that a node can do without. Releases that do not know its name ignore it. */
+export class OptionalRow {
+  readonly #tables: Pick<Tables, 'get' | 'write'>;
+  readonly #key: Uint8Array;
+
+  constructor(tables: Pick<Tables, 'get' | 'write'>, name: string) {
+    this.#tables = tables;
+    this.#key = Buffer.from(name);
+  }
+
+  read(): readonly string[] | undefined {
+    return readTextRow(this.#tables, this.#key, optionalRowFormat);
+  }
+
+  /**
+   * Stores the fields, or removes the row.
+   *
+   * @returns false if the disk is full or has failed, which is reported elsewhere.
+   */
+  write(fields: readonly (string | number)[] | undefined): Promise<boolean> {
+    const key = this.#key;
+    const removal: TableChange = { table: 'meta', key, value: undefined };
+    const change = fields === undefined ? removal : encodeTextRow(key, optionalRowFormat, fields);
+    return this.#tables.write([change]).then(
+      () => true,
+      () => false,
+    );
+  }
 }
