@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts';
+import { formatHostPort } from '../model/node-address.ts';
 import type {
   ChangeKind,
   ServerAddress,
@@ -46,6 +47,8 @@ const unknown: readonly string[] = ['CONNECTION_LOST', 'TIMEOUT'];
  * watch again on every event, on every `connected`, and periodically.
  */
 export class ZookeeperSession {
+  /** The root on each server, as `host:port/root`. */
+  readonly addresses: readonly string[];
   readonly #components: KeeperComponents;
   readonly #keeper: SessionKeeper;
   readonly #root: string;
@@ -57,6 +60,7 @@ export class ZookeeperSession {
     assert(/^(\/[^/]+)*$/.test(options.root), 'a root is empty or begins with a slash');
     this.#components = components;
     this.#root = options.root;
+    this.addresses = options.servers.map((server) => formatHostPort(server) + options.root);
     this.#keeper = new SessionKeeper(components, options, {
       onState: (change) => {
         for (const listener of [...this.#listeners]) listener(change);

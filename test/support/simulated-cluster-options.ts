@@ -12,6 +12,8 @@ import type { Disk } from '../../src/server/node/disk.ts';
 import type { EngineOptions } from '../../src/server/node/engine-options.ts';
 import { simulatedClusterName } from './simulated-disk.ts';
 import type { FlushMs } from './simulated-file-system.ts';
+import type { SimulatedTime } from './simulated-time.ts';
+import type { SimulatedZookeeper } from './simulated-zookeeper.ts';
 
 /** The settings of a `SimulatedCluster`. */
 export interface SimulatedClusterOptions {
@@ -39,6 +41,11 @@ export interface SimulatedClusterOptions {
   readonly flushMs?: FlushMs;
   /** Whether the nodes register in a simulated ZooKeeper. */
   readonly hasZookeeper?: boolean;
+  /** Another cluster, whose time and ZooKeeper this one shares. */
+  readonly beside?: {
+    readonly time: SimulatedTime;
+    readonly zookeeper: SimulatedZookeeper | undefined;
+  };
   /** Creates the membership service. By default nodes detect restarts through their peer links. */
   readonly membershipOf?: (ring: RingView) => Membership;
   /** What every node announces to its peers; this release by default. */

@@ -35,7 +35,7 @@ import { SimulatedDisk } from './simulated-disk.ts';
 import type { UnsyncedFate } from './simulated-file.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
-import { SimulatedZookeeper } from './simulated-zookeeper.ts';
+import { defaultRoot, SimulatedZookeeper } from './simulated-zookeeper.ts';
 import { WriteAudit } from './write-audit.ts';
 
 export type { SimulatedClusterOptions };
@@ -54,18 +54,22 @@ interface Running {
   /** `undefined` while its disk is being opened. */
   readonly engine: Engine | undefined;
   readonly zookeeper?: ZookeeperMembership | undefined;
+  isReady?: boolean;
 }
 
 const clusterIdDefault = 'c1'.repeat(16);
 
 /** A cluster of real engines in virtual time on a virtual network: no process, no socket. */
 export class SimulatedCluster {
-  readonly time = new SimulatedTime();
-  readonly network = new SimulatedNetwork(this.time);
+  readonly time: SimulatedTime;
+  readonly network: SimulatedNetwork;
   readonly audit = new WriteAudit();
   /** The reasons for which members with their own volume were not allowed to start. */
   readonly refusals: string[] = [];
   readonly zookeeper: SimulatedZookeeper | undefined;
+  zookeeperRoot = defaultRoot;
+  /** Makes the next start continue an earlier process, as reverting a virtual machine does. */
+  nextIncarnation: bigint | undefined;
   readonly #names: string[];
   readonly random: SeededRandom;
   readonly #options: SimulatedClusterOptions;
@@ -75,7 +79,11 @@ export class SimulatedCluster {
 
   constructor(options: SimulatedClusterOptions = {}) {
     this.#options = options;
-    this.zookeeper = options.hasZookeeper ? new SimulatedZookeeper(this.time) : undefined;
+    this.time = options.beside?.time ?? new SimulatedTime();
+    this.network = new SimulatedNetwork(this.time);
+    this.zookeeper = options.hasZookeeper
+      ? new SimulatedZookeeper(this.time)
+      : options.beside?.zookeeper;
     this.random = new SeededRandom(options.seed ?? 1);
     this.#names = Array.from({ length: options.nodes ?? 4 }, (_, index) => `replica${index}`);
     this.#firstRing = new Ring({
@@ -124,10 +132,12 @@ export class SimulatedCluster {
   /** Follows `QuorateNode.start`. */
   async #enter(context: Omit<NodeContext, 'ring'>, machine: string, opened: OpenedNode) {
     const { engine, zookeeper } = this.#attach(context, machine, opened);
+    const running = this.#get(machine);
     const entry = opened.entryOf?.(engine);
     await Promise.all([engine.start(), zookeeper?.start(zookeeperWaitMsMax)]);
-    const rejection = await entry?.complete(() => zookeeper?.problem !== undefined);
+    const rejection = await entry?.complete(() => false, zookeeper);
     const refusal = zookeeper?.problem ?? rejection;
+    running.isReady = refusal === undefined;
     if (refusal === undefined) return engine.open();
     this.onRefused(machine, refusal);
     await zookeeper?.stop();
@@ -207,14 +217,13 @@ export class SimulatedCluster {
     const { node } = context;
     const host = this.host(machine);
     const { disk, address = addressOf(node) } = opened;
-    const incarnation = this.random.uint64();
+    const incarnation = this.nextIncarnation ?? this.random.uint64();
+    this.nextIncarnation = undefined;
     const own = { ...address, incarnation };
-    const zookeeper = this.zookeeper?.membershipOf(
-      { ...context, ring: disk.ring },
-      disk,
-      own,
-      () => engine.parts.links.isConfirmed,
-    );
+    const zookeeper = this.zookeeper?.membershipOf({ ...context, ring: disk.ring }, disk, own, {
+      isConfirmed: () => engine.parts.links.isConfirmed,
+      root: this.zookeeperRoot,
+    });
     const engine: Engine = new Engine(
       {
         ...context,
@@ -281,6 +290,11 @@ export class SimulatedCluster {
   isUp(node: string): boolean {
     const { host, engine } = this.#get(node);
     return !host.isDead && engine !== undefined;
+  }
+
+  /** Whether the node has completed its startup, and still runs. */
+  isReady(node: string): boolean {
+    return this.isUp(node) && this.#get(node).isReady === true;
   }
 
   host(node: string): SimulatedHost {

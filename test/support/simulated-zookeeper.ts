@@ -5,13 +5,13 @@ import {
   zookeeperSessionMsDefault,
 } from '../../src/server/node/node-options.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
-import type { MemberRecord } from '../../src/zookeeper/znode-data.ts';
+import { decodeMember, type MemberRecord } from '../../src/zookeeper/znode-data.ts';
 import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { FakeZookeeper } from './fake-zookeeper.ts';
 import { SimulatedHost, type SimulatedTime } from './simulated-time.ts';
 
-const root = '/quorate';
+export const defaultRoot = '/quorate';
 
 /**
  * The ZooKeeper ensemble of a simulated cluster. Nodes use it through the production membership,
@@ -31,7 +31,14 @@ export class SimulatedZookeeper {
 
   /** Whether the root holds a cluster ID. */
   get hasCluster(): boolean {
-    return this.#leader.znodes.has(`${root}/cluster`);
+    return this.#leader.znodes.has(`${defaultRoot}/cluster`);
+  }
+
+  /** The incarnation that is registered under a node's name, if any. */
+  incarnationOf(root: string, node: string): bigint | undefined {
+    const { znodes } = this.#leader;
+    const path = `${root}/members/${node}`;
+    return znodes.has(path) ? decodeMember(znodes.data(path))?.incarnation : undefined;
   }
 
   /** The server to which a node connects. */
@@ -45,9 +52,9 @@ export class SimulatedZookeeper {
   /** Creates the membership of a starting node. */
   membershipOf(
     context: NodeContext,
-    { ownData }: Disk,
+    { ownData, refusedRoot }: Disk,
     own: MemberRecord,
-    isConfirmed: () => boolean,
+    { isConfirmed, root }: { readonly isConfirmed: () => boolean; readonly root: string },
   ): ZookeeperMembership {
     const connect = clientConnections(this.serverOf(context.node).openSocket(context.clock));
     const servers = [{ host: 'zookeeper', port: 2181 }];
@@ -61,6 +68,7 @@ export class SimulatedZookeeper {
       session,
       own,
       isConfirmed,
+      refusedRoot,
       clusterId: () => ownData.clusterId,
       startupWindowMs: startupWindowMsDefault,
     });

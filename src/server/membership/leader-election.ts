@@ -70,7 +70,7 @@ export class LeaderElection {
     const own = candidates.findIndex(({ path }) => path === this.#ownPath);
     const predecessor = candidates[own - 1];
     if (predecessor !== undefined) await this.#session.exists(predecessor.path, onChange);
-    const term = own === 0 ? await this.#lead(isComplete) : await this.#follow();
+    const term = own === 0 ? await this.#lead(isComplete) : await this.follow();
     this.#setLeadership({
       leader: candidates[0]?.node,
       standby: candidates[1]?.node,
@@ -128,7 +128,8 @@ export class LeaderElection {
     return term;
   }
 
-  async #follow(): Promise<number> {
+  /** Reads the status znode without entering the election. @returns the leader's term. */
+  async follow(): Promise<number> {
     this.#ownTerm = undefined;
     const stored = await this.#session.get(statusPath);
     const status = stored && decodeStatus(stored.data);

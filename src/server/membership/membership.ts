@@ -13,6 +13,8 @@ export interface Membership {
   onRecovered(listener: (node: string) => void): void;
   /** Reports an incarnation seen in a handshake. */
   reportIncarnation(node: string, incarnation: bigint): void;
+  /** Reports that this node has obtained its cluster ID. */
+  reportJoined?(): void;
 }
 
 export interface MembershipView {

@@ -80,6 +80,14 @@ export class RegistrationKeeper {
     return false;
   }
 
+  /** Removes this process's registration, if it has one. */
+  async withdraw(): Promise<void> {
+    if (this.#registeredIn === undefined) return;
+    const current = await this.#session.get(this.#path);
+    if (current !== undefined && this.#isOwn(current)) await this.#session.delete(this.#path);
+    this.#registeredIn = undefined;
+  }
+
   #isOwn({ data, stat }: ZnodeValue): boolean {
     const isOwnSession = stat.ephemeralOwner === this.#session.sessionId;
     return isOwnSession || decodeMember(data)?.incarnation === this.#own.incarnation;

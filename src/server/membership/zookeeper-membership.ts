@@ -8,6 +8,9 @@ import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
 import { lineageOf } from '../protocol/cluster-lineage.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import type { ForeignPresence } from '../protocol/ports.ts';
+import type { OptionalRow } from '../storage/state/text-row.ts';
+import { ForeignMembers } from './foreign-members.ts';
 import { LeaderElection } from './leader-election.ts';
 import { MemberList, type Registration } from './member-list.ts';
 import { Incarnations, type Membership, type MembershipView } from './membership.ts';
@@ -18,6 +21,7 @@ import { readOrPut, ZookeeperRegister } from './zookeeper-register.ts';
 export interface ZookeeperMembershipContext extends NodeContext {
   readonly session: ZookeeperSession;
   readonly own: MemberRecord;
+  readonly refusedRoot?: OptionalRow;
   /** This node's cluster ID; empty until it has joined. */
   readonly clusterId: () => string;
   /** Whether a peer has reached this process at its address; assumed if omitted. */
@@ -29,14 +33,20 @@ export interface ZookeeperMembershipContext extends NodeContext {
 /** Whether this node may register under the root. */
 type RootVerdict =
   | { readonly kind: 'own' }
+  /** Without a cluster ID, this node may belong to another cluster than the root does. */
+  | { readonly kind: 'unjoined' }
   /** The registered processes may be peers that this node has not met yet, or may have ended. */
-  | { readonly kind: 'awaits-expiry'; readonly untilMs: number }
+  | { readonly kind: 'awaits-expiry' }
   /** Another cluster has replaced this one, and too few nodes are back to take the root over. */
   | { readonly kind: 'awaits-majority' }
+  /** Another cluster has replaced this one, and is running. */
+  | { readonly kind: 'displaced' }
   | { readonly kind: 'foreign'; readonly problem: string };
 
 const rereadMs = 10_000;
 const retryMs = 500;
+const displacedWarning =
+  'another cluster has taken the ZooKeeper root of this one, and receives its new zookeeper:// clients: stop that cluster and give it another root; this cluster then takes the root back';
 
 /**
  * Registers this node in ZooKeeper and tracks the registrations of its peers.
@@ -50,6 +60,7 @@ export class ZookeeperMembership implements Membership {
   readonly #context: ZookeeperMembershipContext;
   readonly #incarnations: Incarnations;
   readonly #list: MemberList;
+  readonly #foreignMembers: ForeignMembers;
   readonly #registration: RegistrationKeeper;
   readonly #election: LeaderElection;
   #reading: Promise<void> | undefined;
@@ -75,7 +86,9 @@ export class ZookeeperMembership implements Membership {
     this.#registration = new RegistrationKeeper(context, context.session, context.own);
     this.#election = new LeaderElection(context, context.session);
     const isStartupWindowOver = () => context.clock.monotonicMs() >= this.#windowEndsMs;
-    this.register = new ZookeeperRegister({ ...context, isStartupWindowOver });
+    this.#foreignMembers = new ForeignMembers(context.clock);
+    const foreignPresence = (absent: readonly string[]) => this.#foreignPresence(absent);
+    this.register = new ZookeeperRegister({ ...context, isStartupWindowOver, foreignPresence });
   }
 
   /**
@@ -89,8 +102,7 @@ export class ZookeeperMembership implements Membership {
     session.onState(({ state }) => {
       logger.info('ZooKeeper', { state });
       if (state !== 'connected') return;
-      // A restart of ZooKeeper renews every session, so the wait begins again.
-      if (this.#verdict.kind === 'awaits-expiry') this.#verdict = { kind: 'own' };
+      this.#foreignMembers.reset();
       this.#refresh();
     });
     session.start();
@@ -115,7 +127,7 @@ export class ZookeeperMembership implements Membership {
       // The leader or ZooKeeper may fail before the cluster is declared ready.
       const checkReady = (): void => {
         const isReadable = session.state === 'connected' && !this.#isDenied;
-        if (this.#verdict.kind !== 'awaits-expiry' || !isReadable)
+        if (this.#verdict.kind !== 'awaits-expiry' || !isReadable || this.#hasMetMajority())
           return proceed('no node has declared the cluster ready: serving anyway');
         this.#startTimers.push(clock.schedule(waitMs, checkReady));
       };
@@ -136,12 +148,18 @@ export class ZookeeperMembership implements Membership {
     return this.#verdict.kind === 'foreign' ? this.#verdict.problem : undefined;
   }
 
+  /** Whether startup must wait, because this node may have the only directory of an abandoned cluster. */
+  get awaitsPeers(): boolean {
+    return this.#verdict.kind === 'displaced' && !this.#hasMetMajority();
+  }
+
   /** Why this node cannot register, and the remedy. */
   get warning(): string | undefined {
     const { node, session } = this.#context;
     if (this.problem !== undefined) return `${node}: ${this.problem}`;
-    if (this.#verdict.kind === 'awaits-majority')
+    if (this.#verdict.kind === 'awaits-majority' || this.awaitsPeers)
       return `another cluster has replaced that of ${node} in ZooKeeper: stop its nodes and start a majority with their own directories, or start ${node} with the directory of that cluster`;
+    if (this.#verdict.kind === 'displaced') return displacedWarning;
     if (this.#isDenied)
       return `ZooKeeper denies ${node} access: check its credentials and the ACLs of the root`;
     if (session.state !== 'connected')
@@ -176,6 +194,10 @@ export class ZookeeperMembership implements Membership {
     if (this.#registration.awaitsConfirmation) this.#refresh();
   }
 
+  reportJoined(): void {
+    this.#refresh();
+  }
+
   /** Starts a full read, or queues one behind the read in progress. */
   readonly #refresh = (): void => {
     if (this.#isStopped) return;
@@ -199,7 +221,7 @@ export class ZookeeperMembership implements Membership {
 
   /** Whether fast polling can stop. No watch reports cluster readiness or a second candidate. */
   #isSettled(): boolean {
-    if (this.problem !== undefined) return true;
+    if (this.#verdict.kind !== 'own') return this.problem !== undefined;
     const isAlone = this.#list.members.size < 2;
     const { standby } = this.#election.leadership;
     return this.#election.isClusterReady && (isAlone || standby !== undefined);
@@ -228,9 +250,9 @@ export class ZookeeperMembership implements Membership {
     const { session } = this.#context;
     await session.ensure(membersPath);
     const verdict = (await this.#compareRing()) ?? (await this.#claimRoot());
-    if (verdict.kind === 'foreign' && verdict.problem !== this.problem)
-      this.#context.logger.error(verdict.problem);
-    this.#verdict = verdict;
+    this.#setVerdict(verdict);
+    if (verdict.kind === 'unjoined') return void (await this.#election.follow());
+    if (verdict.kind !== 'own') await this.#registration.withdraw();
     if (verdict.kind === 'awaits-expiry') return;
     if (verdict.kind !== 'own') return this.#onReady?.();
     const isConfirmed = this.#context.isConfirmed?.() ?? true;
@@ -241,6 +263,17 @@ export class ZookeeperMembership implements Membership {
     if (!isRegistered) return this.#onReady?.();
     const isComplete = this.#list.members.size === this.#context.ring.current.nodes.length;
     await this.#election.refresh(isComplete || this.register.isStartupWindowOver, this.#refresh);
+  }
+
+  #setVerdict(verdict: RootVerdict): void {
+    const { logger } = this.#context;
+    const isNew = verdict.kind !== this.#verdict.kind;
+    if (verdict.kind === 'foreign' && verdict.problem !== this.problem)
+      logger.error(verdict.problem);
+    if (isNew && verdict.kind === 'awaits-expiry')
+      logger.info('waiting for the ZooKeeper sessions of the previous cluster to expire');
+    this.#verdict = verdict;
+    if (isNew && verdict.kind === 'displaced') logger.error(this.warning ?? displacedWarning);
   }
 
   async #readMembers(): Promise<readonly Registration[]> {
@@ -297,7 +330,7 @@ export class ZookeeperMembership implements Membership {
   /** Checks that the root belongs to this node's cluster, and takes the root over where that is safe. */
   async #claimRoot(): Promise<RootVerdict> {
     const own = this.#context.clusterId();
-    if (own === '') return { kind: 'own' };
+    if (own === '') return { kind: 'unjoined' };
     const { versionBaseline } = this.#context.ring.current;
     const identity = { clusterId: own, versionBaseline };
     const stored = await this.register.ensure(identity);
@@ -306,8 +339,9 @@ export class ZookeeperMembership implements Membership {
     const isRestored =
       lineageOf(stored) === lineageOf(own) && versionBaseline > (await this.register.baseline());
     // The nodes may also have run once without their data, and formed another cluster.
-    const mayTakeOver = isRestored || (await this.register.wasReplaced(own));
-    if (mayTakeOver && !(await this.#hasForeignMember())) {
+    const wasReplaced = await this.register.wasReplaced(own);
+    const presence = isRestored || wasReplaced ? await this.#foreignPresence() : 'alive';
+    if (presence === 'none') {
       // One stale directory must not lock out the nodes of the current cluster.
       if (!isRestored && !this.#hasMetMajority()) return { kind: 'awaits-majority' };
       reached('zookeeper: root is taken over');
@@ -319,22 +353,11 @@ export class ZookeeperMembership implements Membership {
     }
     // A peer may have taken over the root, and registered, in the meantime.
     if ((await this.register.ensure(identity)) === own) return { kind: 'own' };
-    const waiting = mayTakeOver ? this.#awaitExpiry() : undefined;
-    if (waiting !== undefined) return waiting;
-    const problem = `ZooKeeper has cluster ${shortId(stored)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
+    const wasAlive = ['displaced', 'foreign'].includes(this.#verdict.kind);
+    if (presence === 'undecided' && !wasAlive) return { kind: 'awaits-expiry' };
+    if (wasReplaced) return { kind: 'displaced' };
+    const problem = `ZooKeeper has cluster ${shortId(stored)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster; if a node that lost its disk created that cluster, stop that node and delete the root in ZooKeeper`;
     return { kind: 'foreign', problem };
-  }
-
-  /** `undefined` once the sessions of all processes that had ended must have expired. */
-  #awaitExpiry(): RootVerdict | undefined {
-    const { clock, logger, session } = this.#context;
-    const verdict = this.#verdict;
-    if (verdict.kind === 'foreign') return undefined;
-    const nowMs = clock.monotonicMs();
-    if (verdict.kind === 'awaits-expiry') return nowMs < verdict.untilMs ? verdict : undefined;
-    logger.info('waiting for the ZooKeeper sessions of the previous cluster to expire');
-    // The server rounds an expiry up to its next tick, which is at most half a session timeout.
-    return { kind: 'awaits-expiry', untilMs: nowMs + 1.5 * session.sessionTimeoutMs };
   }
 
   #hasMetMajority(): boolean {
@@ -346,10 +369,10 @@ export class ZookeeperMembership implements Membership {
     return met.length > ring.current.nodes.length / 2;
   }
 
-  /** Whether a process that this node has not met as a peer is registered. */
-  async #hasForeignMember(): Promise<boolean> {
+  async #foreignPresence(absent: readonly string[] = []): Promise<ForeignPresence> {
     const members = await this.#readMembers();
     const known = this.#incarnations.snapshot();
-    return members.some(({ node, incarnation }) => known.get(node) !== incarnation);
+    const unmet = members.filter(({ node, incarnation }) => known.get(node) !== incarnation);
+    return this.#foreignMembers.judge(unmet, absent, this.#context.session.sessionTimeoutMs);
   }
 }

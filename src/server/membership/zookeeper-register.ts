@@ -20,15 +20,19 @@ import type {
   ClusterIdentity,
   ClusterRegister,
   DirectoryClaim,
+  ForeignPresence,
   RestoredCluster,
 } from '../protocol/ports.ts';
+import type { OptionalRow } from '../storage/state/text-row.ts';
 
 /** Dependencies of {@link ZookeeperRegister}. */
 export interface ZookeeperRegisterContext {
   readonly node: string;
   readonly ring: RingView;
   readonly session: ZookeeperSession;
+  readonly refusedRoot?: OptionalRow;
   readonly isStartupWindowOver: () => boolean;
+  readonly foreignPresence: (absent: readonly string[]) => Promise<ForeignPresence>;
 }
 
 const clusterPath = '/cluster';
@@ -48,6 +52,21 @@ export class ZookeeperRegister implements ClusterRegister {
 
   get isStartupWindowOver(): boolean {
     return this.#context.isStartupWindowOver();
+  }
+
+  get isRefused(): boolean {
+    const { refusedRoot, session } = this.#context;
+    const refused = refusedRoot?.read() ?? [];
+    return session.addresses.some((address) => refused.includes(encodeURI(address)));
+  }
+
+  async recordRefusal(): Promise<void> {
+    const { refusedRoot, session } = this.#context;
+    await refusedRoot?.write(session.addresses.map(encodeURI));
+  }
+
+  foreignPresence(absent: readonly string[]): Promise<ForeignPresence | undefined> {
+    return ifReachable(() => this.#context.foreignPresence(absent));
   }
 
   agree(
@@ -71,11 +90,7 @@ export class ZookeeperRegister implements ClusterRegister {
     identity: ClusterIdentity,
     dataIds: readonly string[],
   ): Promise<ClusterIdentity | undefined> {
-    const { ring, session } = this.#context;
     return ifReachable(async () => {
-      const members = (await session.children(membersPath)) ?? [];
-      const hasLaterMember = members.some((node) => !ring.current.nodes.includes(node));
-      if (hasLaterMember) return undefined;
       const clusterId = await this.ensure(identity);
       if (await this.#isIntact(clusterId, dataIds))
         return { clusterId, versionBaseline: await this.baseline() };

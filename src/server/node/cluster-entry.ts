@@ -1,8 +1,11 @@
 import { sleep } from '../../runtime/clock.ts';
+import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import type { Refusal } from '../peers/codecs/frames.ts';
 import { liveSilenceMsMax } from '../peers/peer-link.ts';
 import type { ClusterRestore } from './cluster-restore.ts';
 import type { Engine } from './engine.ts';
+
+type RootStatus = Pick<ZookeeperMembership, 'awaitsPeers' | 'problem'>;
 
 const joinedCheckMs = 20;
 
@@ -28,9 +31,9 @@ export class ClusterEntry {
   }
 
   /** Resolves when the engine may open or `isAborted` holds. @returns why it must not open, if so. */
-  async complete(isAborted: () => boolean): Promise<string | undefined> {
-    const isOver = () => isAborted() || this.#dataRefusal !== undefined;
-    const rejection = await this.#untilJoined(isOver);
+  async complete(isAborted: () => boolean, zookeeper?: RootStatus): Promise<string | undefined> {
+    const isOver = () => isAborted() || (zookeeper?.problem ?? this.#dataRefusal) !== undefined;
+    const rejection = await this.#untilJoined(isOver, zookeeper);
     if (rejection === undefined) await this.#restore.commit(this.#engine, isOver);
     return (rejection ?? this.#dataRefusal)?.message ?? this.#engine.rebuildProblem;
   }
@@ -41,7 +44,10 @@ export class ClusterEntry {
    *
    * @returns the refusal, if no peer accepts this node.
    */
-  async #untilJoined(isOver: () => boolean): Promise<Refusal | undefined> {
+  async #untilJoined(
+    isOver: () => boolean,
+    zookeeper: RootStatus | undefined,
+  ): Promise<Refusal | undefined> {
     const { context } = this.#engine;
     const { links } = this.#engine.parts;
     const untilMs = context.clock.monotonicMs() + 2 * liveSilenceMsMax;
@@ -49,7 +55,8 @@ export class ClusterEntry {
       const refusals = links.peerRefusals();
       const isDuplicate = refusals.some(({ reason }) => reason === 'duplicate-node');
       const isTransient = isDuplicate && context.clock.monotonicMs() < untilMs;
-      if (!isTransient && (refusals.length > 0 || links.isJoined)) return refusals[0];
+      const mayOpen = links.isJoined && !zookeeper?.awaitsPeers;
+      if (!isTransient && (refusals.length > 0 || mayOpen)) return refusals[0];
       await sleep(context.clock, joinedCheckMs);
     }
     return undefined;

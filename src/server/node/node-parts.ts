@@ -183,7 +183,7 @@ function createServers(
 
 function createZookeeper(
   context: NodeContext,
-  { ownData }: Disk,
+  { ownData, refusedRoot }: Disk,
   { zookeeper, startupWindowMs = startupWindowMsDefault }: QuorateNodeOptions,
   { host, port, incarnation }: NodeAddress & { readonly incarnation: bigint },
   isConfirmed: () => boolean,
@@ -200,6 +200,7 @@ function createZookeeper(
     own: { host, port, incarnation },
     clusterId: () => ownData.clusterId,
     isConfirmed,
+    refusedRoot,
     startupWindowMs,
   });
 }

@@ -140,8 +140,8 @@ export class QuorateNode {
     if (this.#stopping !== undefined) return;
     this.#addressWarnings.start();
     await Promise.all([this.#engine.start(), this.#zookeeper?.start(zookeeperWaitMsMax)]);
-    const isAborted = () => this.#status === 'draining' || this.#zookeeper?.problem !== undefined;
-    const rejection = await this.#entry.complete(isAborted);
+    const isAborted = () => this.#status === 'draining';
+    const rejection = await this.#entry.complete(isAborted, this.#zookeeper);
     const refusal = this.#zookeeper?.problem ?? rejection;
     if (refusal !== undefined) {
       const message = [refusal, ...this.#addressWarnings.explainRefusal()].join('. ');

@@ -27,6 +27,9 @@
  * 9. After the startup window, a node that is still missing peers may adopt the ID in ZooKeeper, if
  *    its claim is granted. An in-memory node may do so unless its claim is denied. The last node
  *    to claim must meet a member instead: all the others may have admitted it without ZooKeeper.
+ * 10. No node replaces or adopts the ID in ZooKeeper while processes that it has not met are
+ *    registered. If one stays registered and cannot be an unconnected peer, it belongs to another
+ *    cluster. The node records that, so that it does not take the root when that cluster stops.
  *
  * A crash before a new ID is durable is harmless, because the ID has not been announced. This
  * module makes the decisions; `cluster-joining.ts` collects the inputs and acts on them.

@@ -16,7 +16,14 @@ import {
 } from './cluster-founding.ts';
 import type { OwnData } from './data-history.ts';
 import { FirstDirectory } from './first-directory.ts';
-import { clockAdvice, notJoinedWarning, splitAdvice, waitAdvice } from './founding-advice.ts';
+import {
+  clockAdvice,
+  expiryAdvice,
+  notJoinedWarning,
+  splitAdvice,
+  takenRootAdvice,
+  waitAdvice,
+} from './founding-advice.ts';
 
 /** Dependencies of {@link ClusterJoining}. */
 export interface ClusterJoiningContext extends NodeContext {
@@ -54,8 +61,8 @@ export class ClusterJoining {
   #founderSinceMs: number | undefined;
   /** The cluster ID that the register last returned; unset while it is unreachable. */
   #storedId: string | undefined;
-  /** Set if the register has refused to replace its cluster. */
-  #isStoredClusterRunning = false;
+  /** Whether the register listed processes other than this node's peers at the last attempt. */
+  #hasForeignMembers = false;
   #laterMember = { node: '', atMs: Number.NEGATIVE_INFINITY };
   #isBusy = false;
   #isStopped = false;
@@ -101,9 +108,12 @@ export class ClusterJoining {
     if (ownData.clusterId !== '') return undefined;
     const step = this.#nextStep();
     if (this.#awaitsClocks(step)) return clockAdvice;
-    if (step.kind === 'take' || (step.kind === 'draw' && !this.#isStoredClusterRunning))
-      return undefined;
-    return waitAdvice(step.kind === 'draw' ? { kind: 'needs-seed' } : step, {
+    if (step.kind === 'draw' || step.kind === 'wait') {
+      if (this.#isRefused) return takenRootAdvice;
+      if (this.#hasForeignMembers && this.#absentPeers().length === 0) return expiryAdvice;
+    }
+    if (step.kind === 'take' || step.kind === 'draw') return undefined;
+    return waitAdvice(step, {
       isRebuilding: ownData.origin.isRebuilding,
       isRestoring: this.#isRestoring,
       hasStoredCluster: this.#storedId !== undefined,
@@ -142,6 +152,7 @@ export class ClusterJoining {
     const identity = step.kind === 'take' ? this.#taken(step) : (agreed ?? this.#drawn(step));
     if (identity === undefined || this.#isStopped) return;
     await ring.setBaseline(identity.versionBaseline);
+    if (this.#isStopped) return;
     // Rule 5 of `data-history.ts` needs a mark on every directory that has joined.
     ownData.mark(random.uint64());
     await ownData.joinCluster(identity.clusterId);
@@ -178,7 +189,7 @@ export class ClusterJoining {
 
   #usesRegister({ kind }: FoundingStep): boolean {
     // A peer that has not been contacted yet may already have an ID.
-    if (this.#startedAtMs === undefined) return false;
+    if (this.#startedAtMs === undefined || this.#isRefused) return false;
     // The register may have lost the ID of a rebuilding node, and has the baseline from before a restore.
     const isNew = !this.#context.ownData.origin.isRebuilding && !this.#isRestoring;
     return kind === 'draw' || (kind === 'wait' && isNew);
@@ -186,7 +197,7 @@ export class ClusterJoining {
 
   /** The identity that the register allows this node to join with, if any. */
   async #agree(step: FoundingStep): Promise<ClusterIdentity | undefined> {
-    const { heard, ownData, register } = this.#context;
+    const { ownData, register } = this.#context;
     if (register === undefined || !this.#usesRegister(step)) return undefined;
     const proposed = this.#newIdentity();
     if (this.#isRestoring) return register.agree(proposed, { lineage: ownData.lineage });
@@ -195,15 +206,34 @@ export class ClusterJoining {
     if (stored !== undefined && stored.clusterId !== this.#storedId)
       this.#founderSinceMs = undefined;
     this.#storedId = stored?.clusterId;
-    this.#isStoredClusterRunning &&= stored !== undefined;
-    if (stored === undefined) return undefined;
+    this.#hasForeignMembers &&= stored !== undefined;
+    if (stored === undefined || this.#isStopped) return undefined;
     if (stored.clusterId === proposed.clusterId)
       return (await this.#firstDirectory.claim(stored.clusterId)) === 'granted'
         ? stored
         : undefined;
+    if (await this.#isInUse(register)) return undefined;
     if (step.kind !== 'wait') return this.#replace(register, stored);
-    const isPeerMissing = step.for.some((node) => !heard().has(node));
+    const isPeerMissing = this.#absentPeers().length > 0;
     return isPeerMissing && register.isStartupWindowOver ? this.#adopt(stored) : undefined;
+  }
+
+  /** Rule 10. */
+  async #isInUse(register: ClusterRegister): Promise<boolean> {
+    const presence = await register.foreignPresence(this.#absentPeers());
+    this.#hasForeignMembers = presence === 'undecided' || presence === 'alive';
+    if (this.#hasForeignMembers) this.#founderSinceMs = undefined;
+    if (presence === 'alive') {
+      reached('founding: root belongs to a running cluster');
+      await register.recordRefusal();
+    }
+    return presence !== 'none' || this.#isStopped;
+  }
+
+  #absentPeers(): readonly string[] {
+    const { heard, node, ring } = this.#context;
+    const peers = heard();
+    return ring.current.nodes.filter((other) => other !== node && !peers.has(other));
   }
 
   /** Founds a wiped cluster again. A new baseline keeps its fencing tokens growing. */
@@ -218,7 +248,6 @@ export class ClusterJoining {
     const dataIds = [ownData.origin.id, ...[...heard().values()].map(({ data }) => data.id)];
     const proposed = this.#ownIdentity(lineage, stored.versionBaseline);
     const identity = await register.replace(proposed, dataIds);
-    this.#isStoredClusterRunning = identity === undefined;
     if (identity?.clusterId !== proposed.clusterId) return identity;
     logger.warn('no node has data: replacing the cluster that ZooKeeper records', {
       former: shortId(stored.clusterId),
@@ -251,7 +280,7 @@ export class ClusterJoining {
   /** A new identity; `undefined` if the node must keep waiting. */
   #drawn(step: Exclude<FoundingStep, { readonly kind: 'take' }>): ClusterIdentity | undefined {
     const { clock, register } = this.#context;
-    if (step.kind === 'draw') {
+    if (step.kind === 'draw' && !this.#isRefused) {
       if (this.#awaitsClocks(step)) return undefined;
       this.#founderSinceMs ??= clock.monotonicMs();
       // A peer that just connected may be able to reach the register, so give it time to do so.
@@ -295,6 +324,11 @@ export class ClusterJoining {
     this.#lastWarning = obstacle;
     this.#warnedAtMs = nowMs;
     this.#context.logger.warn(notJoinedWarning(obstacle));
+  }
+
+  /** A restore takes over its root in any case. */
+  get #isRefused(): boolean {
+    return this.#context.register?.isRefused === true && !this.#isRestoring;
   }
 
   /** A node with `--rebuild` learns of the restore from its peers. */

@@ -4,7 +4,14 @@ import type { FoundingStep } from './cluster-founding.ts';
 const seedAdvice =
   'restart it with --rebuild --join HOST:PORT, naming a running node of its cluster';
 
-const directoryAdvice = 'start it with its own directory, or with --rebuild if that is lost';
+/** For a node whose directory is not the one that it has run with. */
+export const directoryAdvice =
+  'start it with its own directory (is its volume mounted?), or with --rebuild --join HOST:PORT if that is lost; a rebuild locks the old directory out for good';
+
+export const expiryAdvice =
+  'other processes are registered under its ZooKeeper root; waiting a few seconds to see whether their sessions expire';
+
+export const takenRootAdvice = `it found another cluster running under its ZooKeeper root; give this cluster another root with --zookeeper HOST:PORT/ROOT; to reuse the root, stop both clusters and erase the empty data directories of this one; if the node belongs to that cluster and its disk is lost, ${seedAdvice}`;
 
 export const clockAdvice = 'the clocks of the nodes disagree; correct them to restore';
 
@@ -36,12 +43,12 @@ export function waitAdvice(
   if (step.kind === 'foreign-ring')
     return `its previous files belong to another cluster or predate a restore; ${seedAdvice}`;
   if (step.kind === 'needs-seed')
-    return `no node that it knows has the cluster's data; ${seedAdvice}`;
+    return `no node that it knows has the cluster's data; if its own directory still exists, start it with that; otherwise ${seedAdvice}, or restore a backup if there is none`;
   if (step.kind === 'lost-directory')
     return `its data directory is empty, but ZooKeeper records that it has run with another one; ${directoryAdvice}`;
   const waiting = `waiting for ${step.for.join(', ') || 'ZooKeeper'}`;
   if (step.kind === 'unproven')
-    return `${waiting} to confirm that it has never run before, because its data directory is empty; if it has, ${directoryAdvice}; if nodes that have never run wait for each other, start one of them with --rebuild`;
+    return `${waiting} to confirm that it has never run before, because its data directory is empty; if it has, ${directoryAdvice}; if nodes that have never run wait for each other, start one of them with --rebuild --join HOST:PORT`;
   if (isRebuilding) return `${waiting}; if they have left the cluster, ${seedAdvice}`;
   if (isRestoring) return `${waiting}; a restored cluster starts when all its nodes are connected`;
   return hasStoredCluster

@@ -3,6 +3,7 @@ import { shortId } from '../../runtime/random.ts';
 import { programVersion } from '../process/program-version.ts';
 import type { Hello, Refusal } from './codecs/frames.ts';
 import type { DataFault } from './data-history.ts';
+import { directoryAdvice } from './founding-advice.ts';
 
 /**
  * Validation of the peer handshake, which has three steps:
@@ -47,7 +48,7 @@ export function validateHello(
   if (own.clusterId !== '' && other.clusterId !== '' && other.clusterId !== own.clusterId) {
     return {
       reason: 'cluster-id',
-      message: `two different clusters are named "${own.clusterName}": ${own.node} belongs to cluster ${shortId(own.clusterId)}, the other ${other.node} to cluster ${shortId(other.clusterId)}; an address in a replicas file belongs to the wrong cluster, or one node runs on the wrong data directory: correct it; the data of both nodes is fine, do not rebuild it`,
+      message: `two different clusters are named "${own.clusterName}": ${own.node} belongs to cluster ${shortId(own.clusterId)}, the other ${other.node} to cluster ${shortId(other.clusterId)}; an address in a replicas file belongs to the wrong cluster, or one node runs on the wrong data directory: correct it; the data of both nodes is fine, do not rebuild it; if a node has started without its data, read "Empty data directories" in docs/zookeeper.md`,
     };
   }
   if (!nodes.includes(other.node)) return refuseNonMember(other, own);
@@ -112,7 +113,7 @@ export function refuseUnrestored(
   if (other.versionBaseline === undefined) return undefined;
   return {
     reason: 'ring',
-    message: `${own.node} takes part in a restore, but ${other.node} does not: to restore the cluster, start every node with --restore, on its snapshot or on an empty directory; to rebuild only ${own.node}, use --rebuild`,
+    message: `${own.node} takes part in a restore, but ${other.node} does not: to restore the cluster, start every node with --restore, on its snapshot or on an empty directory; to rebuild only ${own.node}, use --rebuild --join HOST:PORT`,
   };
 }
 
@@ -189,11 +190,11 @@ export function refuseData(node: string, by: string, fault: DataFault): Refusal 
 
 const dataFaultMessages: Record<DataFault, (node: string, by: string) => string> = {
   'in-memory': (node, by) =>
-    `${node} started without the data directory that ${by} knows: start it with that directory, or with --rebuild if it is lost`,
+    `${node} started without the data directory that ${by} knows: ${directoryAdvice}`,
   other: (node, by) =>
-    `${node} has a different data directory from the one that ${by} knows: start it with its own directory, or with --rebuild if that is lost`,
+    `${node} has a different data directory from the one that ${by} knows: ${directoryAdvice}`,
   replaced: (node, by) =>
-    `${node} has a data directory that has been replaced, according to ${by}: start it with the newer one, or with --rebuild if that is lost`,
+    `${node} has a data directory that has been replaced, according to ${by}: start it with the newer one, or with --rebuild --join HOST:PORT if that is lost`,
   'old-copy': (node, by) =>
-    `${node} has an old copy of its data directory: ${by} has seen a newer one, whose writes are missing here; start ${node} with the newest one, or with --rebuild if that is lost`,
+    `${node} has an old copy of its data directory: ${by} has seen a newer one, whose writes are missing here; start ${node} with the newest one, or with --rebuild --join HOST:PORT if that is lost; until then keep its service stopped, because other nodes may not recognize the copy`,
 };

@@ -136,8 +136,9 @@ export class LinkSet {
     this.#isStopped = true;
     this.#timer?.cancel();
     this.#joining.stop();
-    for (const link of this.#links.values()) link.stop();
+    // Sessions close first, because the end of a link's first attempt resumes them.
     for (const session of [...this.#sessions]) session.close();
+    for (const link of this.#links.values()) link.stop();
   }
 
   /** Accepts a stream that a peer has opened. */
@@ -335,8 +336,8 @@ export class LinkSet {
     if (refusal !== undefined) return refusal;
     const message = missingRingSupport(ring, other.node, other.release?.capabilities);
     if (message !== undefined) return { reason: 'protocol-version', message };
-    // Check the data once per incarnation: a hello that predates the latest mark would look stale.
-    if (this.#accepted.get(other.node) === other.incarnation) return undefined;
+    // Check the data once per connection: a hello that predates the latest mark would look stale.
+    if (this.linkTo(other.node)?.welcome?.incarnation === other.incarnation) return undefined;
     const fault = validatePeerData(other.data, this.#context.peerData.knownOf(other.node));
     return fault && refuseData(other.node, this.#context.node, fault);
   }
@@ -364,8 +365,8 @@ export class LinkSet {
 
   #onRefused(refusal: Refusal): void {
     if (refusal.reason !== 'data') return;
-    // Startup may still be waiting for ZooKeeper, which must not admit the refused directory meanwhile.
-    this.#joining.stop();
+    // The process may take seconds to exit. Meanwhile it must neither vote nor join through ZooKeeper.
+    this.stop();
     for (const listener of this.#dataRefusedListeners) listener(refusal);
   }
 
@@ -379,12 +380,22 @@ export class LinkSet {
 
   #admit(hello: Hello, session: PeerSession): void {
     const refusal = this.#validatePeer(hello);
+    if (refusal?.reason === 'data' && this.#mayBeDelayed(hello)) return session.close();
     if (refusal !== undefined) return this.#refuse(session, hello.node, refusal);
     for (const other of [...this.#sessions]) {
       if (other !== session && other.peer?.node === hello.node) other.close();
     }
     this.capabilities.record(hello.node, hello.release);
     this.#welcome(hello, session);
+  }
+
+  /**
+   * A known process lacks a mark if its virtual machine was reverted, but also if its hello was
+   * overtaken by that mark. A refusal would stop it, so its next welcome decides, which is never stale.
+   */
+  #mayBeDelayed({ incarnation, node }: Hello): boolean {
+    const isRefused = this.linkTo(node)?.lastRefusal?.reason === 'data';
+    return this.#accepted.get(node) === incarnation && !isRefused;
   }
 
   #welcome({ node, data }: Hello, session: PeerSession): void {
@@ -444,6 +455,7 @@ export class LinkSet {
 
   /** Announces the new cluster ID on established streams, which enables requests on them. */
   #onJoined(): void {
+    this.#context.membership.reportJoined?.();
     this.#broadcastRing();
     for (const session of this.#sessions) {
       if (session.peer !== undefined) this.#welcome(session.peer, session);

@@ -391,8 +391,9 @@ export class PeerLink {
 
   #onRefusal(refusal: Refusal): void {
     this.#isPeerAtFault = false;
-    this.#refuse(refusal);
+    // The listener comes first, because the end of this attempt releases paused peer requests.
     this.#options.listener.onRefused(refusal);
+    this.#refuse(refusal);
   }
 
   #refuse(refusal: Refusal): void {

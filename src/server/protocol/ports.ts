@@ -72,6 +72,16 @@ export interface ClusterIdentity {
 export interface ClusterRegister {
   /** Whether this node has waited long enough for the other nodes of a new cluster. */
   readonly isStartupWindowOver: boolean;
+  /** Whether {@link recordRefusal} was called for this register and this data directory. */
+  readonly isRefused: boolean;
+  /** Durably records that the register belongs to another cluster. */
+  recordRefusal(): Promise<void>;
+  /**
+   * @param absent the peers that are not connected. A process with such a name may be that peer, so it
+   * stays `undecided`.
+   * @returns `undefined` if the register is unreachable.
+   */
+  foreignPresence(absent: readonly string[]): Promise<ForeignPresence | undefined>;
   /**
    * Stores `proposed` if the register is empty. A restore replaces the contents, except for the lineage.
    *
@@ -84,7 +94,7 @@ export interface ClusterRegister {
    *
    * @param dataIds the present data ID of every node.
    * @returns `identity`, or the contents if a node is still founding that cluster; `undefined` if
-   * the register is unreachable or a node that is not in the local ring is running.
+   * the register is unreachable.
    */
   replace(
     identity: ClusterIdentity,
@@ -100,6 +110,12 @@ export interface ClusterRegister {
   /** Whether this is the only node without a recorded directory; `undefined` if unreachable. */
   isLastToClaim(): Promise<boolean | undefined>;
 }
+
+/**
+ * Whether processes are registered that are not this node's peers. `undecided` means that they may
+ * have ended, because their sessions would not have expired yet.
+ */
+export type ForeignPresence = 'none' | 'undecided' | 'alive';
 
 /**
  * - `granted`: the node has had no other directory.

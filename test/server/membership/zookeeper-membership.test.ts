@@ -19,7 +19,7 @@ function join(
   node: string,
   incarnation: bigint,
   port = 1,
-  clusterId = '',
+  clusterId = 'cluster',
   versionBaseline = 0n,
 ) {
   const session = fixture.create().session;
@@ -41,9 +41,9 @@ function join(
   return { membership, session, recovered, errors, started };
 }
 
-async function joinAll(fixture = new ZookeeperFixture()) {
+async function joinAll(fixture = new ZookeeperFixture(), clusterId?: string) {
   const members = nodes.map((node, index) =>
-    join(fixture, node, BigInt(index + 10), 9_090 + index),
+    join(fixture, node, BigInt(index + 10), 9_090 + index, clusterId),
   );
   await fixture.time.advance(1_000);
   return { fixture, members };
@@ -132,7 +132,7 @@ describe('ZookeeperMembership', () => {
       node: 'replica1',
       session: fixture.create().session,
       own: { host: '127.0.0.1', port: 9_091, incarnation: 99n },
-      clusterId: () => '',
+      clusterId: () => 'cluster',
       isConfirmed: () => isConfirmed,
       startupWindowMs: 3_000,
     });
@@ -237,7 +237,7 @@ describe('ZookeeperMembership', () => {
   });
 
   it('stores the first cluster ID proposed', async () => {
-    const { fixture, members } = await joinAll();
+    const { fixture, members } = await joinAll(undefined, '');
     const agreed = members.map(({ membership }, index) =>
       membership.register.agree({
         clusterId: `cluster ${index}`,
@@ -257,7 +257,7 @@ describe('ZookeeperMembership', () => {
   });
 
   it('replaces the cluster ID in a restore, and keeps its lineage', async () => {
-    const { fixture, members } = await joinAll();
+    const { fixture, members } = await joinAll(undefined, '');
     const agree = (clusterId: string, restore?: { lineage: string | undefined }) =>
       fixture.time.settle(
         members[0]?.membership.register.agree(
@@ -321,7 +321,7 @@ describe('ZookeeperMembership', () => {
   }
 
   it("limits a proposed baseline to the server's time", async () => {
-    const { fixture, members } = await joinAll();
+    const { fixture, members } = await joinAll(undefined, '');
     const nowMs = new SimulatedHost(fixture.time).realtimeMs();
     const proposed = { clusterId: 'ahead', versionBaseline: clockAtMs(nowMs + 60_000) };
     const agreed = members.map(({ membership }) => membership.register.agree(proposed));

@@ -39,6 +39,9 @@ function join(
     register: {
       agree,
       replace: async (identity) => identity,
+      isRefused: false,
+      recordRefusal: async () => undefined,
+      foreignPresence: async () => 'none',
       isLastToClaim: async () => false,
       claim: async () => undefined,
       isStartupWindowOver: false,

@@ -1,0 +1,43 @@
+import type { Clock } from '../../runtime/clock.ts';
+import type { ForeignPresence } from '../protocol/ports.ts';
+import type { Registration } from './member-list.ts';
+
+/**
+ * Tells the running nodes of another cluster from processes that have ended. Both are registered
+ * without being this node's peers, but only a running process outlasts the expiry of a session.
+ */
+export class ForeignMembers {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  /** When each incarnation was first seen. */
+  #seenAtMs = new Map<bigint, number>();
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock;
+  }
+
+  /**
+   * @param unmet the current registrations of processes that this node has not met as peers.
+   * @param absent see `ClusterRegister.foreignPresence`.
+   */
+  judge(
+    unmet: readonly Registration[],
+    absent: readonly string[],
+    sessionTimeoutMs: number,
+  ): ForeignPresence {
+    const nowMs = this.#clock.monotonicMs();
+    this.#seenAtMs = new Map(
+      unmet
+        .filter(({ node }) => !absent.includes(node))
+        .map(({ incarnation }) => [incarnation, this.#seenAtMs.get(incarnation) ?? nowMs]),
+    );
+    if (unmet.length === 0) return 'none';
+    // The server rounds an expiry up to its next tick, which is at most half a session timeout.
+    const expiredMs = Math.min(...this.#seenAtMs.values()) + 1.5 * sessionTimeoutMs;
+    return nowMs < expiredMs ? 'undecided' : 'alive';
+  }
+
+  /** Call on every connection, because a restart of ZooKeeper renews all sessions. */
+  reset(): void {
+    this.#seenAtMs.clear();
+  }
+}
