@@ -251,7 +251,7 @@ groups:
           severity: warning
         annotations:
           summary: "Tombstone GC is suspended while a node is down, and the disk of {{ $labels.instance }} will fill within a day."
-          action: Restore the missing node, or remove it from the ring.
+          action: Restore the missing node. If it is lost, follow the advice of quorate status.
 
   # The backup CronJob of the Helm chart. These rules need kube-state-metrics, and are silent without it.
   - name: quorate-backup-job

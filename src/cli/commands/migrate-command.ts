@@ -83,7 +83,8 @@ export const migrateCommand = defineCommand({
       'Verified. The originals and migration-report.json are in format-1/ in each directory.',
     );
     session.say('Start the nodes on the same paths; snapshots need --restore.');
-    for (const node of without) session.say(`Start ${node} on an empty directory with --rebuild.`);
+    for (const node of without)
+      session.say(`Start ${node} on an empty directory with --rebuild --join HOST:PORT.`);
     return exitCodes.ok;
   },
 });

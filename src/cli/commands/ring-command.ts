@@ -194,7 +194,7 @@ async function showRing(
       preferenceList.join(', '),
     ]),
   });
-  if (cluster.ringChange !== undefined) session.say(describeChange(cluster.ringChange));
+  if (cluster.ringChange !== undefined) session.say(describeChange(cluster.ringChange, cluster));
   return exitCodes.ok;
 }
 
@@ -256,8 +256,11 @@ async function showStatus(
     return exitCodes.ok;
   }
   for (let lastSummary = '', leaver = ''; ; ) {
-    const { ringChange: change, ringEpoch } = await client.describeCluster();
-    const summary = change ? describeChange(change) : `epoch ${ringEpoch}: no change is under way`;
+    const cluster = await client.describeCluster();
+    const { ringChange: change, ringEpoch } = cluster;
+    const summary = change
+      ? describeChange(change, cluster)
+      : `epoch ${ringEpoch}: no change is under way`;
     if (summary !== lastSummary) session.print(summary);
     lastSummary = summary;
     if (change === undefined && leaver !== '') {
@@ -269,6 +272,9 @@ async function showStatus(
   }
 }
 
-function describeChange(change: NonNullable<DescribedCluster['ringChange']>): string {
-  return [changeSummary(change), changeObstacle(change)].filter(Boolean).join('; ');
+function describeChange(
+  change: NonNullable<DescribedCluster['ringChange']>,
+  cluster: DescribedCluster,
+): string {
+  return [changeSummary(change), changeObstacle(change, cluster)].filter(Boolean).join('; ');
 }

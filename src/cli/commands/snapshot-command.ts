@@ -18,7 +18,7 @@ export const snapshotCommand = defineCommand({
   flags: clientFlags,
   examples: [['$0 snapshot /backup/replica0 -s 127.0.0.1:9090', 'snapshot the node on port 9090']],
   notes:
-    'To restore a whole cluster, start every node once on its own snapshot with --restore. Never roll a single node back to a snapshot: use --rebuild instead.',
+    'To restore a whole cluster, start every node once on its own snapshot with --restore. Never roll a single node back to a snapshot: use --rebuild --join HOST:PORT instead.',
   run: (args, session) =>
     session.askOne(args, async (client) => {
       const { directory } = args;

@@ -5,6 +5,7 @@ import {
 } from '../../../generated/quorate/v1/cluster.ts';
 import { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { intersectingCount } from '../../model/consistency-level.ts';
 import type { Ring } from '../../model/ring.ts';
 import { parseZones } from '../../model/zones.ts';
 import { enumWords } from '../../wire/enum-words.ts';
@@ -122,8 +123,11 @@ async function change(
   const wanted = { ...target, isPaused: false, without };
   const begun = beginChange(current, wanted);
   requireRingSupport(current, begun, components.links.capabilities);
-  if (planId === '') return toResponse(current, plan, false);
+  const obstacle = missingMajority(components, without);
+  if (planId === '')
+    return { ...toResponse(current, plan, false), ...(obstacle && { warning: obstacle.message }) };
   if (planId !== id) throw stalePlan(current);
+  if (obstacle !== undefined) throw obstacle;
   for (const gone of without) requireDispensable(components, begun, gone);
   requireAllReachable(components, begun);
   await ringChanges.decide((now) => {
@@ -139,8 +143,40 @@ async function change(
 /** The unreachable nodes that block a change, and the subset that it can proceed without. */
 export function blockingNodes({ links }: Pick<RingComponents, 'links'>, ring: Ring) {
   const without = ring.change?.without ?? [];
-  const waitsFor = ring.nodes.filter((node) => !links.isLive(node) && !without.includes(node));
+  // A rollback returns tokens even to a node that was declared lost.
+  const isSkipped = (node: string) => without.includes(node) && canDoWithout(ring, node);
+  const waitsFor = ring.nodes.filter((node) => !links.isLive(node) && !isSkipped(node));
   return { waitsFor, dispensable: waitsFor.filter((node) => canDoWithout(ring, node)) };
+}
+
+/**
+ * The error for a command that cannot be decided, or that would move keys without enough intact
+ * copies. Moving tokens would also restart a rebuild whose source is gone.
+ *
+ * @param without the nodes that a new change declares lost; omitted for a change in progress.
+ */
+function missingMajority(
+  { links, ring }: RingComponents,
+  without?: readonly string[],
+): QuorateError | undefined {
+  const owners = [...new Set(ring.current.owners)];
+  const impairedIn = (nodes: readonly string[]) =>
+    nodes.filter((node) => !links.replicaStatusOf(node).servesReads);
+  const hasTooFewCopies = (nodes: readonly string[]) => {
+    const impaired = impairedIn(nodes);
+    if (impaired.length < 2 || impaired.every((node) => without?.includes(node))) return false;
+    return nodes.length - impaired.length < intersectingCount(nodes.length);
+  };
+  const lists = without === undefined ? [] : ring.current.places.map(({ replicas }) => replicas);
+  const canDecide = owners.filter((node) => links.isLive(node)).length > owners.length / 2;
+  const lacking = canDecide ? [owners, ...lists].find(hasTooFewCopies) : owners;
+  if (lacking === undefined) return undefined;
+  const causes = impairedIn(lacking).map(
+    (node) => `${node} ${links.isLive(node) ? 'is rebuilding' : 'cannot be reached'}`,
+  );
+  const message = `the ring cannot change without a majority of intact nodes among ${lacking.join(', ')}, but ${causes.join(' and ')}: follow the advice of quorate status first`;
+  const details = { alive: lacking.length - causes.length, mayHaveApplied: false };
+  return new QuorateError('NOT_ENOUGH_REPLICAS', details, message);
 }
 
 /** A change streams from every old replica, so an unreachable node would block it. */
@@ -155,9 +191,13 @@ function requireAllReachable(components: RingComponents, ring: Ring): void {
   throw new QuorateError('NOT_ENOUGH_REPLICAS', details, message);
 }
 
-function requireNoChange({ change }: Ring): void {
+function requireNoChange(ring: Ring): void {
+  const { change } = ring;
   if (change === undefined) return;
-  const message = `another change is under way: ${change.command} (${change.id}); wait for it, or abort it`;
+  const advice = isRollback(ring)
+    ? 'it is being aborted, and quorate ring status shows what that waits for'
+    : 'wait for it, or abort it';
+  const message = `another change is under way: ${change.command} (${change.id}); ${advice}`;
   throw QuorateError.invalid('action', message);
 }
 
@@ -171,6 +211,8 @@ async function controlChange(
   action: 'pause' | 'resume' | 'abort',
   gone: readonly string[],
 ): Promise<void> {
+  const obstacle = components.ring.current.change && missingMajority(components);
+  if (obstacle !== undefined) throw obstacle;
   await components.ringChanges.decide((ring) => {
     if (ring.change === undefined) throw QuorateError.invalid('action', 'no change is under way');
     if (action === 'pause') return pauseChange(ring);
@@ -202,7 +244,7 @@ function requireDispensable({ links }: RingComponents, ring: Ring, node: string)
     throw refuse(`${node} is reachable: --without applies only to failed nodes`);
   if (canDoWithout(ring, node)) return;
   throw refuse(
-    `the change needs ${node}, because it receives tokens or too few other replicas hold its data: start it, with --rebuild if its disk is lost, or abort the change`,
+    `the change needs ${node}, because it receives tokens or too few other replicas hold its data: start it; if its disk is lost, follow the advice of quorate status`,
   );
 }
 

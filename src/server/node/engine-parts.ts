@@ -324,6 +324,7 @@ function createRepairParts(
       clockMonitor,
       hybridClock,
       progress: disk.rebuild,
+      peerData: disk.peerData,
       links,
     });
   const corruptionRepair = new CorruptionRepair({

@@ -79,8 +79,7 @@ export class Engine {
       parts.changes.followRing(node, ring, before);
       this.#onRingMembers(ring.nodes);
     });
-    if (this.#options.mode !== 'NONE')
-      watchLostBacklogs({ ...parts, node, dirty: parts.backlog.dirty });
+    watchLostBacklogs({ ...parts, node, mode: this.#options.mode, dirty: parts.backlog.dirty });
     parts.membership.onRecovered(() => this.#wakeRepairSchedulers());
     parts.links.onLive((node) => {
       parts.readRepair.forget(node);
@@ -267,7 +266,7 @@ export class Engine {
     if (this.#isOutdated) return;
     this.#isOutdated = true;
     const { node, logger } = this.context;
-    const message = `the data of ${node} is an older copy: its peers have purged tombstones that it never received, so deleted keys could return; start it with --rebuild`;
+    const message = `the data of ${node} is an older copy: its peers have purged tombstones that it never received, so deleted keys could return; start it with its newest directory, or with --rebuild --join HOST:PORT if that is lost`;
     logger.error(message);
     this.#options.onOutdated?.(message);
   }

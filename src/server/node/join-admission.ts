@@ -207,7 +207,7 @@ export class JoinAdmission {
     const isRejoining = request.clusterId !== '' || request.isRebuilding;
     // A restarted seed has the file's address, while the member may still run at its previous one.
     if (known !== undefined && ((!isRejoining && !occupant) || this.#mayBeRunning(name))) {
-      return `a node named ${name} already exists at ${formatHostPort(known)}. Choose another name, or stop the existing node and start ${name} with its data directory (or with --rebuild if the directory is lost)`;
+      return `a node named ${name} already exists at ${formatHostPort(known)}. Choose another name, or stop the existing node and start ${name} with its data directory (or with --rebuild --join HOST:PORT if the directory is lost)`;
     }
     // The replicas file overrides the ring's address, even for a node that left and rejoins.
     const listed = addresses.inFile(name);

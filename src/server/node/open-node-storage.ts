@@ -129,7 +129,7 @@ function requireRestoringSeed(
   const hasJoined = stateFile.read().provenance.clusterId !== '';
   const isFirstStart = isRebuilding && !hasJoined && !new RestoreMarker(tables).isSet;
   if (!restore || !isFirstStart || clusterId === '' || ring.tokensHeld(node).isEmpty) return;
-  const message = `${node} takes part in a restore, but the node at ${through} does not: to restore the cluster, start every node with --restore; to rebuild only this node, use --rebuild`;
+  const message = `${node} takes part in a restore, but the node at ${through} does not: to restore the cluster, start every node with --restore; to rebuild only this node, use --rebuild --join HOST:PORT`;
   throw new QuorateError('CONFIGURATION', { node }, message);
 }
 

@@ -7,6 +7,8 @@ import type { Tables } from '../storage/tables/tables.ts';
 export interface RebuildState {
   /** Identifies the ring from which the sources and their tokens were derived. */
   readonly ringDigest: string;
+  /** That ring's `lastMove`. Releases up to 0.5.0 neither store nor read it. */
+  readonly lastMove?: number | undefined;
   readonly sources: ReadonlyMap<string, SourceProgress>;
   readonly keysCopied: number;
 }
@@ -16,6 +18,8 @@ export interface SourceProgress {
   /** The key at which the next slice begins. */
   readonly next: Uint8Array;
   readonly isDone: boolean;
+  /** The peer's data ID, if known. */
+  readonly dataId?: string | undefined;
 }
 
 /** Stores progress in the database being rebuilt, so a cursor is never ahead of its data. */
@@ -32,9 +36,14 @@ export class RebuildProgress {
   }
 
   /** Resolves once the state is durable. */
-  save({ ringDigest, sources, keysCopied }: RebuildState): Promise<void> {
-    const rows = [...sources].map(([name, { next, isDone }]) => [name, formatHex(next), isDone]);
-    const value = encodeText(JSON.stringify({ ringDigest, keysCopied, sources: rows }));
+  save({ ringDigest, lastMove, sources, keysCopied }: RebuildState): Promise<void> {
+    const rows = [...sources].map(([name, { next, isDone, dataId = '' }]) => [
+      name,
+      formatHex(next),
+      isDone,
+      dataId,
+    ]);
+    const value = encodeText(JSON.stringify({ ringDigest, lastMove, keysCopied, sources: rows }));
     return this.#directory.tables.write(metaChanges(metaKeys.rebuildProgress, value));
   }
 
@@ -49,13 +58,21 @@ function readProgress(tables: Tables): RebuildState | undefined {
   try {
     const bytes = readMeta(tables, metaKeys.rebuildProgress);
     if (bytes === undefined) return undefined;
-    const { ringDigest, keysCopied, sources } = JSON.parse(decodeText(bytes) ?? '');
-    const entries = (sources as readonly [string, string, boolean][]).map(
-      ([name, next, isDone]) =>
-        [name, { next: parseHex(next) ?? new Uint8Array(), isDone: isDone === true }] as const,
+    const { ringDigest, lastMove, keysCopied, sources } = JSON.parse(decodeText(bytes) ?? '');
+    const entries = (sources as readonly [string, string, boolean, string?][]).map(
+      ([name, next, isDone, dataId]) =>
+        [
+          name,
+          {
+            next: parseHex(next) ?? new Uint8Array(),
+            isDone: isDone === true,
+            ...(dataId && { dataId }),
+          },
+        ] as const,
     );
     return {
       ringDigest: String(ringDigest),
+      ...(typeof lastMove === 'number' && { lastMove }),
       keysCopied: Number(keysCopied),
       sources: new Map(entries),
     };

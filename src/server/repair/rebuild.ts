@@ -1,13 +1,14 @@
 import { assert } from '../../base/assert.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
-import { intersectingCount } from '../../model/consistency-level.ts';
+import { intersectingCount, requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { Ring, RingCertainty, RingKeeper } from '../../model/ring.ts';
 import { noTokens, type TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
 import { readClock } from '../../runtime/clock.ts';
 import type { DirtyTokens } from '../hinted-handoff/dirty-tokens.ts';
+import type { PeerDataStore } from '../peers/data-history.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import { BackgroundTask } from '../process/background-task.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
@@ -31,7 +32,11 @@ export interface RebuildContext extends NodeContext {
   readonly progress: RebuildProgress;
   readonly backlog: { readonly dirty: Pick<DirtyTokens, 'markLostBacklog'> };
   readonly ring: RingKeeper & RingCertainty & { confirm(): Promise<void> };
-  readonly links: Pick<LinkSet, 'hasSyncedRing' | 'isFirstDirectory' | 'isJoined'>;
+  readonly links: Pick<
+    LinkSet,
+    'hasSyncedRing' | 'isFirstDirectory' | 'isJoined' | 'isLive' | 'replicaStatusOf'
+  >;
+  readonly peerData: Pick<PeerDataStore, 'knownOf'>;
   /** A skewed clock would make the node promise ballots in the future. */
   readonly clockMonitor: Pick<ClockMonitor, 'verdict'>;
   readonly hybridClock: Pick<HybridClock, 'timeAt'>;
@@ -56,7 +61,8 @@ const logIntervalMs = 60_000;
  * Restores the data of a node that lost its disk. A write acknowledged by the lost disk may survive
  * on only one other replica, and it is unknown which. The node therefore accepts writes, but serves
  * no reads or version queries until it has streamed all its tokens from EVERY other replica. With
- * four or more replicas, it skips one that a ring change declares lost, if the others suffice.
+ * four or more replicas, it skips one that a ring change declares lost, if the others suffice. It
+ * also skips one that is rebuilding too, once it has streamed from a majority.
  *
  * 1. Confirm the ring, which may have changed since the one that the node starts with. Enough peers
  *    must report theirs to intersect every quorum in which this node took part. Until then the node
@@ -111,11 +117,16 @@ export class Rebuild {
   }
 
   #findSources(): void {
-    const { streamer, node, progress } = this.#context;
+    const { streamer, node, peerData, progress } = this.#context;
     const ring = this.#context.ring.current;
     const saved = progress.read();
-    // In a different ring the sources share different tokens, so the saved cursors are invalid.
-    const known = saved?.ringDigest === ring.digest() ? saved : undefined;
+    const isSameRing = saved?.ringDigest === ring.digest();
+    // Under another placement the sources share different tokens, so the saved cursors are invalid.
+    const known = isSameRing || saved?.lastMove === ring.lastMove ? saved : undefined;
+    const progressOf = (source: string): SourceProgress => {
+      const found = known?.sources.get(source) ?? notStarted;
+      return isSameRing || found.dataId === peerData.knownOf(source)?.id ? found : notStarted;
+    };
     this.#arePeersMarkedDirty = known !== undefined;
     this.#keysCopied = known?.keysCopied ?? 0;
     const sources = [...streamer.sourcesOf(ring.tokensHeld(node))];
@@ -123,9 +134,7 @@ export class Rebuild {
       sources.filter(([source, tokens]) => !isDispensable(ring, node, source, tokens)),
     );
     if (this.#tokens.size < sources.length) reached('rebuild: skips a lost source');
-    this.#sources = new Map(
-      [...this.#tokens.keys()].map((source) => [source, known?.sources.get(source) ?? notStarted]),
-    );
+    this.#sources = new Map([...this.#tokens.keys()].map((source) => [source, progressOf(source)]));
   }
 
   start(): void {
@@ -230,15 +239,30 @@ export class Rebuild {
       await streamer.copyFrom(source, tokens, { start: next, onProgress, trusts });
       if (this.#task.isStopped) return;
     }
-    if (this.#pendingSources().length > 0) return;
+    if (!this.#pendingSources().every((source) => this.#isRedundant(source))) return;
     // Streaming can take hours, during which the clock may have been changed.
     if (!this.#isClockTrusted()) return;
+    if (this.#pendingSources().length > 0) reached('rebuild: skips a rebuilding source');
     this.#logLostTokens();
     await this.#rejoinPaxos();
     await progress.finish();
     this.#isComplete = true;
     replica.setStatus({ servesReads: true });
     logger.info('rebuilt: serving reads again', { keysCopied: this.#keysCopied });
+  }
+
+  /**
+   * Whether a source is rebuilding too, and a majority of the replicas of its tokens has been streamed.
+   * During a ring change, such a majority of the old replicas has every completed write.
+   */
+  #isRedundant(source: string): boolean {
+    const { links, ring } = this.#context;
+    if (!links.isLive(source) || links.replicaStatusOf(source).servesReads) return false;
+    return (this.#tokens.get(source) ?? noTokens).tokens().every((token) => {
+      const { replicas } = ring.current.placeOf(token);
+      const streamed = replicas.filter((replica) => this.#sources.get(replica)?.isDone);
+      return streamed.length >= requiredAcks('QUORUM', replicas.length);
+    });
   }
 
   /**
@@ -264,7 +288,8 @@ export class Rebuild {
 
   async #onProgress(source: string, { next, copied }: CopyProgress): Promise<void> {
     this.#keysCopied += copied;
-    const progress = { next: next ?? new Uint8Array(), isDone: next === undefined };
+    const dataId = this.#context.peerData.knownOf(source)?.id;
+    const progress = { next: next ?? new Uint8Array(), isDone: next === undefined, dataId };
     this.#sources = new Map(this.#sources).set(source, progress);
     const isDue = this.#context.clock.monotonicMs() - this.#savedAtMs >= saveEveryMs;
     if (isDue || next === undefined) await this.#save();
@@ -275,6 +300,7 @@ export class Rebuild {
     this.#savedAtMs = clock.monotonicMs();
     await progress.save({
       ringDigest: ring.current.digest(),
+      lastMove: ring.current.lastMove,
       sources: new Map(this.#sources),
       keysCopied: this.#keysCopied,
     });
@@ -301,7 +327,7 @@ export class Rebuild {
     const silent = ring.current.nodes.filter((peer) => peer !== node && !links.hasSyncedRing(peer));
     const awaited = ring.isUncertain && silent.length > 0 ? silent : this.#pendingSources();
     logger.warn(
-      'still rebuilding: every other replica must be reachable and serving reads; if one has lost its disk too, read "If most disks are lost" in docs/backup.md',
+      'still rebuilding: every other replica must be reachable, and a majority must serve reads; if most have lost their disks, read "If most disks are lost" in docs/backup.md',
       { waitsFor: awaited.join(', '), keysCopied: this.#keysCopied },
     );
   }

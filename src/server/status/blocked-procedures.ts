@@ -4,6 +4,7 @@
  */
 import { type ChangeProgress, changeObstacle } from './change-summary.ts';
 import { isFull } from './disk-space.ts';
+import { lacksIntactMajority, salvageGuide } from './intact-majority.ts';
 import type { ObservedCluster, ObservedNode } from './observed-cluster.ts';
 
 interface ProcedureView extends Pick<ObservedCluster, 'tokenRanges'> {
@@ -18,9 +19,10 @@ export function blockedProcedures(cluster: ProcedureView): readonly string[] {
 }
 
 /** The warning about a ring change that cannot proceed, if there is one. */
-export function blockedChange({ nodes, ringChange }: ProcedureView): string | undefined {
+export function blockedChange(cluster: ProcedureView): string | undefined {
+  const { nodes, ringChange } = cluster;
   if (ringChange === undefined) return undefined;
-  const obstacle = changeObstacle(ringChange);
+  const obstacle = changeObstacle(ringChange, cluster);
   const subject = `the ring change "${ringChange.command}"`;
   if (obstacle !== undefined) return `${subject} is ${obstacle}`;
   const up = nodes.filter(({ liveness }) => liveness === 'up');
@@ -30,7 +32,7 @@ export function blockedChange({ nodes, ringChange }: ProcedureView): string | un
 
 /** A rebuild, and a repair without hints, read from every other replica. */
 function blockedCopy(
-  { nodes, tokenRanges }: ProcedureView,
+  { nodes, ringChange, tokenRanges }: ProcedureView,
   target: ProcedureView['nodes'][number],
 ): string | undefined {
   const { name, liveness, mayLack, missedWrites, servesReads } = target;
@@ -39,28 +41,30 @@ function blockedCopy(
   const isSource = (other: ObservedNode): boolean =>
     other !== target && shared.some(({ preferenceList }) => preferenceList.includes(other.name));
   const sources = servesReads && mayLack <= missedWrites ? [] : nodes.filter(isSource);
-  // A repair resumes after a rebuild, which has a warning of its own if it is blocked.
-  const obstacles = sources.filter((node) => !servesReads || node.liveness === 'down');
-  const cause = cannotStore(target) ?? obstacles.flatMap((node) => cannotServe(node) ?? [])[0];
-  if (cause === undefined) return undefined;
-  if (servesReads) return `the repair of ${name} waits for ${cause}`;
-  return `the rebuild of ${name} waits for ${cause}; if several disks are lost, read "If most disks are lost" in docs/backup.md`;
+  const subject = `the ${servesReads ? 'repair' : 'rebuild'} of ${name} waits for`;
+  const storage = cannotStore(target);
+  if (storage !== undefined) return `${subject} ${storage}`;
+  const down = sources.find((node) => node.liveness === 'down');
+  if (down !== undefined) {
+    const removal = ringChange === undefined ? ', or remove it from the ring' : '';
+    const advice = lacksIntactMajority({ nodes, tokenRanges })
+      ? `start it with its data; if that is lost, read ${salvageGuide}`
+      : `start it${removal}`;
+    return `${subject} ${down.name}, which is down: ${advice}`;
+  }
+  // A repair resumes after a rebuild, and rebuilds with an intact majority skip each other.
+  if (servesReads || !lacksIntactMajority({ nodes, tokenRanges: shared })) return undefined;
+  const [rebuild] = sources.flatMap((node) => cannotServe(node) ?? []);
+  return rebuild && `${subject} ${rebuild}; if several disks are lost, read ${salvageGuide}`;
 }
 
 function cannotStore(node: ObservedNode): string | undefined {
-  const { name, health, servesReads } = node;
-  // A rebuilding node also rejects writes until it has confirmed the ring.
-  const hasLittleSpace = health?.disk?.isNearQuota || (health?.disk?.freeBytes ?? 0) < fullBytesMax;
-  if (isFull(node) && (servesReads || hasLittleSpace))
-    return `space on ${name}: expand its disk or delete keys`;
+  const { name, health } = node;
+  if (isFull(node)) return `space on ${name}: expand its disk or delete keys`;
   if (node.takesWrites || !health?.storageProblem) return undefined;
   return `the storage of ${name}: check its disk`;
 }
 
 function cannotServe({ name, liveness, servesReads }: ObservedNode): string | undefined {
-  if (liveness === 'down') return `${name}, which is down: start it, or remove it from the ring`;
   return liveness === 'up' && !servesReads ? `the rebuild of ${name}` : undefined;
 }
-
-/** A node with more free space than this has not raised its space alarm. */
-const fullBytesMax = 128 * 2 ** 20;

@@ -1,3 +1,6 @@
+import { lacksIntactMajority } from './intact-majority.ts';
+import type { ObservedCluster } from './observed-cluster.ts';
+
 /** The progress of a ring change, as shown to operators. */
 export interface ChangeProgress {
   readonly command: string;
@@ -26,14 +29,19 @@ export function changeSummary(change: ChangeProgress): string {
 }
 
 /** Describes what blocks a change and how to resolve it; `undefined` if it is not blocked. */
-export function changeObstacle(change: ChangeProgress): string | undefined {
+export function changeObstacle(
+  change: ChangeProgress,
+  cluster: Pick<ObservedCluster, 'nodes' | 'tokenRanges'>,
+): string | undefined {
   const { dispensable, isPaused, waitsFor } = change;
   if (isPaused) return 'paused; to continue: quorate ring resume';
   if (waitsFor.length === 0) return undefined;
+  const blocked = `blocked until ${waitsFor.join(' and ')} can be reached again`;
+  if (lacksIntactMajority(cluster)) return `${blocked}; no majority of intact replicas is running`;
   const [gone] = dispensable;
   const advice =
     gone === undefined
-      ? 'if its disk is lost, start it with --rebuild'
+      ? 'if its disk is lost, start it with --rebuild --join HOST:PORT, on a new machine if necessary'
       : `if it is permanently lost: quorate ring resume --without ${gone}`;
-  return `blocked until ${waitsFor.join(' and ')} can be reached again; ${advice}`;
+  return `${blocked}; ${advice}`;
 }

@@ -7,6 +7,8 @@ const freeShareMin = 0.15;
 const ampleBytes = 16 * 2 ** 30;
 /** Every data file has a few free pages, which are not worth a compaction. */
 const reportedBytesMin = 500_000;
+/** A node with more free space than this has not raised its space alarm. */
+const fullBytesMax = 128 * 2 ** 20;
 
 /** A warning that a node's disk will soon be full; `undefined` if it has enough space. */
 export function lowDiskWarning(node: string, disk: NodeHealth['disk']): string | undefined {
@@ -20,8 +22,10 @@ export function lowDiskWarning(node: string, disk: NodeHealth['disk']): string |
 }
 
 /** Whether a node rejects writes for lack of space. */
-export function isFull({ liveness, takesWrites, health }: ObservedNode): boolean {
-  return liveness === 'up' && !takesWrites && !health?.storageProblem;
+export function isFull({ liveness, servesReads, takesWrites, health }: ObservedNode): boolean {
+  if (liveness !== 'up' || takesWrites || health?.storageProblem) return false;
+  // A rebuilding node also rejects writes until it has confirmed the ring.
+  return servesReads || health?.disk?.isNearQuota || (health?.disk?.freeBytes ?? 0) < fullBytesMax;
 }
 
 /** The line of `quorate status` about data files; empty if no node reports reclaimable space. */

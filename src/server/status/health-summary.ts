@@ -5,6 +5,7 @@ import type { HeldRange } from '../../model/ring.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import { clockSkewMsMax } from '../protocol/clock-monitor.ts';
 import { isFull } from './disk-space.ts';
+import { lacksIntactMajority, salvageGuide } from './intact-majority.ts';
 import type { HealthSummary, ObservedCluster, ObservedNode } from './observed-cluster.ts';
 import { failureSummary } from './request-failures.ts';
 
@@ -42,7 +43,7 @@ function notReady(cluster: ObservedCluster): HealthSummary | undefined {
   // Peers that are running but also waiting have unknown liveness, and are not the cause.
   const down = missing.filter(({ liveness }) => liveness === 'down');
   const awaited = down.length > 0 ? down : missing;
-  const advice = reconnection(awaited).join(' ');
+  const advice = reconnection(awaited, false).join(' ');
   return { tone: 'warning', state, effect: `it is waiting for ${list(awaited)}`, advice };
 }
 
@@ -199,21 +200,35 @@ function degraded(cluster: ObservedCluster): HealthSummary | undefined {
   return { tone, state, effect: 'QUORUM reads and writes are still available', advice };
 }
 
+const noMajority =
+  'No majority of intact replicas is reachable, so a new rebuild or a ring change cannot help now.';
+
+function salvageAdvice(nodes: readonly ObservedNode[]): string {
+  // A rebuild may have finished with the missing node already.
+  const hasRebuild = nodes.some(({ liveness, servesReads }) => liveness === 'up' && !servesReads);
+  const stalled = hasRebuild ? ' and no rebuild is copying keys' : '';
+  return `If the missing data is lost for good${stalled}, run quorate salvage and restore its file: see ${salvageGuide}. A salvage changes nothing, so you can run it now for a second copy.`;
+}
+
 /** What to do about nodes that are down or have a disk problem; `undefined` if none is. */
 function remedy(cluster: ObservedCluster): string | undefined {
   const { node, nodes } = cluster;
   const down = absentNodes(cluster);
   const full = nodes.filter(isFull);
-  const steps: string[] = [];
+  const mayRebuild = !lacksIntactMajority(cluster);
+  const steps = mayRebuild ? [] : [noMajority];
   if (isIsolated(cluster) && down.every((each) => each.remedy === undefined)) {
     steps.push(`Check whether the other nodes are running; if so, fix the network of ${node}.`);
   } else {
-    steps.push(...reconnection(down));
+    steps.push(...reconnection(down, mayRebuild));
   }
+  if (!mayRebuild) steps.push(salvageAdvice(nodes));
   if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
   for (const { name, health } of nodes) {
     if (health?.storageProblem === 'replaced')
-      steps.push(`Restore the data files of ${name}, or restart it with --rebuild.`);
+      steps.push(
+        `Restore the data files of ${name}. If they are lost, restart it with --rebuild --join HOST:PORT while all other nodes are up.`,
+      );
     else if (health?.storageProblem === 'read-only')
       steps.push(`Repair and remount the file system of ${name}, then restart the node.`);
     else if (health?.storageProblem) steps.push(`Check the disk of ${name}.`);
@@ -225,17 +240,17 @@ function remedy(cluster: ObservedCluster): string | undefined {
 }
 
 /** How to bring back nodes that are not up. */
-function reconnection(absent: readonly ObservedNode[]): readonly string[] {
+function reconnection(absent: readonly ObservedNode[], mayRebuild: boolean): readonly string[] {
   const known = [...new Set(absent.flatMap((each) => each.remedy ?? []))];
   const rest = absent.filter((each) => each.remedy === undefined);
   if (rest.length === 0) return known;
   const named = known.length > 0 ? list(rest) : undefined;
-  return [
-    ...known,
-    rest.length === 1
-      ? `Start ${named ?? 'it'} again or fix its network; if its disk is lost, start it with --rebuild.`
-      : `Start ${named ?? 'them'} again or fix their network.`,
-  ];
+  const [them, their] = rest.length === 1 ? ['it', 'its'] : ['them', 'their'];
+  const start = `Start ${named ?? them} again`;
+  if (!mayRebuild) return [...known, `${start} with ${their} data, or fix ${their} network.`];
+  const ifLost =
+    rest.length === 1 ? 'if its disk is lost, start it' : 'if a disk is lost, start its node';
+  return [...known, `${start} or fix ${their} network; ${ifLost} with --rebuild --join HOST:PORT.`];
 }
 
 /** How many more node failures every range can tolerate at QUORUM. */

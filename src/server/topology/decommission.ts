@@ -1,3 +1,4 @@
+import type { Token } from '../../model/partitioner.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -55,13 +56,20 @@ export class Decommission {
     this.#onBegun();
   }
 
-  /** Whether hints or dirty tokens remain for any peer that the operator has not declared lost. */
+  /**
+   * Whether hints or dirty tokens remain for any peer that the operator has not declared lost. A token
+   * with a lost replica cannot be repaired yet; the remaining nodes mark it again in lost-backlogs.ts.
+   */
   #hasRepairBacklog(): boolean {
     const { backlog, node, ring } = this.#context;
     const { change, nodes } = ring.current;
+    const isLost = (other: string) => change?.without.includes(other) === true;
+    const isRepairable = (token: Token) => !ring.current.preferenceList(token).some(isLost);
     return nodes.some((other) => {
-      if (other === node || change?.without.includes(other)) return false;
-      return backlog.hints.hintCount(other) > 0 || !backlog.dirty.of(other).isEmpty;
+      if (other === node || isLost(other)) return false;
+      return (
+        backlog.hints.hintCount(other) > 0 || backlog.dirty.of(other).tokens().some(isRepairable)
+      );
     });
   }
 }

@@ -89,7 +89,10 @@ class Node {
           return this.copyFrom(source, tokens, options);
         },
       },
+      peerData: { knownOf: () => undefined },
       links: {
+        isLive: () => true,
+        replicaStatusOf: () => ({ servesReads: true, takesWrites: true }),
         isJoined: true,
         isFirstDirectory: false,
         hasSyncedRing: (peer) => peer !== this.silentPeer,

@@ -26,11 +26,15 @@ describe('the summary of a ring change', () => {
   });
 
   it('reports what blocks the change and how to resolve it', () => {
-    const say = (change: Partial<ChangeProgress>) => changeObstacle({ ...leaving, ...change });
+    const say = (change: Partial<ChangeProgress>) =>
+      changeObstacle({ ...leaving, ...change }, { nodes: [], tokenRanges: [] });
     assert.equal(say({}), undefined);
     assert.match(say({ isPaused: true }) ?? '', /quorate ring resume$/);
     const waitsFor = ['replica2'];
-    assert.match(say({ waitsFor }) ?? '', /until replica2 can be reached again; .* --rebuild$/);
+    assert.match(
+      say({ waitsFor }) ?? '',
+      /until replica2 can be reached again; .* --rebuild --join /,
+    );
     assert.match(say({ waitsFor, dispensable: waitsFor }) ?? '', /resume --without replica2$/);
   });
 });

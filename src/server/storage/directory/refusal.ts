@@ -38,7 +38,7 @@ function refusal(
 
 const elsewhere = 'name another directory with --data-dir';
 const rebuild =
-  'restore the missing files, or start this node once with --rebuild, which moves the existing files aside and copies the data from the other replicas';
+  'restore the missing files, or start this node once with --rebuild --join HOST:PORT, which moves the existing files aside and copies the data from the other replicas';
 
 export function unusable(directory: string, cause: unknown): QuorateError {
   const message = cause instanceof Error ? cause.message : String(cause);
@@ -128,7 +128,7 @@ export function lostIdentity(directory: string, what: string): QuorateError {
 
 /** @param time when the snapshot was made. */
 export function snapshot(directory: string, time: string): QuorateError {
-  const problem = `holds a snapshot of ${time}, which is missing all later writes: start every node of the cluster on its own snapshot, once with --restore; to bring back this node alone, start it with --rebuild.`;
+  const problem = `holds a snapshot of ${time}, which is missing all later writes: start every node of the cluster on its own snapshot, once with --restore; to bring back this node alone, start it with --rebuild --join HOST:PORT.`;
   return refusal('snapshot', directory, problem);
 }
 

@@ -269,7 +269,9 @@ export class LmdbTables implements Tables {
   /** Fails the tables. Lookups in a malformed tree miss intact keys, so the whole file is unreliable. */
   #corrupt(fault: string): unknown {
     return this.#commits.fail(
-      new Error(`the data file has ${fault}, so it is corrupt: start this node with --rebuild`),
+      new Error(
+        `the data file has ${fault}, so it is corrupt: start this node with --rebuild --join HOST:PORT`,
+      ),
     );
   }
 

@@ -146,6 +146,6 @@ function latin1(bytes: Uint8Array): string {
 }
 
 function corruptRowError(row: string): QuorateError {
-  const message = `Metadata row ${JSON.stringify(row)} is corrupt: start this node once with --rebuild`;
+  const message = `Metadata row ${JSON.stringify(row)} is corrupt: start this node once with --rebuild --join HOST:PORT`;
   return new QuorateError('CONFIGURATION', { row }, message);
 }

@@ -49,7 +49,7 @@ export function dashboardState(
 ): DashboardState {
   const { tokenRanges, nodes } = cluster;
   const reach = tokenRanges.map((range) => quorumReach(range, nodes));
-  const change = changeState(cluster.ringChange);
+  const change = changeState(cluster);
   const headline = summarizeHealth(cluster);
   const zones = zoneTolerance(cluster);
   const hasWarnings = cluster.warnings.length > 0 || zones?.isTolerant === false;
@@ -67,12 +67,13 @@ export function dashboardState(
   };
 }
 
-function changeState(change: DescribedCluster['ringChange']): ChangeState | undefined {
+function changeState(cluster: DescribedCluster): ChangeState | undefined {
+  const change = cluster.ringChange;
   if (change === undefined) return undefined;
   const { tokensLeft, tokensTotal } = change;
   return {
     sentence: changeSummary(change),
-    obstacle: changeObstacle(change),
+    obstacle: changeObstacle(change, cluster),
     done: tokensTotal === 0 ? undefined : 1 - tokensLeft / tokensTotal,
   };
 }
