@@ -1,4 +1,5 @@
 import { clientMutants, clientScenarioMutants } from './client-mutants.ts';
+import { incidentMutants } from './incident-mutants.ts';
 import { listMutants, listScenarioPlants } from './list-mutants.ts';
 import { livenessMutants, livenessScenarioMutants } from './liveness-mutants.ts';
 import { membershipMutants } from './membership-mutants.ts';
@@ -28,6 +29,7 @@ export const simulatorMutants: readonly Mutant[] = [
   ...livenessMutants,
   ...procedureMutants,
   ...membershipMutants,
+  ...incidentMutants,
   ...proofMutants,
   ...storageMutants,
   ...workloadMutants,

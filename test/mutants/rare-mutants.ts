@@ -247,8 +247,8 @@ export const rareMutants: readonly ScenarioPlant[] = [
       },
       {
         file: 'src/server/protocol/clock-monitor.js',
-        find: 'hasReplicaQuorum && hasSampledAll',
-        replace: 'false',
+        find: 'this.isConfirmedByQuorum(now) || this.#isTrustedWithoutQuorum(now)',
+        replace: 'this.isConfirmedByMajority(now)',
       },
     ],
     test: ['test/scenarios/clock-majority.slow.test.js', 'serve TTL requests: 3 nodes'],

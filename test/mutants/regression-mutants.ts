@@ -101,15 +101,33 @@ export const regressionMutants: readonly ScenarioPlant[] = [
     test: [faultsTest, 'during the check of its status'],
   },
   {
-    name: 'admits a directory through ZooKeeper after a peer has refused it',
+    name: 'admits a directory through ZooKeeper although its node never claimed one',
     edits: [
       {
-        file: 'src/server/peers/link-set.js',
-        find: 'meanwhile.\n        this.#joining.stop();',
-        replace: '',
+        file: 'src/server/peers/cluster-joining.js',
+        find: 'await register?.isLastToClaim()',
+        replace: 'false',
       },
     ],
-    test: ['test/scenarios/empty-directories.slow.test.js', 'after a peer has refused it'],
+    test: ['test/scenarios/empty-directories.slow.test.js', 'never reached ZooKeeper'],
+  },
+  {
+    name: 'refuses an intact node whose hello was overtaken by a data mark',
+    edits: [
+      { file: 'src/server/peers/link-set.js', find: 'this.#mayBeDelayed(hello)', replace: 'false' },
+    ],
+    test: ['test/scenarios/operator-advice.slow.test.js', 'look like an old copy'],
+  },
+  {
+    name: 'restarts a rebuild in every epoch',
+    edits: [
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'saved?.lastMove === ring.lastMove',
+        replace: 'false',
+      },
+    ],
+    test: ['test/scenarios/operator-advice.slow.test.js', 'keeps a completed stream'],
   },
   {
     name: 'misses a restart when ZooKeeper reuses a czxid',

@@ -1,5 +1,6 @@
 import { runAgedSeed } from './aged.ts';
 import { runDenseSeed } from './dense.ts';
+import { runIncidentSeed } from './incidents.ts';
 import { runLivenessSeed } from './liveness.ts';
 import { runProceduresSeed } from './procedures.ts';
 import { runSeed } from './run-seed.ts';
@@ -15,6 +16,7 @@ export const modes = {
   aged: runAgedSeed,
   procedures: runProceduresSeed,
   startup: runStartupSeed,
+  incidents: runIncidentSeed,
 } as const;
 
 export type Mode = keyof typeof modes;

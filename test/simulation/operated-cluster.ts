@@ -2,8 +2,10 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import { formatHostPort } from '../../src/model/node-address.ts';
 import type { Logger } from '../../src/runtime/logger.ts';
 import { clusterHandlers } from '../../src/server/handlers/cluster-handlers.ts';
+import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
 import { AddressPublisher } from '../../src/server/node/address-publisher.ts';
 import { ClusterEntry } from '../../src/server/node/cluster-entry.ts';
+import { engineWarnings } from '../../src/server/node/engine-warnings.ts';
 import { FollowingDialer } from '../../src/server/node/following-dialer.ts';
 import { JoinAdmission } from '../../src/server/node/join-admission.ts';
 import {
@@ -16,6 +18,8 @@ import { type NodeResources, openNodeResources } from '../../src/server/node/nod
 import type { FrameDialer } from '../../src/server/peers/codecs/frames.ts';
 import { lineageOf } from '../../src/server/protocol/cluster-lineage.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
+import { warningsOf } from '../../src/server/status/warning.ts';
+import { clusterFromWire, type DescribedCluster } from '../../src/wire/cluster-proto.ts';
 import {
   type OpenedNode,
   SimulatedCluster,
@@ -39,6 +43,8 @@ export class OperatedCluster extends SimulatedCluster {
   readonly machines = new MachineAddresses(this.names);
   /** The nodes that start with `--host` and `--join`, to announce a new address. */
   readonly announcing = new Set<string>();
+  /** The error with which a refused node exits. */
+  readonly exitMessages = new Map<string, string>();
   readonly #options: SimulatedClusterOptions;
   readonly #publishers = new Map<string, AddressPublisher>();
   /** The process that admitted each node at its latest start. */
@@ -62,6 +68,15 @@ export class OperatedCluster extends SimulatedCluster {
   /** The cluster IDs that running nodes have. */
   get clusterIds(): ReadonlySet<string> {
     return new Set(this.joined.map((node) => this.#resourcesOf(node).disk.ownData.clusterId));
+  }
+
+  /** The running nodes that ZooKeeper lists under this cluster's root. */
+  get registered(): readonly string[] {
+    return this.names.filter((node) => {
+      const own =
+        this.isUp(node) && this.engine(node).parts.membership.view().incarnations.get(node);
+      return own === this.zookeeper?.incarnationOf(this.zookeeperRoot, node);
+    });
   }
 
   /** The nodes of the replicas file, including those that have left. */
@@ -98,6 +113,8 @@ export class OperatedCluster extends SimulatedCluster {
       const { addresses, disk } = this.#resourcesOf(node);
       const clusterId = () => lineageOf(disk.ownData.clusterId);
       const cluster = { clusterName: simulatedClusterName, clusterId, addresses };
+      const { membership } = engine.parts;
+      const zookeeperWarning = membership instanceof ZookeeperMembership && membership.warning;
       const handlers = clusterHandlers(
         { ...engine.context, ...engine.parts, snapshots: disk.snapshots },
         {
@@ -105,12 +122,32 @@ export class OperatedCluster extends SimulatedCluster {
           snapshotClusterId: disk.ownData.lineage,
           mode: 'BOTH',
           storageKind: disk.kind,
-          status: () => 'ready',
-          warnings: () => [],
+          status: () => (this.isReady(node) ? 'ready' : 'initializing'),
+          warnings: () => [
+            ...engineWarnings(engine),
+            ...warningsOf('zookeeper', [zookeeperWarning]),
+          ],
         },
       );
       return call(handlers);
     });
+  }
+
+  /** What `quorate status` receives from a node, except for the warnings that its peers report. */
+  status(node: string): Promise<DescribedCluster> {
+    return this.ask(node, async (handlers) =>
+      clusterFromWire(await handlers.describeCluster({}, { timeoutMs: responseMsMax })),
+    );
+  }
+
+  /** Adds the data mark that a running node adds every hour. */
+  markData(node: string): void {
+    this.#resourcesOf(node).disk.ownData.mark(this.random.uint64());
+  }
+
+  protected override onRefused(node: string, message: string): void {
+    this.exitMessages.set(node, message);
+    super.onRefused(node, message);
   }
 
   protected override async open(

@@ -26,7 +26,7 @@ const announceMsMax = 10_000;
 /**
  * Follows docs/scale.md, docs/backup.md and docs/networking.md: adds, removes and replaces nodes,
  * changes the ring and addresses, and rebuilds lost disks. It destroys a disk or a machine only where
- * the documented guarantees cover that.
+ * the documented guarantees cover that; incident-kinds.ts goes beyond them.
  *
  * Each method throws if its procedure does not complete in time.
  */
@@ -274,7 +274,7 @@ export class Operator {
   }
 
   async #interfere(): Promise<void> {
-    const { ring, names, time } = this.#cluster;
+    const { ring, time } = this.#cluster;
     const choice = this.#random.pick(['none', 'none', 'none', 'disk', 'pause', 'abort']);
     if (ring.change === undefined) return;
     if (choice === 'disk') this.loseDisk();
@@ -283,9 +283,26 @@ export class Operator {
       await time.sleep(this.#random.below(2_000));
       await this.#resume('');
     }
-    // A rollback would return tokens to a lost node.
-    if (choice === 'abort' && ring.nodes.every((node) => names.includes(node)))
-      await this.#control('abort');
+    if (choice === 'abort') await this.#abort();
+  }
+
+  /** Aborts the change, and rebuilds a lost node that remains a member as a result. */
+  async #abort(): Promise<void> {
+    const cluster = this.#cluster;
+    await this.#control('abort');
+    await this.#until(
+      'waiting for all nodes',
+      () => cluster.joined.length === cluster.names.length,
+    );
+    const { change, nodes } = cluster.ring;
+    const lost = nodes.find((node) => !cluster.names.includes(node) && node !== change?.leaver);
+    if (lost === undefined) return;
+    this.#note(`rebuild ${lost} on a new machine`);
+    cluster.add(lost);
+    cluster.disk(lost).wipe();
+    cluster.setSeed(lost, true);
+    this.#faults.boot(lost);
+    await this.untilWhole();
   }
 
   #resume(without: string): Promise<void> {

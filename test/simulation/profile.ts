@@ -2,6 +2,7 @@ import { type RepairMode, repairModes } from '../../src/model/repair-mode.ts';
 import type { HintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { FaultKind } from './faults.ts';
+import type { Incident } from './incident-kinds.ts';
 import type { OlderVersion } from './releases.ts';
 import { zonedSizes } from './zone-faults.ts';
 
@@ -11,6 +12,8 @@ import { zonedSizes } from './zone-faults.ts';
  * are lowered until runs reach them, as with FoundationDB's "buggify".
  */
 export interface Profile {
+  /** For the `incidents` mode; drawn from the seed by default. */
+  readonly incident?: Incident;
   readonly nodes: number;
   /** Whether the nodes run in three zones that fail as a whole. No seed chooses this by itself. */
   readonly hasZones?: boolean;

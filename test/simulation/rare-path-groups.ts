@@ -3,6 +3,7 @@
  * also draw, and remove unrelated load. The seed still decides all other settings and the schedule.
  */
 import type { RarePath } from '../../src/base/rare-paths.ts';
+import { runIncidentSeed } from './incidents.ts';
 import { type LivenessOptions, runLivenessSeed } from './liveness.ts';
 import { type ProceduresOptions, runProceduresSeed } from './procedures.ts';
 import type { Profile } from './profile.ts';
@@ -13,7 +14,7 @@ type Run = (seed: number) => Promise<RunOutcome>;
 
 interface Group {
   readonly name: string;
-  /** Whether CI runs the group. The long suites run all groups. */
+  /** Set it for a group that takes only a few seconds. The long suites run all groups. */
   readonly isInCi?: boolean;
   readonly run: Run;
   /** At least one seed in ten must reach each path. A rarer path needs a scenario instead. */
@@ -65,6 +66,10 @@ function liveness(options: Omit<LivenessOptions, 'seed'>): Run {
 
 function startup(profile: Partial<Profile>): Run {
   return (seed) => runStartupSeed({ seed, profile });
+}
+
+function incidents(profile: Partial<Profile>): Run {
+  return (seed) => runIncidentSeed({ seed, profile });
 }
 
 function procedures(profile: Partial<Profile>, plan: ProceduresOptions['plan']): Run {
@@ -301,6 +306,16 @@ export const rarePathGroups: readonly Group[] = [
       'startup: wiped cluster keeps its root',
       'zookeeper: root is taken over',
     ],
+  },
+  {
+    name: 'two lost disks of five',
+    run: incidents({ nodes: 5, replicationFactor: 5, incident: 'two lost disks' }),
+    paths: ['rebuild: skips a rebuilding source'],
+  },
+  {
+    name: 'a second cluster',
+    run: incidents({ nodes: 3, incident: 'second cluster' }),
+    paths: ['founding: root belongs to a running cluster'],
   },
   {
     name: 'a new address',
