@@ -1,5 +1,6 @@
 /** Connects a {@link LogQueue} to the stderr of this process. */
-import { constants, fstatSync, openSync, writeSync } from 'node:fs';
+import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
+import { isatty } from 'node:tty';
 import { LogQueue, type LogQueueComponents } from './log-queue.ts';
 import { SystemClock } from './system-clock.ts';
 
@@ -16,8 +17,14 @@ export function openStderrQueue(describeDrop: LogQueueComponents['describeDrop']
     block: (durationMs) => Atomics.wait(neverNotified, 0, 0, durationMs),
     describeDrop,
   });
-  process.on('exit', () => queue.flushBeforeExit());
+  process.on('exit', () => queue.flushBeforeExit()).on('exit', closeLostTerminal);
   return queue;
+}
+
+/** On exit, Node.js restores the settings of its open terminals, and aborts if one has hung up. */
+function closeLostTerminal(): void {
+  for (const descriptor of [0, 1, 2])
+    if (fstatSync(descriptor).isCharacterDevice() && !isatty(descriptor)) closeSync(descriptor);
 }
 
 /**

@@ -23,6 +23,8 @@ export class Keyboard {
     this.#say = say;
     process.stdin.on('error', () => undefined);
     this.#lines = createInterface({ input: process.stdin });
+    // Readline repeats the errors of its input, such as EIO from a closed terminal.
+    this.#lines.on('error', () => undefined);
     this.#lines.on('line', (line) => void this.#handleLine(line));
   }
 

@@ -3,6 +3,7 @@ import { delimiter, join } from 'node:path';
 import { parseMode } from '../../model/choices.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
+import { ignoreSignals } from '../../runtime/ignore-signals.ts';
 import { formatLogLine, isRoutine } from '../../runtime/log-line.ts';
 import { openStderrQueue } from '../../runtime/stderr-queue.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
@@ -38,6 +39,7 @@ import {
 import { countOf } from '../framework/progress-line.ts';
 import { readReplicas } from '../framework/readers.ts';
 import { requireServerPlatform } from '../framework/server-platform.ts';
+import { stopRequest } from '../framework/stop-request.ts';
 import { type Colour, paintFor, print } from '../framework/terminal.ts';
 
 const clusterFlags = {
@@ -86,7 +88,9 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   const replicas = args.inMemory ? listed : nodesOnDisk(args.dataDir ?? rootDefault, listed);
   const storage = describeStorageArgs(args);
   checkNodeFolders(args, layout, replicas);
-  const stopRequested = stopRequest();
+  ignoreSignals([]);
+  // If the launcher exits early, the nodes shut down when their IPC channels close.
+  const stopRequested = stopRequest({ stopsOnHangup: true }).then(() => 'stop');
   await checkPorts(replicas, layout);
   const width = Math.max(...replicas.map(({ name }) => name.length));
   const log = openStderrQueue((lines) => announcement(`dropped ${countOf(lines, 'log line')}`));
@@ -200,24 +204,6 @@ function formatNodeLog(
   const isColoured = process.stderr.isTTY === true && !process.env['NO_COLOR'];
   const readable = formatLogLine(line, isColoured)?.trimEnd() ?? line;
   return `${paintFor(process.stderr, prefix, colour)} | ${readable}\n`;
-}
-
-/**
- * Resolves on the first stop signal. On a second signal the launcher exits immediately, and the
- * nodes shut down when their IPC channels close.
- */
-function stopRequest(): Promise<'stop'> {
-  return new Promise((resolve) => {
-    let isStopping = false;
-    const stop = (code: number) => {
-      if (isStopping) process.exit(code);
-      isStopping = true;
-      resolve('stop');
-    };
-    process.on('SIGINT', () => stop(130));
-    process.on('SIGTERM', () => stop(143));
-    process.on('SIGHUP', () => stop(129));
-  });
 }
 
 /** What to type in another terminal, in the current directory, to run Quorate. */

@@ -1,10 +1,11 @@
 /**
  * Entry point of a worker process, started by `WorkerProcess`. A worker exits with the main
- * process. It ignores SIGINT and SIGTERM, because the main process coordinates graceful shutdown.
+ * process. It ignores stop signals, because the main process coordinates graceful shutdown.
  */
 
 import { Socket } from 'node:net';
 import { limitYoungGeneration, scavengeBuffersEarly } from '../../runtime/heap-growth.ts';
+import { ignoreSignals } from '../../runtime/ignore-signals.ts';
 import { type Logger, silentLogger } from '../../runtime/logger.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { decodeIdentity, type TlsIdentity } from '../../tls/tls-identity.ts';
@@ -77,7 +78,7 @@ process.on('message', (message: ToWorker, socket?: Socket) => {
 const end = () => process.exit();
 process.on('disconnect', end);
 engine.on('error', end).on('close', end);
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => undefined);
+ignoreSignals(['SIGINT', 'SIGTERM', 'SIGHUP']);
 
 function begin({ paths, tunnel, tls, responseBytesMax }: WorkerStartup): ClientListener {
   if (tls !== undefined) identity.current = decodeIdentity(tls.pem);
