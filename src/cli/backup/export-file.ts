@@ -3,7 +3,6 @@ import {
   createReadStream,
   existsSync,
   fstatSync,
-  fsyncSync,
   ftruncateSync,
   openSync,
   renameSync,
@@ -12,6 +11,7 @@ import {
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { EntryResult, ImportedEntry } from '../../client/transport/responses.ts';
 import type { KeySpelling } from '../../model/key-bytes.ts';
+import { commitFile } from '../../runtime/replace-file.ts';
 import { entryFromFields, type Fields } from '../framework/entry-line.ts';
 import { usageError } from '../framework/exit-code.ts';
 import { elementsOf } from './formats/chunked.ts';
@@ -101,8 +101,7 @@ export class ExportFile {
     const { bytes, lastLine, totals } = this.#written;
     this.#write(`${totals.formatLastLine(lastLine)}\n`, bytes - Buffer.byteLength(lastLine ?? ''));
     ftruncateSync(this.#descriptor, this.#written.bytes);
-    fsyncSync(this.#descriptor);
-    renameSync(partialOf(this.#path), this.#path);
+    commitFile(this.#descriptor, partialOf(this.#path), this.#path);
   }
 
   close(): void {

@@ -1,9 +1,9 @@
-import { rmSync } from 'node:fs';
+import { appendFileSync, rmSync } from 'node:fs';
 import { credentialsOf } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
-import { replaceFile } from '../../runtime/replace-file.ts';
+import { isStream, replaceFile, syncFile } from '../../runtime/replace-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { ExportFile, partialOf } from '../backup/export-file.ts';
 import { exportLines } from '../backup/formats/export-format.ts';
@@ -46,6 +46,7 @@ export const exportCommand = defineCommand({
       if (file === '-') await session.list(paced(exportLines(client.exportEntries())));
       else await exportToFile(client, { ...args, file }, session);
     });
+    if (file === '-') syncFile(process.stdout.fd);
     if (metricsFile !== undefined) recordSuccess(metricsFile);
     return exitCodes.ok;
   },
@@ -79,7 +80,9 @@ function recordSuccess(path: string): void {
   const name = 'quorate_backup_last_success_timestamp_seconds';
   const seconds = Math.floor(new SystemClock().realtimeMs() / 1_000);
   const help = `# HELP ${name} Time of the last successful export.`;
-  replaceFile(path, `${help}\n# TYPE ${name} gauge\n${name} ${seconds}\n`, 0o644);
+  const text = `${help}\n# TYPE ${name} gauge\n${name} ${seconds}\n`;
+  if (isStream(path)) appendFileSync(path, text);
+  else replaceFile(path, text, 0o644);
 }
 
 async function exportTo(
