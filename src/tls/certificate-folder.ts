@@ -64,7 +64,8 @@ export class CertificateFolder {
    * Issues missing certificates and renews those close to expiry.
    *
    * @param users the users to add. Existing users' certificates are renewed too.
-   * @param isRevoked whether an existing file is revoked. It is kept, because a renewal would restore access.
+   * @param isRevoked whether a file that is due for renewal is revoked. It is then kept, because a
+   * renewal would restore access.
    * @throws QuorateError CONFIGURATION if a file cannot be read or written.
    */
   complete(
@@ -142,10 +143,10 @@ export class CertificateFolder {
     isRevoked: (path: string) => boolean,
   ): CertificateStatus {
     const path = this.pathOf(kind, name);
-    if (existsSync(path) && isRevoked(path))
-      return this.#describe(kind, name, readTextFile(path), false);
     const existing = existsSync(path) ? this.#reusable(path, authority, hosts) : undefined;
     if (existing !== undefined) return this.#describe(kind, name, existing, false);
+    if (existsSync(path) && isRevoked(path))
+      return this.#describe(kind, name, readTextFile(path), false);
     const fullName = { cluster: this.#cluster, kind, name };
     const validity = this.#validFor(certificateDays);
     const issued = issueCertificate(this.#components.random, authority, fullName, hosts, validity);

@@ -7,7 +7,7 @@ import { Revocations } from '../../server/config/revocations.ts';
 import type { Warn } from '../../server/config/source-line.ts';
 import { invalidUserName, isUserName } from '../../server/config/users-file.ts';
 import { CertificateFolder } from '../../tls/certificate-folder.ts';
-import { defineCommand } from '../framework/command.ts';
+import { defineCommand, type Flag } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, outputFlag, preset } from '../framework/flags.ts';
 import { nodeFlags } from '../framework/node-flags.ts';
@@ -19,6 +19,13 @@ import { replicasPath } from '../framework/target.ts';
 
 const usersDefault = 'users.txt';
 
+const usersFlag: Flag<{ readonly path: string; readonly isTyped: boolean } | undefined> = {
+  describe: `the users file, whose revoked certificates are not renewed [default: ${usersDefault}]`,
+  group: 'Security',
+  read: (path, origin) =>
+    typeof path === 'string' ? { path, isTyped: origin === undefined } : undefined,
+};
+
 /** `quorate certificates`: creates a CA and issues node and user certificates. */
 export const certificatesCommand = defineCommand({
   names: ['certificates'],
@@ -29,11 +36,7 @@ export const certificatesCommand = defineCommand({
   flags: {
     replicas: preset('replicas.txt', 'file that lists the nodes', replicasPath),
     directory: preset('certificates', 'directory for the CA and certificates', String),
-    users: optional(
-      `the users file, whose revoked certificates are not renewed [default: ${usersDefault}]`,
-      String,
-      'Security',
-    ),
+    users: usersFlag,
     clusterName: nodeFlags.clusterName,
     output: outputFlag,
   },
@@ -46,12 +49,19 @@ export const certificatesCommand = defineCommand({
     folder.requireCluster();
     const nodes = readReplicas(replicas);
     const warn = warnTo(session);
-    const usersPath = users ?? usersDefault;
+    const usersPath = users?.path ?? usersDefault;
     const hasUsers = users !== undefined || existsSync(usersPath);
     const revocations = hasUsers ? readRevocations(usersPath, warn) : new Revocations();
     const isRevokedFile = (path: string): boolean =>
-      revocablesIn(path).some((certificate) => revocations.includes(certificate));
-    const certificates = folder.complete(nodes, names, isRevokedFile).map((each) => ({
+      revocablesIn(path).some((certificate) => revocations?.includes(certificate));
+    const checkRenewal = (path: string): boolean => {
+      // QUORATE_USERS or a config file may be meant for nodes, and name a path on their machines.
+      if (revocations !== undefined || !users?.isTyped) return isRevokedFile(path);
+      throw usageError(
+        `${path} is not renewed, because it may be revoked: pass --users a valid users file`,
+      );
+    };
+    const certificates = folder.complete(nodes, names, checkRenewal).map((each) => ({
       ...each,
       isRevoked: isRevokedFile(each.path),
     }));
@@ -78,14 +88,14 @@ export const certificatesCommand = defineCommand({
   },
 });
 
-/** A missing or invalid users file must not prevent a renewal. */
-function readRevocations(path: string, warn: Warn): Revocations {
+/** Warns and returns `undefined` if the users file is missing or invalid. */
+function readRevocations(path: string, warn: Warn): Revocations | undefined {
   try {
     return new Revocations(readTextFile(path), path);
   } catch (error: unknown) {
     warn(`revocations are not checked: ${QuorateError.from(error).message}`);
   }
-  return new Revocations();
+  return undefined;
 }
 
 function readUsers(text: string): readonly string[] {

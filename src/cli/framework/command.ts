@@ -54,8 +54,13 @@ export interface Flag<Value = unknown> {
   readonly isRequired?: true;
   /** Whether the last argument is variadic. */
   readonly isMany?: true;
-  /** Parses the raw value. @throws QuorateError CONFIGURATION */
-  read(given: RawArgument | RawArgumentList): Value;
+  /**
+   * Parses the raw value.
+   *
+   * @param origin the variable or config line that set it; absent for the command line.
+   * @throws QuorateError CONFIGURATION
+   */
+  read(given: RawArgument | RawArgumentList, origin?: string): Value;
 }
 
 /** Flags or arguments by name; the name `dataDir` is typed as `--data-dir`. */

@@ -57,7 +57,7 @@ export function resolveValues(
 
 function parse(flag: Flag, value: SourcedValue | undefined): unknown {
   try {
-    return flag.read(value?.given);
+    return flag.read(value?.given, value?.origin);
   } catch (error: unknown) {
     if (value?.origin === undefined) throw error;
     throw usageError(`${value.origin}: ${QuorateError.from(error).message}`);

@@ -11,6 +11,7 @@ import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { withRevocation } from '../../../src/server/config/revocations.ts';
 import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
 import { temporaryFolder } from '../../support/processes.ts';
+import { runLine } from '../../support/run-line.ts';
 
 describe('quorate certificates', () => {
   let folder: ReturnType<typeof temporaryFolder>;
@@ -107,6 +108,25 @@ describe('quorate certificates', () => {
   it('warns if the users file that --users names is missing', async () => {
     assert.equal(await run('--users', join(folder.path, 'typo.txt')), 0);
     assert.match(said.join('\n'), /warning: revocations are not .*typo\.txt/);
+  });
+
+  it('renews nothing if --users is mistyped, but only warns about QUORATE_USERS', async () => {
+    await run();
+    const read = () => readFileSync(join(folder.path, 'nodes/replica0.pem'), 'utf8');
+    const before = read();
+    const [users, replicas] = [join(folder.path, 'typo.txt'), join(folder.path, 'replicas.txt')];
+    assert.equal(await run('--users', users), 0, 'no renewal is due');
+    writeFileSync(replicas, 'replica0 127.0.0.2 9090\n');
+    await assert.rejects(run('--users', users), {
+      code: 'CONFIGURATION',
+      message: /may be revoked/,
+    });
+    assert.equal(read(), before);
+
+    const settings = { users, replicas, directory: folder.path };
+    const { stderr } = await runLine([certificatesCommand], 'certificates', settings);
+    assert.match(stderr, /revocations are not checked/);
+    assert.notEqual(read(), before);
   });
 
   it('issues no certificates for the wrong cluster when --cluster-name is omitted', async () => {
