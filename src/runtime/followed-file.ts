@@ -65,9 +65,10 @@ export class FollowedFile<Content> {
     this.#state = state;
     const path = this.#paths.join(', ');
     try {
-      this.#content = this.#load(this.#content);
+      const previous = this.#content;
+      this.#content = this.#load(previous);
       this.#failure = undefined;
-      logger.info('reloaded a changed file', { path });
+      if (this.#content !== previous) logger.info('reloaded a changed file', { path });
     } catch (error: unknown) {
       const reason = QuorateError.from(error).message;
       if (isChanged || reason !== this.#failure?.reason) {

@@ -28,7 +28,9 @@ export function followReplicas(
   // A pipe can be read only once.
   if (path === undefined || !statSync(path, { throwIfNoEntry: false })?.isFile())
     return { current: initial };
-  return new FollowedFile<readonly NodeAddress[]>(components, [path], () => {
+  return new FollowedFile<readonly NodeAddress[]>(components, [path], (previous = initial) => {
+    // Scripts start nodes from temporary files.
+    if (statSync(path, { throwIfNoEntry: false }) === undefined) return previous;
     const replicas = parseReplicas(readTextFile(path), path);
     if (namesOf(replicas) === namesOf(initial)) return replicas;
     throw errorAt(

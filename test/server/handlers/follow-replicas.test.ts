@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'node:test';
 import { type Logger, silentLogger } from '../../../src/runtime/logger.ts';
@@ -32,4 +32,13 @@ it('a node follows the addresses in its replicas file, but not other names or an
   }
   assert.equal(reasons.length, 3);
   assert.match(String(reasons[0]), /only addresses may change; list a, b in this order/);
+  assert.equal(replicas.isStale, true);
+
+  rmSync(path);
+  await time.advance(1_000);
+  assert.equal(replicas.current[1]?.host, 'three');
+  assert.equal(replicas.isStale, false, 'a removed file counts as unchanged');
+  writeFileSync(path, first);
+  await time.advance(1_000);
+  assert.equal(replicas.current[1]?.host, 'two');
 });
