@@ -25,6 +25,8 @@ const recallMsMax = 4_000;
 export class AddressWarnings {
   readonly #components: AddressComponents;
   readonly #unconnected: LastingConditions;
+  /** Timed separately, because a restarted peer calls just before it is called back. */
+  readonly #calling: LastingConditions;
   readonly #calledAtMs = new Map<string, number>();
   #current: readonly string[] = [];
   /** The peers in the current warnings that are known to run. */
@@ -35,6 +37,7 @@ export class AddressWarnings {
   constructor(components: AddressComponents) {
     this.#components = components;
     this.#unconnected = new LastingConditions(components.clock);
+    this.#calling = new LastingConditions(components.clock);
     components.links.onLive(() => {
       this.#hasReachedPeer = true;
       this.#update();
@@ -68,7 +71,12 @@ export class AddressWarnings {
   #update(): void {
     const peers = this.#peers();
     const lasting = this.#unconnected.update(peers.map(({ name }) => name));
-    const unconnected = peers.filter(({ name }) => lasting.includes(name));
+    const calling = this.#calling.update(
+      peers.flatMap((peer) => (peer.isCalling ? peer.name : [])),
+    );
+    const unconnected = peers
+      .filter(({ name }) => lasting.includes(name))
+      .map((peer) => ({ ...peer, isCalling: calling.includes(peer.name) }));
     const running = unconnected.filter((peer) => peer.isCalling || peer.refusal === 'no-callback');
     this.#running = running.map(({ name }) => name);
     const messages = this.#adviceFor(unconnected);

@@ -82,6 +82,19 @@ describe('a node that cannot connect to its peers', () => {
     assert.match(text, /replica0 listens at db0:19090 \(10.0.0.1\), but replica1 cannot reach/);
   });
 
+  it('suspects a firewall only after a restarted peer has called for 5 s', async (context) => {
+    const { cluster, warnings } = await warningsAfter(killPeers);
+    await cluster.time.settle(cluster.boot('replica1'));
+    await cluster.time.advance(10_000);
+    const link = cluster.engine('replica0').parts.links.linkTo('replica2');
+    assert.ok(link);
+    context.mock.getter(link, 'isCalled', () => true);
+    await cluster.time.advance(4_000);
+    assert.equal(warnings.current.join(), '');
+    await cluster.time.advance(3_000);
+    assert.match(warnings.current.join(), /replica2 is running: .* firewall/);
+  });
+
   it('warns of nothing while a peer that it has met is merely down', async () => {
     const { cluster, warnings } = await warningsAfter(killPeers);
     await cluster.time.settle(cluster.boot('replica1'));
