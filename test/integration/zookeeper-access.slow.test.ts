@@ -1,8 +1,10 @@
 /** ACLs on a real ZooKeeper: other clients can read the cluster's znodes but not modify them. */
+
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { after, before, describe, it } from 'node:test';
-import { CliProcess, until } from '../support/processes.ts';
+import { CliProcess, freePorts, startNode, until } from '../support/processes.ts';
 import { skipWithoutZookeeper } from '../support/zookeeper.ts';
 import { createSession, ZookeeperCluster } from '../support/zookeeper-cluster.ts';
 import { codeOf } from '../zookeeper/zookeeper-fixture.ts';
@@ -100,6 +102,21 @@ describe('znodes of a cluster with ZooKeeper credentials', { skip }, () => {
     assert.equal(await codeOf(other.set('/status', bytes)), 'OK');
     assert.equal(await codeOf(other.delete('/status')), 'OK');
     await Promise.all([session.stop(), other.stop()]);
+  });
+
+  it('hold the --host of a node that is listed with a wildcard', async (context) => {
+    const [port = 0] = await freePorts(1);
+    const replicasFile = `${cluster.nodes.replicasFile}.wildcard`;
+    writeFileSync(replicasFile, `n0 0.0.0.0 ${port}\n`);
+    const args = ['--host=127.0.0.1', `--zookeeper=${cluster.zookeeper.address}/wildcard`];
+    const node = await startNode({ name: 'n0', port, replicasFile, args });
+    const session = createSession(cluster.zookeeper, { root: '/wildcard' });
+    context.after(() => Promise.all([node.kill(), session.stop()]));
+    session.start();
+    await until('connected', () => session.state === 'connected');
+    await until('the usable host is registered', async () =>
+      Buffer.from((await session.get('/members/n0'))?.data ?? bytes).includes('127.0.0.1'),
+    );
   });
 
   it('can live below a parent that the node may not read', async () => {

@@ -29,6 +29,7 @@ import {
 } from './node-options.ts';
 import type { NodeResources } from './node-resources.ts';
 import { collectWarnings } from './node-warnings.ts';
+import { registeredHost } from './registered-address.ts';
 import { Warnings } from './warnings.ts';
 
 interface NodeParts extends NodeServers {
@@ -72,7 +73,7 @@ export function createNodeParts(
     context,
     disk,
     options,
-    { ...own, incarnation },
+    { ...own, host: registeredHost(own.host, options.host), incarnation },
     () => engine.parts.links.isConfirmed,
   );
   const engine: Engine = new Engine(

@@ -1,4 +1,5 @@
 import { formatHostPort } from '../../model/node-address.ts';
+import { systemResolver } from '../../runtime/host-resolver.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import type { ApiServer } from '../api/api-server.ts';
 import { probeAuthentication } from '../api/probe-authentication.ts';
@@ -11,6 +12,7 @@ import { engineWarnings } from './engine-warnings.ts';
 import type { QuorateNodeOptions } from './node-options.ts';
 import type { NodeResources } from './node-resources.ts';
 import { OlderPeerAccess } from './older-peer-access.ts';
+import { registeredHost, registrationWarning } from './registered-address.ts';
 import { UnregisteredPeers } from './unregistered-peers.ts';
 import type { Warnings } from './warnings.ts';
 
@@ -27,13 +29,21 @@ const probeMsMax = 5_000;
 /** Connects the warnings of a node's components to its heartbeats and its status. */
 export function collectWarnings(
   { addresses, context, identity, users }: NodeResources,
-  options: Pick<QuorateNodeOptions, 'zookeeper'>,
+  options: Pick<QuorateNodeOptions, 'host' | 'zookeeper'>,
   { addressWarnings, apiServer, engine, warnings, zookeeper }: WarningSources,
 ): ClusterWarnings {
   const { links, membership } = engine.parts;
   const { servers = [], root = '' } = options.zookeeper ?? {};
   const address = `${servers.map(formatHostPort).join(',')}${root}`;
   const unregistered = new UnregisteredPeers({ ...context, links, membership, zookeeper: address });
+  const host = registeredHost(addresses.of(context.node).host, options.host);
+  const unusableHost = (): string | undefined =>
+    registrationWarning({
+      node: context.node,
+      host,
+      memberIps: addresses.all.flatMap((member) => systemResolver.endpointOf(member).ips),
+      zookeeperHosts: servers.map((server) => server.host),
+    });
   const olderPeers = new OlderPeerAccess({
     clock: context.clock,
     incarnationOf: (peer) => links.linkTo(peer)?.welcome?.incarnation,
@@ -56,7 +66,7 @@ export function collectWarnings(
       ...engineWarnings(engine),
       ...warningsOf('zookeeper', [zookeeper?.warning ?? unregistered.warning()]),
       ...warningsOf('client-certificate', apiServer.certificateWarnings()),
-      ...warningsOf('address', addressWarnings.current),
+      ...warningsOf('address', [...addressWarnings.current, zookeeper && unusableHost()]),
     ],
   });
 }
