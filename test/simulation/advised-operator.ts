@@ -51,11 +51,12 @@ export class AdvisedOperator {
   }
 
   /** Starts or restarts a node. Its process ends if its start is refused. */
-  start(node: string): void {
+  start(node: string, hasSeed = false): void {
     const cluster = this.#cluster;
     this.note(`start ${node}`);
     cluster.kill(node, 'cached');
     cluster.exitMessages.delete(node);
+    cluster.setSeed(node, hasSeed);
     const booted = cluster.boot(node);
     const host = cluster.host(node);
     booted.catch(() => host.isDead || cluster.kill(node, 'cached'));
@@ -199,8 +200,7 @@ export class AdvisedOperator {
       this.#rebuilding.add(node);
       this.lostMachines.delete(node);
       cluster.disk(node).rebuild();
-      cluster.setSeed(node, true);
-      this.start(node);
+      this.start(node, true);
     };
     return [rebuild];
   }

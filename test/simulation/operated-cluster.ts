@@ -217,7 +217,7 @@ export class OperatedCluster extends SimulatedCluster {
   protected override loggerOf(node: string): Logger {
     const logger = super.loggerOf(node);
     const warn: Logger['warn'] = (event, data) => {
-      if (event.includes('--join')) this.#toldToJoin.add(node);
+      if (event.includes('--join HOST:PORT, naming')) this.#toldToJoin.add(node);
       logger.warn(event, data);
     };
     return { ...logger, warn };
