@@ -194,6 +194,17 @@ describe('a new cluster', () => {
     assert.equal(await cluster.get('replica1', 7), 'new');
   });
 
+  it('is registered under the root of a wiped one before it is ready', async () => {
+    const cluster = await founded(all);
+    for (const node of all) {
+      cluster.kill(node);
+      cluster.disk(node).unmount();
+      Object.assign(cluster.zookeeper?.serverOf(node) ?? {}, { delayMs: 20 });
+    }
+    const boot = (node: string) => cluster.boot(node).then(() => cluster.registered.includes(node));
+    assert.deepEqual(await cluster.time.settle(Promise.all(all.map(boot))), [true, true, true]);
+  });
+
   it('issues greater fencing tokens than the wiped one on the same ZooKeeper root', async () => {
     const cluster = await founded(all);
     const lock = () => cluster.time.settle(fencingToken(cluster, 'replica1', 'lock'));

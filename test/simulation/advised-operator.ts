@@ -208,7 +208,7 @@ export class AdvisedOperator {
   async #remove(by: string, node: string): Promise<void> {
     await this.ring(by, 'leave', { node, without: node }).catch((error: unknown) => {
       // The error names another node that is down, and status has the remedy for that one.
-      if (!String(error).includes('start it first')) throw error;
+      if (!/start .+ first/.test(String(error))) throw error;
     });
   }
 }

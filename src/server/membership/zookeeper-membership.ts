@@ -76,6 +76,8 @@ export class ZookeeperMembership implements Membership {
   #onReady: (() => void) | undefined;
   #windowEndsMs = Number.POSITIVE_INFINITY;
   #hasRead = false;
+  /** Set from the node's joining until its first attempt to register has ended. */
+  #isRegistering = false;
   /** Whether the last failure was a refusal that needs an operator. */
   #isDenied = false;
 
@@ -148,8 +150,13 @@ export class ZookeeperMembership implements Membership {
     return this.#verdict.kind === 'foreign' ? this.#verdict.problem : undefined;
   }
 
-  /** Whether startup must wait, because this node may have the only directory of an abandoned cluster. */
-  get awaitsPeers(): boolean {
+  /** Whether the node must not report that it is ready yet. */
+  get delaysStartup(): boolean {
+    return this.#isRegistering || this.#awaitsPeers;
+  }
+
+  /** A lone displaced node may have the last directory of an abandoned cluster. */
+  get #awaitsPeers(): boolean {
     return this.#verdict.kind === 'displaced' && !this.#hasMetMajority();
   }
 
@@ -157,7 +164,7 @@ export class ZookeeperMembership implements Membership {
   get warning(): string | undefined {
     const { node, session } = this.#context;
     if (this.problem !== undefined) return `${node}: ${this.problem}`;
-    if (this.#verdict.kind === 'awaits-majority' || this.awaitsPeers)
+    if (this.#verdict.kind === 'awaits-majority' || this.#awaitsPeers)
       return `another cluster has replaced that of ${node} in ZooKeeper: stop its nodes and start a majority with their own directories, or start ${node} with the directory of that cluster`;
     if (this.#verdict.kind === 'displaced') return displacedWarning;
     if (this.#isDenied)
@@ -195,6 +202,7 @@ export class ZookeeperMembership implements Membership {
   }
 
   reportJoined(): void {
+    this.#isRegistering = true;
     this.#refresh();
   }
 
@@ -204,6 +212,7 @@ export class ZookeeperMembership implements Membership {
     this.#isReadingStale = true;
     this.#reading ??= this.#readWhileStale().finally(() => {
       this.#reading = undefined;
+      this.#isRegistering = false;
     });
   };
 

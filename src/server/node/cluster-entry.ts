@@ -5,7 +5,7 @@ import { liveSilenceMsMax } from '../peers/peer-link.ts';
 import type { ClusterRestore } from './cluster-restore.ts';
 import type { Engine } from './engine.ts';
 
-type RootStatus = Pick<ZookeeperMembership, 'awaitsPeers' | 'problem'>;
+type RootStatus = Pick<ZookeeperMembership, 'delaysStartup' | 'problem'>;
 
 const joinedCheckMs = 20;
 
@@ -55,7 +55,7 @@ export class ClusterEntry {
       const refusals = links.peerRefusals();
       const isDuplicate = refusals.some(({ reason }) => reason === 'duplicate-node');
       const isTransient = isDuplicate && context.clock.monotonicMs() < untilMs;
-      const mayOpen = links.isJoined && !zookeeper?.awaitsPeers;
+      const mayOpen = links.isJoined && !zookeeper?.delaysStartup;
       if (!isTransient && (refusals.length > 0 || mayOpen)) return refusals[0];
       await sleep(context.clock, joinedCheckMs);
     }
