@@ -16,15 +16,14 @@ export function replaceFile(path: string, content: string, mode: number): void {
   try {
     if (isStream(path)) throw new Error('it is not a regular file');
     const previous = fs.statSync(path, { throwIfNoEntry: false });
-    const target = previous === undefined ? path : followLink(path);
-    makeDirectory(dirname(target));
-    const draft = `${target}.${process.pid}.new`;
+    makeDirectory(dirname(path));
+    const draft = `${path}.new`;
     fs.rmSync(draft, { force: true });
     const descriptor = fs.openSync(draft, 'wx', mode);
     try {
       if (previous !== undefined) inheritAccess(descriptor, previous, mode);
       fs.writeFileSync(descriptor, content);
-      commitFile(descriptor, draft, target);
+      commitFile(descriptor, draft, path);
     } finally {
       fs.closeSync(descriptor);
       fs.rmSync(draft, { force: true });
@@ -54,17 +53,6 @@ export function isStream(path: string): boolean {
   return stats !== undefined && !stats.isFile() && !stats.isDirectory();
 }
 
-/** Resolves a symbolic link. A link into a read-only directory is itself replaced. */
-function followLink(path: string): string {
-  const target = fs.realpathSync.native(path);
-  try {
-    fs.accessSync(dirname(target), fs.constants.W_OK);
-    return target;
-  } catch {
-    return path;
-  }
-}
-
 /**
  * Copies the owner, group and mode. If the ownership changes, a public file also gets `mode`, so
  * that a node can still read it. A secret is never opened to all users or to a different group.
@@ -74,7 +62,8 @@ function inheritAccess(descriptor: number, previous: fs.Stats, mode: number): vo
   const hasOwner = ifAvailable(() => fs.fchownSync(descriptor, previous.uid, -1));
   const isSecret = (mode & 0o077) === 0;
   if (isSecret && (!hasGroup || (previous.mode & 0o007) !== 0)) return;
-  const added = hasOwner && hasGroup ? 0 : mode;
+  // An empty file is a placeholder, as from `mktemp`, whose mode the user has not chosen.
+  const added = hasOwner && hasGroup && previous.size > 0 ? 0 : mode;
   ifAvailable(() => fs.fchmodSync(descriptor, (previous.mode & 0o777) | added));
 }
 

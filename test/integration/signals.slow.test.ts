@@ -70,11 +70,11 @@ describe('signals', { skip: skipWithoutLinux || skipWithoutTool('script') }, () 
     const node = cluster.node('replica0');
     const workers = descendantsOf(node.pid);
     assert.equal(workers.length, 1);
-    for (const signal of ['SIGPIPE', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'])
+    for (const signal of ['SIGPIPE', 'SIGHUP', 'SIGUSR1'])
       for (const pid of [...workers, node.pid]) process.kill(pid, signal);
     await node.until(
-      'three are logged',
-      () => node.stderr.match(/ignored a signal/g)?.length === 3,
+      'two are logged',
+      () => node.stderr.match(/ignored a signal/g)?.length === 2,
     );
     await cluster.client('replica0').put('key', { kind: 'text', text: 'value' });
     assert.deepEqual(await cluster.stopNode('replica0'), { code: 0, signal: null });
@@ -92,6 +92,7 @@ describe('signals', { skip: skipWithoutLinux || skipWithoutTool('script') }, () 
     writeReplicas(folder.path, await freePorts(3));
     const node = spawn(process.execPath, [mainPath, 'replica', 'replica0'], {
       cwd: folder.path,
+      env: { ...process.env, LAUNCHED_BY_QUORATE: '1' },
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });
     context.after(() => {

@@ -39,7 +39,7 @@ describe('a file that a command writes', () => {
   it('is fsynced before its rename, and so is every changed directory', (context) => {
     const synced = recordSyncs(context);
     replaceFile(at('a/b/key'), 'new', 0o600);
-    assert.deepEqual(synced, ['.', 'a', `a/b/key.${process.pid}.new`, 'a/b']);
+    assert.deepEqual(synced, ['.', 'a', 'a/b/key.new', 'a/b']);
   });
 
   it('has a durable name if it is an export', async (context) => {
@@ -75,10 +75,15 @@ describe('a file that a command writes', () => {
     assert.equal(modeAfter(0o640, 0o600), 0o600);
   });
 
-  it('replaces the target of a symbolic link', () => {
+  it('becomes readable if it was an empty placeholder', () => {
+    fs.truncateSync(at('file'));
+    assert.equal(modeAfter(0o600, 0o644), 0o644);
+  });
+
+  it('replaces a symbolic link, and leaves its target alone', () => {
     fs.symlinkSync('file', at('link'));
     replaceFile(at('link'), 'new', 0o644);
-    assert.deepEqual([read(), fs.readlinkSync(at('link'))], ['new', 'file']);
+    assert.deepEqual([read(), fs.readFileSync(at('link'), 'utf8')], ['old', 'new']);
   });
 
   it('replaces neither a pipe nor the file behind a descriptor', (context) => {

@@ -56,6 +56,7 @@ export class LaunchedNode {
   start(): Promise<void> {
     const child = spawn(process.execPath, [mainPath, ...this.#options.args], {
       detached: true,
+      env: { ...process.env, LAUNCHED_BY_QUORATE: '1' },
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     });
     this.#child = child;
