@@ -22,8 +22,8 @@ const shortForm = {
   zookeeper: false,
   log: () => undefined,
 } satisfies Partial<NemesisOptions>;
-/** In the short form, a lower rate makes too few calls for a success percentage. */
-const rateMin = 100;
+/** The rate of the runs that are too short to be worth a calibration. */
+const fixedRate = 100;
 const quickProcedures = ['import', 'import as new', 'export', 'snapshot'] as const;
 /** The 99.9% and 100% success targets, relaxed for a shared machine. */
 const successPercentMin = 98;
@@ -60,7 +60,7 @@ describe('real nodes and real faults, one node at a time', () => {
       },
     };
     const sustained = (await calibrate(options)).rate;
-    const rate = Math.min(isLong ? sustained : Math.max(sustained, rateMin), options.rate);
+    const rate = Math.min(sustained, options.rate);
     const report = await runNemesis({ ...options, rate });
     check(report, t);
     assert.ok(Object.values(report.procedures).every((count) => count > 0));
@@ -70,7 +70,7 @@ describe('real nodes and real faults, one node at a time', () => {
   it('report true outcomes to every kind of client', { skip: skipWithoutLinux }, async (t) => {
     const report = await runNemesis({
       ...shortForm,
-      rate: rateMin,
+      rate: fixedRate,
       warmUpMs: 1_000,
       quietMs: [0, 0],
       isDurable: true,
@@ -100,7 +100,7 @@ describe('real nodes and real faults, one node at a time', () => {
       faultMs: [0, 0],
       durationMs: 0,
     };
-    const rate = isLong ? (await calibrate(options)).rate : rateMin;
+    const rate = isLong ? (await calibrate(options)).rate : fixedRate;
     check(await runNemesis({ ...options, rate }), t);
   });
 

@@ -72,10 +72,7 @@ describe('signals', { skip: skipWithoutLinux || skipWithoutTool('script') }, () 
     assert.equal(workers.length, 1);
     for (const signal of ['SIGPIPE', 'SIGHUP', 'SIGUSR1'])
       for (const pid of [...workers, node.pid]) process.kill(pid, signal);
-    await node.until(
-      'two are logged',
-      () => node.stderr.match(/ignored a signal/g)?.length === 2,
-    );
+    await node.until('two are logged', () => node.stderr.match(/ignored a signal/g)?.length === 2);
     await cluster.client('replica0').put('key', { kind: 'text', text: 'value' });
     assert.deepEqual(await cluster.stopNode('replica0'), { code: 0, signal: null });
     assert.doesNotMatch(node.stderr, /inspector|worker process (exited|wrote)/);

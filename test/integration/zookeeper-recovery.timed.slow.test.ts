@@ -130,7 +130,7 @@ describe('a node that comes back', { skip }, () => {
       const node = names[index] ?? '';
       const own = { host: '127.0.0.1', port: index + 1, incarnation: BigInt(index) };
       const context = { ...contextOf(new SystemClock(), ringOf(...names)), node, logger };
-      const parts = { session, own, clusterId: () => '', startupWindowMs: 0 };
+      const parts = { session, own, clusterId: () => 'cluster', startupWindowMs: 0 };
       const membership = new ZookeeperMembership({ ...context, ...parts });
       const recovered: string[] = [];
       membership.onRecovered((recoveredName) => recovered.push(recoveredName));

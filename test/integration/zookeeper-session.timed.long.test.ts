@@ -212,7 +212,7 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
       ...contextOf(clock, ringOf('replica0')),
       session,
       own: { host: '127.0.0.1', port: 1, incarnation: 1n },
-      clusterId: () => '',
+      clusterId: () => 'cluster',
       startupWindowMs: 0,
     });
     const isRegistered = async () =>
