@@ -41,6 +41,21 @@ describe('without an intact majority', () => {
   });
 });
 
+describe('the status of a peer that has refused a node', () => {
+  it('advises against a plain restart, until the node is back with its data', async () => {
+    const { cluster, operator, status, time } = await founded({ nodes: 2, replicationFactor: 2 });
+    cluster.kill('replica1');
+    cluster.disk('replica1').unmount();
+    operator.start('replica1');
+    await time.advance(6_000);
+    assert.match(await status('replica0'), /\| replica1 was refused.*do not restart it unchanged/);
+    assert.equal(await operator.recover(), 'healthy');
+    cluster.kill('replica1');
+    await time.advance(3_000);
+    assert.match(await status('replica0'), /\| Start it again/);
+  });
+});
+
 describe('a rebuild', () => {
   it('of two of five replicas completes', async () => {
     const { cluster, time } = await founded({ nodes: 5, replicationFactor: 5 });

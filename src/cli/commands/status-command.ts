@@ -189,7 +189,7 @@ export function backlogSummary({
 }: Pick<DescribedCluster, 'mode' | 'lastComparisonTimeMs'> & {
   readonly nodes: readonly Pick<
     DescribedCluster['nodes'][number],
-    'name' | 'liveness' | 'mayLack' | 'mayLackSinceMs'
+    'name' | 'liveness' | 'mayLack' | 'servesReads' | 'mayLackSinceMs'
   >[];
 }): string {
   const [worst] = [...nodes].sort((left, right) => right.mayLack - left.mayLack);
@@ -201,7 +201,11 @@ export function backlogSummary({
     : `unknown, because mode ${mode} does not track missed writes`;
   if (worst !== undefined && worst.mayLack > 0) {
     const since = Math.min(...nodes.map((node) => node.mayLackSinceMs ?? Number.POSITIVE_INFINITY));
-    const known = `${worst.name} may be missing up to ${countOf(worst.mayLack, 'key')}, since ${formatTime(since)}`;
+    const hasRebuild = nodes.some(({ liveness, servesReads }) => liveness === 'up' && !servesReads);
+    const note = hasRebuild
+      ? ' (expected during a rebuild, after which all replicas are compared)'
+      : '';
+    const known = `${worst.name} may be missing up to ${countOf(worst.mayLack, 'key')}, since ${formatTime(since)}${note}`;
     return unknown ? `copies: ${unknown}; from reachable nodes: ${known}` : `copies: ${known}`;
   }
   if (unseen.length > 0) return `copies: ${unknown}`;

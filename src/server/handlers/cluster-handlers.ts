@@ -178,6 +178,8 @@ function remedyFor(links: LinkSet, peer: string, options: ClusterOptions): strin
   const remedy =
     options.certificateRemedy?.(peer) ||
     options.addressRemedy?.(peer) ||
+    (links.hasRefusedData(peer) &&
+      `${peer} was refused, because its data directory is empty or outdated: do not restart it unchanged, but follow the advice in its log.`) ||
     (isRefused && `The handshake with ${peer} fails: ${problem}.`) ||
     (isUnjoined && `${peer} is running but has not joined: run quorate status against it.`);
   return remedy ? printable(remedy) : undefined;

@@ -46,7 +46,7 @@ type RootVerdict =
 const rereadMs = 10_000;
 const retryMs = 500;
 const displacedWarning =
-  'another cluster has taken the ZooKeeper root of this one, and receives its new zookeeper:// clients: stop that cluster and give it another root; this cluster then takes the root back';
+  'another cluster has taken the ZooKeeper root of this one, and receives its new zookeeper:// clients: quorate status --zookeeper lists its nodes; stop that cluster and give it another root with --zookeeper HOST:PORT/ROOT, then restart those clients';
 
 /**
  * Registers this node in ZooKeeper and tracks the registrations of its peers.

@@ -106,13 +106,16 @@ export class AddressWarnings {
       const { name, host } = address;
       const link = links.linkTo(name);
       if (link === undefined || link.welcome !== undefined) return [];
+      const isCalling = this.#isCalling(name, link);
+      // A refused peer has exited, and its address was right.
+      if (links.hasRefusedData(name) && !isCalling) return [];
       return {
         name,
         endpoint: resolver.endpointOf({ host, port: peerPortOf(address) }),
         isInFile: addresses.inFile(name) !== undefined,
         problem: link.problem,
         refusal: refusalOf(link),
-        isCalling: this.#isCalling(name, link),
+        isCalling,
       };
     });
   }

@@ -58,7 +58,7 @@ export class LinkSet {
   readonly #cloneCheck = new CloneCheck(this.#links);
   readonly #sessions = new Set<PeerSession>();
   /** The last refusal per node. Refused nodes retry every second, so only changes are logged. */
-  readonly #refusals = new Map<string, string>();
+  readonly #refusals = new Map<string, Refusal>();
   readonly #unknown = new Set<string>();
   readonly #liveListeners: ((node: string) => void)[] = [];
   readonly #dataRefusedListeners: ((refusal: Refusal) => void)[] = [];
@@ -233,6 +233,11 @@ export class LinkSet {
   /** Calls back when a peer rejects this node's data as missing acknowledged writes. */
   onDataRefused(listener: (refusal: Refusal) => void): void {
     this.#dataRefusedListeners.push(listener);
+  }
+
+  /** Whether this node refused a peer's data at that peer's last call. */
+  hasRefusedData(peer: string): boolean {
+    return this.#refusals.get(peer)?.reason === 'data';
   }
 
   /** The refusals that keep this node from starting. Only that of a clone outweighs a welcome. */
@@ -410,8 +415,8 @@ export class LinkSet {
     // The caller may have disconnected in the meantime.
     if (!this.#sessions.has(session)) return;
     const caller = this.#links.has(node) ? node : 'unknown';
-    if (this.#refusals.get(caller) !== refusal.message) {
-      this.#refusals.set(caller, refusal.message);
+    if (this.#refusals.get(caller)?.message !== refusal.message) {
+      this.#refusals.set(caller, refusal);
       this.#context.logger.warn('node refused', { node, ...refusal });
     }
     session.refuse(refusal);

@@ -206,8 +206,8 @@ const noMajority =
 function salvageAdvice(nodes: readonly ObservedNode[]): string {
   // A rebuild may have finished with the missing node already.
   const hasRebuild = nodes.some(({ liveness, servesReads }) => liveness === 'up' && !servesReads);
-  const stalled = hasRebuild ? ' and no rebuild is copying keys' : '';
-  return `If the missing data is lost for good${stalled}, run quorate salvage and restore its file: see ${salvageGuide}. A salvage changes nothing, so you can run it now for a second copy.`;
+  const stalled = hasRebuild ? ' and status against a rebuilding node shows no progress' : '';
+  return `If the missing data is lost for good${stalled}, run quorate salvage FILE -s with the addresses of all survivors, and import the file into a new cluster: see ${salvageGuide}. A salvage changes nothing, so you can run it now for a second copy.`;
 }
 
 /** What to do about nodes that are down or have a disk problem; `undefined` if none is. */
@@ -218,7 +218,9 @@ function remedy(cluster: ObservedCluster): string | undefined {
   const mayRebuild = !lacksIntactMajority(cluster);
   const steps = mayRebuild ? [] : [noMajority];
   if (isIsolated(cluster) && down.every((each) => each.remedy === undefined)) {
-    steps.push(`Check whether the other nodes are running; if so, fix the network of ${node}.`);
+    steps.push(
+      `Check whether the other nodes are running; if so, fix the network of ${node}; if not, read their logs and start them with their data.`,
+    );
   } else {
     steps.push(...reconnection(down, mayRebuild));
   }
@@ -244,13 +246,16 @@ function reconnection(absent: readonly ObservedNode[], mayRebuild: boolean): rea
   const known = [...new Set(absent.flatMap((each) => each.remedy ?? []))];
   const rest = absent.filter((each) => each.remedy === undefined);
   if (rest.length === 0) return known;
-  const named = known.length > 0 ? list(rest) : undefined;
+  const named = known.length > 0 || !mayRebuild ? list(rest) : undefined;
   const [them, their] = rest.length === 1 ? ['it', 'its'] : ['them', 'their'];
   const start = `Start ${named ?? them} again`;
   if (!mayRebuild) return [...known, `${start} with ${their} data, or fix ${their} network.`];
   const ifLost =
     rest.length === 1 ? 'if its disk is lost, start it' : 'if a disk is lost, start its node';
-  return [...known, `${start} or fix ${their} network; ${ifLost} with --rebuild --join HOST:PORT.`];
+  return [
+    ...known,
+    `${start} or fix ${their} network; ${ifLost} with --rebuild --join HOST:PORT, naming a running node.`,
+  ];
 }
 
 /** How many more node failures every range can tolerate at QUORUM. */

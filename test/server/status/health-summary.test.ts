@@ -226,7 +226,7 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
 ];
 
 const withoutMajority = (step: string) =>
-  `No majority of intact replicas is reachable, so a new rebuild or a ring change cannot help now. ${step} If the missing data is lost for good, run quorate salvage and restore its file: see "If most disks are lost" in docs/backup.md. A salvage changes nothing, so you can run it now for a second copy.`;
+  `No majority of intact replicas is reachable, so a new rebuild or a ring change cannot help now. ${step} If the missing data is lost for good, run quorate salvage FILE -s with the addresses of all survivors, and import the file into a new cluster: see "If most disks are lost" in docs/backup.md. A salvage changes nothing, so you can run it now for a second copy.`;
 
 describe('the health summary', () => {
   for (const [cluster, tone, summary] of cases) {
@@ -242,21 +242,21 @@ describe('the health summary', () => {
     [seen({ replica2: { missedWrites: 9 } }), undefined],
     [
       seen({ replica2: down }),
-      'Start it again or fix its network; if its disk is lost, start it with --rebuild --join HOST:PORT. Until then, another node failure may cause an outage.',
+      'Start it again or fix its network; if its disk is lost, start it with --rebuild --join HOST:PORT, naming a running node. Until then, another node failure may cause an outage.',
     ],
     [
       seen({ replica2: down }, { copies: 5, count: 7 }),
-      'Start it again or fix its network; if its disk is lost, start it with --rebuild --join HOST:PORT.',
+      'Start it again or fix its network; if its disk is lost, start it with --rebuild --join HOST:PORT, naming a running node.',
     ],
     // Rebuilding two nodes at once can lose data that only they held.
     [
       seen({ replica1: down, replica2: down }),
-      withoutMajority('Start them again with their data, or fix their network.'),
+      withoutMajority('Start replica1 and replica2 again with their data, or fix their network.'),
     ],
     [
       seen({ replica1: down, replica2: down, replica3: down }),
       withoutMajority(
-        'Check whether the other nodes are running; if so, fix the network of replica0.',
+        'Check whether the other nodes are running; if so, fix the network of replica0; if not, read their logs and start them with their data.',
       ),
     ],
     [
