@@ -656,7 +656,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
-        find: 'if (this.#pendingSources().length > 0)',
+        find: 'if (!this.#pendingSources().every((source) => this.#isRedundant(source)))',
         replace: 'if (this.#pendingSources().length === this.#sources.size)',
       },
       {
