@@ -17,7 +17,7 @@ export function replaceFile(path: string, content: string, mode: number): void {
     if (isStream(path)) throw new Error('it is not a regular file');
     const previous = fs.statSync(path, { throwIfNoEntry: false });
     makeDirectory(dirname(path));
-    const draft = `${path}.new`;
+    const draft = `${path}.${process.pid}.new`;
     fs.rmSync(draft, { force: true });
     const descriptor = fs.openSync(draft, 'wx', mode);
     try {

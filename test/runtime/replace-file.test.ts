@@ -39,7 +39,7 @@ describe('a file that a command writes', () => {
   it('is fsynced before its rename, and so is every changed directory', (context) => {
     const synced = recordSyncs(context);
     replaceFile(at('a/b/key'), 'new', 0o600);
-    assert.deepEqual(synced, ['.', 'a', 'a/b/key.new', 'a/b']);
+    assert.deepEqual(synced, ['.', 'a', `a/b/key.${process.pid}.new`, 'a/b']);
   });
 
   it('has a durable name if it is an export', async (context) => {
