@@ -123,6 +123,19 @@ describe('a data mark that coincides with a reconnection', () => {
   });
 });
 
+describe('a second cluster that has held the ZooKeeper root before', () => {
+  it('is refused while the owner is running again', async () => {
+    const { cluster, time } = await founded({ nodes: 1, hasZookeeper: true });
+    const staging = new OperatedCluster({ nodes: 1, seed: 2, beside: cluster });
+    cluster.kill('replica0');
+    await time.settle(staging.boot('replica0'));
+    staging.kill('replica0');
+    await time.settle(cluster.boot('replica0'));
+    await assert.rejects(time.settle(staging.boot('replica0')), /use another root/);
+    assert.deepEqual(cluster.registered, ['replica0']);
+  });
+});
+
 describe('after ZooKeeper and one node have lost a shared disk, and that node has started first', () => {
   it('the error of an intact node leads back to health', async () => {
     const { cluster, operator, time } = await founded({ hasZookeeper: true });
@@ -133,7 +146,7 @@ describe('after ZooKeeper and one node have lost a shared disk, and that node ha
     await time.settle(cluster.boot('replica0'));
     await assert.rejects(
       time.settle(cluster.boot('replica1')),
-      /stop that node and delete the root/,
+      /stop its nodes and delete the root/,
     );
     cluster.kill('replica0');
     cluster.zookeeper?.wipe();

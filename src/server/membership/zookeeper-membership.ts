@@ -344,9 +344,9 @@ export class ZookeeperMembership implements Membership {
     const identity = { clusterId: own, versionBaseline };
     const stored = await this.register.ensure(identity);
     if (stored === own) return { kind: 'own' };
+    const isYounger = versionBaseline > (await this.register.baseline());
     // The cluster was restored while ZooKeeper was unreachable, unless the original still runs.
-    const isRestored =
-      lineageOf(stored) === lineageOf(own) && versionBaseline > (await this.register.baseline());
+    const isRestored = lineageOf(stored) === lineageOf(own) && isYounger;
     // The nodes may also have run once without their data, and formed another cluster.
     const wasReplaced = await this.register.wasReplaced(own);
     const presence = isRestored || wasReplaced ? await this.#foreignPresence() : 'alive';
@@ -364,8 +364,9 @@ export class ZookeeperMembership implements Membership {
     if ((await this.register.ensure(identity)) === own) return { kind: 'own' };
     const wasAlive = ['displaced', 'foreign'].includes(this.#verdict.kind);
     if (presence === 'undecided' && !wasAlive) return { kind: 'awaits-expiry' };
-    if (wasReplaced) return { kind: 'displaced' };
-    const problem = `ZooKeeper has cluster ${shortId(stored)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster; if a node that lost its disk created that cluster, stop that node and delete the root in ZooKeeper`;
+    // Of two clusters that have both held the root, the older one is its owner.
+    if (wasReplaced && !isYounger) return { kind: 'displaced' };
+    const problem = `ZooKeeper has cluster ${shortId(stored)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster; if that cluster is obsolete, or nodes created it by starting without their data, stop its nodes and delete the root in ZooKeeper`;
     return { kind: 'foreign', problem };
   }
 

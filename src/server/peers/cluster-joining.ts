@@ -326,7 +326,7 @@ export class ClusterJoining {
     this.#context.logger.warn(notJoinedWarning(obstacle));
   }
 
-  /** A restore takes over its root in any case. */
+  /** A snapshot may carry a refusal from before its cluster owned the root. */
   get #isRefused(): boolean {
     return this.#context.register?.isRefused === true && !this.#isRestoring;
   }
