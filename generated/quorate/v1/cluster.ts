@@ -146,7 +146,7 @@ export const DescribeClusterResponse_ClockVerdict = {
   /** AGREES - The clock is within the skew limit. */
   AGREES: 1,
   /**
-   * UNCOMPARED - Not yet compared with a majority of the other nodes since the start or the last step of the
+   * UNCOMPARED - Not yet confirmed by enough of the other nodes since the start or the last step of the
    * clock: writes at ONE, TWO and THREE are refused with CLOCK_SKEW.
    */
   UNCOMPARED: 2,

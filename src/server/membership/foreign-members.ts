@@ -3,8 +3,9 @@ import type { ForeignPresence } from '../protocol/ports.ts';
 import type { Registration } from './member-list.ts';
 
 /**
- * Tells the running nodes of another cluster from processes that have ended. Both are registered
- * without being this node's peers, but only a running process outlasts the expiry of a session.
+ * Tells the running nodes of another cluster from processes that have ended. Either can have a
+ * registration that this node does not recognize, but only that of a running process outlasts
+ * the expiry of a session.
  */
 export class ForeignMembers {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -17,7 +18,7 @@ export class ForeignMembers {
 
   /**
    * @param unmet the current registrations of processes that this node has not met as peers.
-   * @param absent see `ClusterRegister.foreignPresence`.
+   * @param absent the unconnected peers. A process with such a name may be that peer, so it stays undecided.
    */
   judge(
     unmet: readonly Registration[],

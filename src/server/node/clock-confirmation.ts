@@ -18,7 +18,7 @@ export class ClockConfirmation {
   readonly #clock: Clock;
   readonly #monitor: ClockMonitor;
   readonly #row: OptionalRow;
-  /** The time of the saved confirmation, on the clocks of this process. */
+  /** When the saved confirmation was made. Its monotonic time may precede the start of this process. */
   #saved: ClockReading | undefined;
   #isWriting = false;
 

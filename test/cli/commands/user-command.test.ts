@@ -86,6 +86,6 @@ describe('quorate user', () => {
       await assert.rejects(run(line), { code: 'CONFIGURATION', message: reason });
     }
     assert.equal(readFileSync(path, 'utf8'), before);
-    assert.equal(existsSync(`${path}.new`), false);
+    assert.equal(existsSync(`${path}.${process.pid}.new`), false);
   });
 });
