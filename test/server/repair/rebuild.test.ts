@@ -23,6 +23,8 @@ class Node {
   readonly tables = new MemoryTables({ clock: this.clock });
   readonly events: string[] = [];
   epoch = 1;
+  lastMove = 1;
+  readonly dataIds = new Map<string, string>();
   copyFrom: CopyFrom = async (_source, _tokens, { onProgress } = {}) => {
     await onProgress?.({ next: undefined, copied: 1, corrupt: [] });
     return true;
@@ -47,6 +49,7 @@ class Node {
       replicationFactor: 3,
       owners: evenOwners(['a', 'b', 'c']),
     });
+    const places = ring.places.map((place) => ({ ...place, changedAt: this.lastMove }));
     const key = metaKeys.rebuildProgress;
     const finishRebuild = async () => {
       await this.tables.write([{ table: 'meta', key, value: undefined }]);
@@ -56,7 +59,7 @@ class Node {
     const save = progress.save.bind(progress);
     progress.save = (state) =>
       this.saveFails-- > 0 ? Promise.reject(new StorageError('NO_SPACE')) : save(state);
-    const context = contextOf(this.clock, ring);
+    const context = contextOf(this.clock, new Ring({ ...ring, places }));
     this.ring = context.ring;
     Object.defineProperty(context.ring, 'isUncertain', {
       get: () => this.silentPeer !== undefined,
@@ -89,7 +92,9 @@ class Node {
           return this.copyFrom(source, tokens, options);
         },
       },
-      peerData: { knownOf: () => undefined },
+      peerData: {
+        knownOf: (peer) => ({ id: this.dataIds.get(peer) ?? peer, replaced: [], mark: 0n }),
+      },
       links: {
         isLive: () => true,
         replicaStatusOf: () => ({ servesReads: true, takesWrites: true }),
@@ -233,7 +238,7 @@ describe('Rebuild', () => {
     assert.deepEqual(trusted, [true, false]);
   });
 
-  it('resumes at its cursor after a restart, and starts over if the ring changed', async () => {
+  it('resumes at its cursor after a restart, and starts over if tokens have moved', async () => {
     const node = new Node();
     node.copyFrom = async (source, _tokens, { onProgress } = {}) => {
       const next = source === 'b' ? undefined : encodeText('m');
@@ -259,6 +264,11 @@ describe('Rebuild', () => {
     await third.stop();
     assert.deepEqual(node.events, ['is silent', intro, 'copies c from m']);
     node.epoch = 2;
+    assert.equal(node.rebuild().status().sourcesDone, 1, 'an epoch alone discards nothing');
+    node.dataIds.set('b', 'rebuilt');
+    assert.equal(node.rebuild().status().sourcesDone, 0, 'the source has another directory');
+    node.dataIds.clear();
+    node.lastMove = 2;
     node.events.length = 0;
     const fourth = node.rebuild();
     fourth.start();
