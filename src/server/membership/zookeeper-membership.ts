@@ -362,10 +362,16 @@ export class ZookeeperMembership implements Membership {
     }
     // A peer may have taken over the root, and registered, in the meantime.
     if ((await this.register.ensure(identity)) === own) return { kind: 'own' };
+    // Of two clusters that have both held the root, the older one is its owner.
+    return this.#verdictBeside(stored, presence, wasReplaced && !isYounger);
+  }
+
+  /** The verdict while the root stays with the cluster `stored`. */
+  #verdictBeside(stored: string, presence: ForeignPresence, isOwner: boolean): RootVerdict {
+    const own = this.#context.clusterId();
     const wasAlive = ['displaced', 'foreign'].includes(this.#verdict.kind);
     if (presence === 'undecided' && !wasAlive) return { kind: 'awaits-expiry' };
-    // Of two clusters that have both held the root, the older one is its owner.
-    if (wasReplaced && !isYounger) return { kind: 'displaced' };
+    if (isOwner) return { kind: 'displaced' };
     const problem = `ZooKeeper has cluster ${shortId(stored)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster; if that cluster is obsolete, or nodes created it by starting without their data, stop its nodes and delete the root in ZooKeeper`;
     return { kind: 'foreign', problem };
   }
