@@ -3,7 +3,13 @@
  * with a valid prefix of a JSON object or array. A script may also store the text `{` with
  * `put key {`, so a command on the next line ends unclosed JSON. Pure.
  */
+import { valueBytesMax } from '../../base/limits.ts';
 import { type JsonPrefix, scanJson } from './json-prefix.ts';
+
+/** Indented JSON, escapes and hexadecimal can be much longer than the value that they encode. */
+export const commandLengthMax = 16 * valueBytesMax;
+/** A short line takes several times its length in memory, so lines are joined as they arrive. */
+const linesPerBlock = 1_024;
 
 /** The value that a line leaves open: its quote character, or the position within its JSON. */
 type OpenValue = string | JsonPrefix | undefined;
@@ -12,10 +18,13 @@ type OpenValue = string | JsonPrefix | undefined;
 export class CommandSplitter {
   readonly #isCommand: (line: string) => boolean;
   readonly #keepsGoing: boolean;
+  readonly #blocks: string[] = [];
   readonly #lines: string[] = [];
+  /** The length of the current command, with a line feed after each line. */
+  #length = 0;
   #open: OpenValue;
-  /** Whether the collected lines include JSON of several lines, which must never run in parts. */
-  #isJsonContinued = false;
+  /** Whether the collected lines must never run in parts: they continue JSON, or one is oversized. */
+  #isOneValue = false;
 
   /** @param keepsGoing lets a line with an unclosed quote fail alone, so that later commands run. */
   constructor(isCommand: (line: string) => boolean, keepsGoing = false) {
@@ -30,17 +39,23 @@ export class CommandSplitter {
 
   /** Whether the collected lines may be separate commands instead of the start of a value. */
   get isAmbiguous(): boolean {
-    if (!this.isOpen || this.#isJsonContinued) return false;
+    if (!this.isOpen || this.#isOneValue) return false;
     return typeof this.#open === 'object' || this.#keepsGoing;
   }
 
-  /** Adds a line. @returns the commands that it completes, including blank lines and comments. */
-  add(line: string): readonly string[] {
-    if (this.#startsCommand(line)) return [...this.flush(), ...this.add(line)];
-    this.#isJsonContinued ||= typeof this.#open === 'object' && !isIgnored(line);
-    this.#lines.push(line);
+  /**
+   * Adds a line, and yields the commands that it completes, including blank lines and comments. A
+   * command that exceeds the limit is yielded at once, to be refused, and its other lines are dropped.
+   */
+  *add(line: string): Generator<string> {
+    if (this.#startsCommand(line)) yield* this.flush();
+    const wasTooLong = this.#isTooLong;
+    this.#isOneValue ||= line.length > commandLengthMax;
+    this.#isOneValue ||= typeof this.#open === 'object' && !isIgnored(line);
     this.#open = scan(line, this.#open);
-    return this.isOpen ? [] : [this.#takeLines().join('\n')];
+    if (!wasTooLong) this.#collect(line);
+    if (!this.isOpen || (this.#isTooLong && this.isAmbiguous)) yield* this.flush();
+    else if (this.#isTooLong && !wasTooLong) yield this.#takeBlocks().join('\n');
   }
 
   /** Whether a value would be open after this start of the next line. */
@@ -48,12 +63,30 @@ export class CommandSplitter {
     return scan(text, this.#startsCommand(text) ? undefined : this.#open) !== undefined;
   }
 
-  /** Stops waiting for the open value to close. @returns the collected lines as commands. */
-  flush(): readonly string[] {
-    if (!this.isOpen) return [];
-    if (!this.isAmbiguous) return [this.#takeLines().join('\n')];
-    const [first = '', ...others] = this.#takeLines();
-    return [first, ...others.flatMap((line) => this.add(line)), ...this.flush()];
+  /** Stops waiting for an open value to close, and yields the collected lines as commands. */
+  *flush(): Generator<string> {
+    const { isAmbiguous } = this;
+    const blocks = this.#takeBlocks();
+    this.#open = undefined;
+    this.#isOneValue = false;
+    this.#length = 0;
+    if (!isAmbiguous) return yield* blocks.length === 0 ? [] : [blocks.join('\n')];
+    for (const [index, block] of blocks.entries()) {
+      const lines = block.split('\n');
+      if (index === 0) yield lines.shift() ?? '';
+      for (const line of lines) yield* this.add(line);
+    }
+    yield* this.flush();
+  }
+
+  get #isTooLong(): boolean {
+    return this.#length - 1 > commandLengthMax;
+  }
+
+  #collect(line: string): void {
+    this.#length += line.length + 1;
+    if (this.#lines.push(line) === linesPerBlock)
+      this.#blocks.push(this.#lines.splice(0).join('\n'));
   }
 
   /** Whether a line shows that the open value was never meant to continue. */
@@ -68,10 +101,8 @@ export class CommandSplitter {
     return this.#isCommand(line) || isIgnored(line) || /\S/.test(line[end] ?? '');
   }
 
-  #takeLines(): readonly string[] {
-    this.#open = undefined;
-    this.#isJsonContinued = false;
-    return this.#lines.splice(0);
+  #takeBlocks(): readonly string[] {
+    return [...this.#blocks.splice(0), ...this.#lines.splice(0)];
   }
 }
 
@@ -109,7 +140,7 @@ function scanValue(
 }
 
 /** The position after the closing quote, if the line has one. */
-function quoteEnd(line: string, start: number, quote: string): number | undefined {
+export function quoteEnd(line: string, start: number, quote: string): number | undefined {
   for (let at = start; at < line.length; at++) {
     if (line[at] === quote) return at + 1;
     if (line[at] === '\\' && quote === '"') at++;

@@ -17,13 +17,10 @@ import {
   usageError,
 } from '../framework/exit-code.ts';
 import { visible } from '../framework/terminal.ts';
-import { isIgnored } from './command-splitter.ts';
+import { commandLengthMax, isIgnored } from './command-splitter.ts';
 import { consoleCommands } from './console-commands.ts';
 import type { ConsoleSession } from './console-session.ts';
 import { splitWords } from './console-words.ts';
-
-/** Indented JSON, escapes and hexadecimal can be much longer than the value that they encode. */
-const lineLengthMax = 16 * valueBytesMax;
 
 /**
  * Runs one command, whose values may span lines. Never throws. Doubtful quoting is an error in a
@@ -37,9 +34,9 @@ export async function runLine(
   isMarked = false,
 ): Promise<ExitCode> {
   try {
-    if (line.length > lineLengthMax) {
+    if (line.length > commandLengthMax) {
       throw usageError(
-        `the command has ${line.length} characters, but values are limited to ${valueBytesMax} bytes`,
+        `the command has more than ${commandLengthMax} characters, but values are limited to ${valueBytesMax} bytes`,
       );
     }
     if (isIgnored(line)) return exitCodes.ok;

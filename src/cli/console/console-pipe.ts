@@ -1,7 +1,7 @@
 /** Runs a script from a pipe or file. A value may span lines, as at the prompt. */
 import type { Clock } from '../../runtime/clock.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
-import { CommandSplitter } from './command-splitter.ts';
+import { CommandSplitter, commandLengthMax } from './command-splitter.ts';
 import { commandMatcher, runLine } from './console-line.ts';
 import type { ConsoleSession } from './console-session.ts';
 
@@ -47,16 +47,20 @@ export async function* readCommands(
     const next = batches.next();
     if (splitter.isAmbiguous) {
       const startMs = clock.monotonicMs();
-      if (await isLate(clock, next, Math.max(0, lookaheadMs - waitedMs))) yield* splitter.flush();
+      const isOver = await isLate(clock, next, Math.max(0, lookaheadMs - waitedMs));
       waitedMs += clock.monotonicMs() - startMs;
+      if (isOver) {
+        waitedMs = 0;
+        yield* splitter.flush();
+      }
     }
     const { done, value: lines } = await next;
     if (done) return yield* splitter.flush();
     for (const line of lines) {
-      const wasOpen = splitter.isOpen;
-      const commands = splitter.add(line);
-      if (!wasOpen || commands.length > 0) waitedMs = 0;
-      yield* commands;
+      for (const command of splitter.add(line)) {
+        waitedMs = 0;
+        yield command;
+      }
     }
   }
 }
@@ -64,15 +68,22 @@ export async function* readCommands(
 /** Splits at CR, LF and CRLF. Readline also splits at U+2028 and U+2029 in some Node.js versions. */
 async function* readLines(input: AsyncIterable<string>): AsyncGenerator<string[], void> {
   let unfinished = '';
+  /** A line over the limit is refused. Its end is kept, because that may close its quote. */
+  let overflow = '';
   let followsReturn = false;
   for await (const text of input) {
     const lines = text.slice(followsReturn && text.startsWith('\n') ? 1 : 0).split(/\r\n?|\n/);
     followsReturn = text.endsWith('\r');
-    lines[0] = unfinished + lines[0];
+    if (lines.length === 1 && unfinished.length > commandLengthMax) {
+      overflow = overflow.slice(-4_096) + text;
+      continue;
+    }
+    lines[0] = unfinished + overflow + lines[0];
+    overflow = '';
     unfinished = lines.pop() ?? '';
     yield lines;
   }
-  if (unfinished !== '') yield [unfinished];
+  if (unfinished !== '') yield [unfinished + overflow];
 }
 
 function isLate(clock: Clock, lines: Promise<unknown>, waitMs: number): Promise<boolean> {

@@ -1,7 +1,11 @@
 import { quote as quoteInput } from '../../base/quote.ts';
 import type { Word } from '../framework/command.ts';
 import { usageError } from '../framework/exit-code.ts';
+import { quoteEnd } from './command-splitter.ts';
 import { scanJson } from './json-prefix.ts';
+
+/** More words would overflow the stack of the flag parser. */
+const wordsMax = 150_000;
 
 /**
  * Splits a console command into words. Words end at white space unless they are quoted. Double
@@ -23,6 +27,10 @@ export function splitWords(line: string, onDoubt?: (doubt: string) => void): rea
     const doubt = isQuoted ? quotingDoubt(line.slice(at, inQuotes.end), unquoted) : undefined;
     if (doubt !== undefined) onDoubt?.(doubt);
     words.push({ text: inQuotes.text + unquoted, isQuoted });
+    if (words.length > wordsMax)
+      throw usageError(
+        `the command has more than ${wordsMax} words: put text with spaces in quotes`,
+      );
     at = end;
   }
   return words;
@@ -34,7 +42,9 @@ function quotingDoubt(quoted: string, following: string): string | undefined {
     return `${quoteInput(following)} follows a closing quote: use the other kind of quotes, or write \\" inside double quotes`;
   }
   if (quoted.startsWith("'")) return undefined;
-  const used = [...new Set(quoted.match(/\\./gs))];
+  const sequences = new Set<string>();
+  for (const [sequence] of quoted.matchAll(/\\./gs)) sequences.add(sequence);
+  const used = [...sequences];
   const hasUnknown = used.some((sequence) => escapes[sequence.slice(1)] === undefined);
   const isVerbatim = hasUnknown || quoted.includes('\n') || windowsPath.test(quoted);
   const changed = used.find((sequence) => (hasUnknown ? /.[ntr\\]/ : /.[ntr]/).test(sequence));
@@ -56,14 +66,14 @@ const escapes: Readonly<Record<string, string>> = {
 /** Reads a quoted text; `end` is the position after the closing quote. */
 function readQuoted(line: string, start: number): { readonly text: string; readonly end: number } {
   const quote = line[start] ?? '';
-  let text = '';
-  for (let at = start + 1; at < line.length; at++) {
-    const character = line[at] ?? '';
-    if (character === quote) return { text, end: at + 1 };
-    if (character !== '\\' || quote === "'") text += character;
-    else text += escapes[line[++at] ?? ''] ?? `\\${line[at] ?? ''}`;
-  }
-  throw usageError(`a quote is not closed: add ${quote} at the end`);
+  const end = quoteEnd(line, start + 1, quote);
+  if (end === undefined) throw usageError(`a quote is not closed: add ${quote} at the end`);
+  const text = line.slice(start + 1, end - 1);
+  if (quote === "'") return { text, end };
+  // A replacement holds all its matches in memory, so long text is converted in pieces.
+  const convert = (piece: string): string =>
+    piece.replace(/\\(.)/gs, (sequence, character: string) => escapes[character] ?? sequence);
+  return { text: text.replace(/(?:\\.[^\\]*){1,1024}/gs, convert), end };
 }
 
 /** The end of the JSON object or array that begins here, if there is one. */

@@ -1,6 +1,9 @@
-/** Parsers for flag and argument values. All throw QuorateError CONFIGURATION. */
+/** Parsers for flag and argument values. They throw QuorateError, usually CONFIGURATION. */
+
 import { existsSync } from 'node:fs';
+import { valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { hasTooManyElements } from '../../model/json-weight.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { parsePort } from '../../model/node-address.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
@@ -29,6 +32,10 @@ export function readPort(given: string): number {
 
 /** A JSON document. The error contains `what` and `example`. */
 export function readJson(text: string, what: string, example: string): unknown {
+  if (hasTooManyElements(Buffer.from(text))) {
+    const message = `${what} has too many JSON elements: values are limited to ${valueBytesMax} bytes`;
+    throw QuorateError.invalid('value', message, 'INVALID_VALUE');
+  }
   let json: unknown;
   try {
     json = JSON.parse(text);

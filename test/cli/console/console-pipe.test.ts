@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { PassThrough, Readable } from 'node:stream';
 import { describe, it } from 'node:test';
-import { CommandSplitter } from '../../../src/cli/console/command-splitter.ts';
+import { CommandSplitter, commandLengthMax } from '../../../src/cli/console/command-splitter.ts';
 import { readCommands } from '../../../src/cli/console/console-pipe.ts';
 import { fc } from '../../support/fast-check.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
@@ -59,4 +59,12 @@ describe('a script with --keep-going', () => {
       assert.equal((await next).value, line);
     }
   });
+});
+
+it('a value over the limit is refused before it ends, and none of its lines run', () => {
+  const strict = new CommandSplitter(() => true);
+  const line = `delete ${'k'.repeat(commandLengthMax / 2)}`;
+  const lines = ["put a 'open", line, line, 'delete b', "end'", 'get a'];
+  const starts = lines.map((each) => [...strict.add(each)].map((text) => text.slice(0, 5)).join());
+  assert.deepEqual(starts, ['', '', 'put a', '', '', 'get a']);
 });
