@@ -104,6 +104,11 @@ describe('a line of an export', () => {
   const { value: _value, kind: _kind, ...bare } = good;
   const damaged: readonly (readonly [string, string, RegExp])[] = [
     ['cut short', JSON.stringify(good).slice(0, -3), /not a JSON object/],
+    ['ended by a comma', '{"key": "a", "value": 1,}', /remove the trailing comma/],
+    ['followed by a comma', '{"key": "a", "value": 1},', /remove the trailing comma/],
+    ['in single quotes', "{'key': 'a'}", /strings need double quotes/],
+    ['without a comma', '{"key": "a" "value": 1}', /\(expected ',' .* at position 12\)$/],
+    ['with a bare word', '{"key": "a", "value": secret}', /\(unexpected token 's'\)$/],
     ['no object', '7', /not a JSON object/],
     ['an array', '[]', /not a JSON object/],
     ['without a key', JSON.stringify({ ...good, key: '' }), /has no key/],

@@ -22,11 +22,12 @@ import {
   UnreadableInput,
 } from './import-item.ts';
 import { firstCharacter, type JsonText, membersOf } from './json-members.ts';
-import { invalidJsonCause } from './json-syntax.ts';
+import { invalidJsonCause, syntaxSuffix } from './json-syntax.ts';
 import { recordBytesMax } from './lines.ts';
 
 const valueTooLong = `its value exceeds the limit of ${valueBytesMax} bytes`;
 const notJson = 'it is not valid JSON';
+const notObject = 'it is not a JSON object';
 
 /** The fields that Quorate's commands print for a key. */
 export const quorateFields: readonly string[] = [
@@ -48,10 +49,10 @@ export function isValueKind(kind: unknown): boolean {
 /** Parses a JSON object, or returns the reason why the bytes are not one. */
 export function parseRecord(bytes: Buffer | undefined): Fields | string {
   const parsed = parseBounded(bytes);
-  if (typeof parsed === 'string' && parsed !== notJson) return parsed;
-  const json = typeof parsed === 'string' ? undefined : parsed.json;
+  if (typeof parsed === 'string') return parsed.replace(notJson, notObject);
+  const { json } = parsed;
   const isObject = typeof json === 'object' && json !== null && !Array.isArray(json);
-  return isObject ? (json as Fields) : 'it is not a JSON object';
+  return isObject ? (json as Fields) : notObject;
 }
 
 /** Parses the first record of a sequence, whether it is indented or on one line. */
@@ -91,8 +92,8 @@ function parseBounded(bytes: Buffer | undefined): { json: unknown; text: string 
   if (text === undefined) return notUtf8;
   try {
     return { json: JSON.parse(text), text };
-  } catch {
-    return invalidJsonCause(text) ?? notJson;
+  } catch (error: unknown) {
+    return invalidJsonCause(text) ?? `${notJson}${syntaxSuffix(text, error)}`;
   }
 }
 
