@@ -23,7 +23,7 @@ export type PlainValue =
   | {
       readonly kind: 'json';
       readonly json: unknown;
-      /** Entries only: the original text, if serializing `json` would not reproduce it. */
+      /** The exact text, if serializing `json` would not reproduce it. The typed client never sets it. */
       readonly text?: string;
     };
 

@@ -6,7 +6,9 @@
  * version, writeTime}`, or the fields of `get` with `applied: false` if their condition failed.
  * `--explain` adds `explanation`.
  */
+
 import { asBuffer, formatHex } from '../../base/bytes.ts';
+import { parseIfRounded, stringifyExact } from '../../base/exact-json.ts';
 import type {
   Explanation,
   GetResult,
@@ -29,7 +31,7 @@ export function printGet(
   format: OutputFormat,
 ): void {
   const { value, version, explanation } = response;
-  if (format === 'json') return session.print(JSON.stringify({ key, ...entryJson(response) }));
+  if (format === 'json') return session.print(stringifyExact({ key, ...entryJson(response) }));
   if (value === undefined) session.say(`Key does not exist${absenceSuffix(response)}`);
   else printValue(session, value, format);
   if (explanation) sayExplanation(session, explanation, version);
@@ -41,7 +43,7 @@ export function entryLineOf(
   response: Omit<GetResult, 'explanation'>,
   format: OutputFormat,
 ): string {
-  if (format === 'json') return JSON.stringify({ key, ...entryJson(response) });
+  if (format === 'json') return stringifyExact({ key, ...entryJson(response) });
   const shown = response.value && visible(textOf(response.value));
   if (format === 'raw') return `${key}\t${shown ?? ''}`;
   return `${key.padEnd(keyWidth)}  ${shown === undefined ? '(absent)' : shorten(shown)}`;
@@ -52,9 +54,10 @@ const keyWidth = 24;
 
 function entryJson(response: Omit<GetResult, 'explanation'> & Partial<GetResult>) {
   const { value, version, expireTimeMs, explanation } = response;
+  const exact = value?.kind === 'json' ? parseIfRounded(value.text ?? '') : undefined;
   return {
     found: value !== undefined,
-    ...(value && jsonOf(value)),
+    ...(value && jsonOf(exact ? { kind: 'json', json: exact } : value)),
     ...(version !== '' && { version }),
     ...writeTime(response),
     ...(expireTimeMs !== undefined && { expireTime: formatTime(expireTimeMs) }),
@@ -118,7 +121,7 @@ export function printOutcome(
   }
   const { current } = outcome;
   if (format === 'json') {
-    session.print(JSON.stringify({ key, applied: false, ...entryJson(current) }));
+    session.print(stringifyExact({ key, applied: false, ...entryJson(current) }));
     return exitCodes.unmet;
   }
   const { value, version } = current;

@@ -47,6 +47,7 @@ import type {
 import {
   importedEntry,
   toEntryResult,
+  toExactGetResult,
   toExpireResult,
   toGetResult,
   toHintTargetResult,
@@ -155,8 +156,9 @@ export class NodeClient {
   }
 
   /** Reads a key. @throws QuorateError */
-  get(key: WireKeySpelling, options?: NodeCallOptions): Promise<GetResult> {
-    return this.#callForKey('get', key, undefined, options);
+  async get(key: WireKeySpelling, options: NodeCallOptions = {}): Promise<GetResult> {
+    const request = outgoingRequest('get', key, undefined, this.#options.consistency, options);
+    return toExactGetResult(await this.#call(methods.get, request, options.timeoutMs));
   }
 
   /** Stores a value. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */

@@ -1,4 +1,5 @@
 /** The client's result types, and their conversion from protobuf responses. */
+
 import type {
   ChangeRingResponse,
   Entry,
@@ -12,6 +13,7 @@ import type {
   KeyValue,
   PutResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
+import { parseIfRounded, stringifyExact } from '../../base/exact-json.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Explanation } from '../../model/request.ts';
 import type { DescribedCluster } from '../../wire/cluster-proto.ts';
@@ -64,6 +66,15 @@ export function toGetResult(response: GetResponse): GetResult {
     expireTimeMs: timestampToMs(response.expireTime),
     ...toWritten(response),
   };
+}
+
+/** Like {@link toGetResult}, but JSON whose long integers are rounded in `json` also gets its `text`. */
+export function toExactGetResult(response: GetResponse): GetResult {
+  const result = toGetResult(response);
+  const { valueForm } = response;
+  if (result.value?.kind !== 'json' || valueForm?.$case !== 'value') return result;
+  const exact = parseIfRounded(valueForm.value);
+  return exact ? { ...result, value: { ...result.value, text: stringifyExact(exact) } } : result;
 }
 
 export function toWritten(

@@ -69,6 +69,10 @@ export interface HttpResponse {
 
 /** A JSON response, with a trailing newline for terminals. */
 export function jsonResponse(status: number, json: unknown, indent?: number): HttpResponse {
-  const headers = { 'content-type': 'application/json' };
-  return { status, headers, body: `${JSON.stringify(json, undefined, indent)}\n` };
+  return jsonTextResponse(status, JSON.stringify(json, undefined, indent));
+}
+
+/** Like {@link jsonResponse}, for JSON that is already serialized. */
+export function jsonTextResponse(status: number, text: string): HttpResponse {
+  return { status, headers: { 'content-type': 'application/json' }, body: `${text}\n` };
 }

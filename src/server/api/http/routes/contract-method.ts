@@ -1,4 +1,7 @@
+import { asBuffer } from '../../../../base/bytes.ts';
+import { parseIfRounded, stringifyExact } from '../../../../base/exact-json.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
+import type { ListPart, WatchEvents } from '../../../../model/range-request.ts';
 import { jsonMethods } from '../../../../wire/json-methods.ts';
 import { methods } from '../../../../wire/methods.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from '../../request/engine.ts';
@@ -36,13 +39,29 @@ export function contractMethods(handlers: Handlers): ReadonlyMap<string, Contrac
       encode: (response, isJson) => {
         const bytes = encode(response);
         if (!isJson) return bytes;
-        return Buffer.from(`${JSON.stringify(jsonMethod.responseDeserialize(bytes))}\n`);
+        const message = jsonMethod.responseDeserialize(bytes);
+        if (name === 'list' || name === 'watch')
+          restoreDigits(message as RangeJson, response as ListPart | WatchEvents);
+        return Buffer.from(`${stringifyExact(message)}\n`);
       },
       // The `Handlers` type guarantees that each handler matches its method's kind.
       ...({ isStream: method.responseStream, handle } as KindOfMethod),
     });
   }
   return known;
+}
+
+/** A ListResponse or a WatchResponse in ProtoJSON. */
+type RangeJson = Partial<Record<'entries' | 'changes', readonly { json?: unknown }[]>>;
+
+/** Restores the long integers that were rounded on their way through `google.protobuf.Value`. */
+function restoreDigits({ entries, changes }: RangeJson, response: ListPart | WatchEvents): void {
+  const stored = 'entries' in response ? response.entries : response.changes;
+  for (const [index, item] of (entries ?? changes ?? []).entries()) {
+    const value = 'json' in item ? stored[index]?.record?.value : undefined;
+    if (value !== undefined)
+      item.json = parseIfRounded(asBuffer(value.bytes).toString()) ?? item.json;
+  }
 }
 
 function fromJson(

@@ -1,13 +1,15 @@
+import { decodeText, encodeText } from '../../../../base/bytes.ts';
+import { parseIfRounded, stringifyExact } from '../../../../base/exact-json.ts';
 import { requestBytesMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import { defaultConsistencyLevel } from '../../../../model/consistency-level.ts';
 import type { ReadResult } from '../../../../model/request.ts';
 import type { Value } from '../../../../model/versioned-value.ts';
 import { keyFromWire, spellingToWire, type WireKeySpelling } from '../../../../wire/key-proto.ts';
-import { plainFromWire, valueFromWire, valueToWire } from '../../../../wire/value-proto.ts';
+import { valueFromJsonText, valueFromWire } from '../../../../wire/value-proto.ts';
 import { refusal } from '../core/errors.ts';
 import { parseJsonBody } from '../core/json-body.ts';
-import { type HttpResponse, jsonResponse, type Route } from '../core/route.ts';
+import { type HttpResponse, jsonResponse, jsonTextResponse, type Route } from '../core/route.ts';
 import type { KeyHandlers } from './key-routes.ts';
 
 /** `/put`, `/get` and `/delete`: a minimal JSON interface. All use QUORUM. */
@@ -23,9 +25,11 @@ export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
       bodySchema: pairSchema,
       handle: async ({ body, context }) => {
         const { key, value } = parsePair(body);
-        const put = { ...baseOf(key), value: storedValue(value) };
+        const put = { ...baseOf(key), value: storedValue(value, body) };
         await handlers.put({ kind: 'put', ...put }, context);
-        return jsonResponse(200, { key, value });
+        return typeof value === 'string'
+          ? jsonResponse(200, { key, value })
+          : pairResponse(key, put.value);
       },
     },
     {
@@ -67,17 +71,21 @@ function baseOf(key: WireKeySpelling) {
   return { key: bytes, level: defaultConsistencyLevel, isExplained: false };
 }
 
-function storedValue(value: unknown): Value {
-  return valueFromWire(
-    typeof value === 'string' ? { $case: 'value', value } : { $case: 'json', value },
-  );
+function storedValue(value: unknown, body: Buffer): Value {
+  if (typeof value === 'string') return valueFromWire({ $case: 'value', value });
+  const validated = valueFromWire({ $case: 'json', value });
+  const exact = parseIfRounded(decodeText(body) ?? '') as { readonly value: unknown } | undefined;
+  return exact ? valueFromJsonText(encodeText(stringifyExact(exact.value))) : validated;
 }
 
-function pairResponse(key: string, value: Value | undefined): HttpResponse {
-  const plain = value && plainFromWire(valueToWire(value));
-  if (plain === undefined) return refusal(404, 'NOT_FOUND', 'the key has no value');
-  if (plain.kind === 'text') return jsonResponse(200, { key, value: plain.text });
-  if (plain.kind === 'json') return jsonResponse(200, { key, value: plain.json });
+function pairResponse(key: string | number, value: Value | undefined): HttpResponse {
+  if (value === undefined) return refusal(404, 'NOT_FOUND', 'the key has no value');
+  const text = decodeText(value.bytes) ?? '';
+  if (value.kind === 'text') return jsonResponse(200, { key, value: text });
+  if (value.kind === 'json') {
+    const body = stringifyExact({ key, value: parseIfRounded(text) ?? JSON.parse(text) });
+    return jsonTextResponse(200, body);
+  }
   const message = `the value is binary and cannot be returned as JSON: GET /v1/keys/${encodeURIComponent(key)}`;
   return refusal(406, 'UNIMPLEMENTED', message);
 }
