@@ -27,10 +27,10 @@ const withTtl =
     client.register(key, value, { ttlMs: ttl });
 const current = withTtl(ttlMs);
 
-/** As in 0.4.0: each renewal overwrites the key, and closing deletes the last renewal. */
+/** As in 0.4.0: each write overwrites the key conditionally, and closing deletes the last renewal. */
 const released: Register = async ({ host, client }, key, value) => {
   const closing = new AbortController();
-  let { version } = await client.put(key, value, { ttlMs });
+  let { version } = await client.update(key, () => value, { ttlMs });
   const closed = (async () => {
     for (;;) {
       await pause({ clock: host }, ttlMs / 3, closing.signal);
@@ -196,6 +196,15 @@ describe('a key that two processes register', () => {
     assert.equal(await time.settle(reader.get('key')), 'stopped');
   });
 
+  it('is deleted at once after a renewal has replaced a plain put with the same TTL', async () => {
+    const { time, older, reader } = await start();
+    const registration = await time.settle(current(older, 'key', 'up'));
+    await time.settle(reader.put('key', 'draining', { ttlMs }));
+    await time.advance(ttlMs / 3 + 100);
+    await time.settle(registration.close(), 100);
+    assert.equal(await time.settle(reader.get('key')), undefined);
+  });
+
   it('returns after a manual write, also during the overlap', async () => {
     const { time, older, newer, reader, sleep } = await start();
     const run = async (isShared: boolean, manualTtlMs: number | undefined) => {
@@ -208,8 +217,7 @@ describe('a key that two processes register', () => {
       await (manualTtlMs === 0
         ? reader.delete(key)
         : reader.put(key, 'manual', { ttlMs: manualTtlMs }));
-      // A write with the registration's TTL looks like a successor that crashes.
-      await sleep(manualTtlMs === ttlMs ? ttlMs : ttlMs / 3);
+      await sleep(ttlMs / 3);
       assert.equal(await reader.get(key), 'up', key);
     };
     const runs = [0, undefined, 2_000, ttlMs, 3_600_000].flatMap((manualTtlMs) =>

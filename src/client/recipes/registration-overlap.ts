@@ -10,8 +10,10 @@
  * if either crashes. The older process renews with the newer one's value. The first to close does
  * not delete the key, but hands it over: it stores the peer's value with a shorter TTL.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { StoredEntry } from '../../locks/context.ts';
+import { parseVersion } from '../../model/version.ts';
 import type { Clock } from '../../runtime/clock.ts';
 
 /** The value and TTL of a write. */
@@ -115,9 +117,11 @@ export class RegistrationOverlap {
   }
 }
 
-/** The TTL with which an entry was written; NaN if it has none or is absent. */
-function ttlOf({ value, writeTimeMs, expireTimeMs }: StoredEntry): number {
-  return value === undefined ? Number.NaN : Number(expireTimeMs) - Number(writeTimeMs);
+/** The TTL with which a registration may have written an entry; NaN if none can have written it. */
+function ttlOf({ value, version, writeTimeMs, expireTimeMs }: StoredEntry): number {
+  // Registrations write only conditionally, and only such writes have a number in their version.
+  const isManual = parseVersion(version)?.number === undefined;
+  return value === undefined || isManual ? Number.NaN : Number(expireTimeMs) - Number(writeTimeMs);
 }
 
 /** Whether an entry has the TTL of an earlier one, and follows it no sooner than a renewal would. */
