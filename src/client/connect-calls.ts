@@ -40,6 +40,10 @@ export async function connectCalls(
       isHedging: all.hedging ?? true,
     },
   );
+  if (all.connectInBackground) {
+    calls.connectInBackground(all.connectTimeoutMs ?? connectTimeoutMsDefault);
+    return [calls, all];
+  }
   if (all.connectTimeoutMs === undefined && parsed.seeds.kind === 'nodes') {
     const lookups = parsed.seeds.addresses.map((address) => resolveAddress(address));
     // The links retry failed lookups and report their cause.

@@ -39,6 +39,9 @@ const parameters: Readonly<Record<string, (text: string) => ConnectOptions>> = {
   'tls-cluster': (text) => ({ tlsCluster: text }),
   'tls-server-name': (text) => ({ tlsServerName: text }),
   secret: (text) => ({ secret: text }),
+  'connect-in-background': (text) => ({
+    connectInBackground: parseBoolean(text, 'connect-in-background'),
+  }),
 };
 
 /** @throws QuorateError CONFIGURATION if the string is malformed. */

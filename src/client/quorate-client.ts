@@ -2,6 +2,7 @@ import { hostname } from 'node:os';
 import { timeoutMsDefault } from '../base/limits.ts';
 import { defaultConsistencyLevel } from '../model/consistency-level.ts';
 import { OpenWork } from '../runtime/open-work.ts';
+import { awaitAcceptedWrites, knownClients } from './accepted-writes.ts';
 import { connectCalls } from './connect-calls.ts';
 import {
   checkCodec,
@@ -44,12 +45,13 @@ import { deleteMany, type Items, type PutManyOptions, putMany } from './keys/wri
 import { type Claimed, type ClaimOptions, claim } from './recipes/claim.ts';
 import { type LeaderWork, type LeadOptions, lead } from './recipes/lead.ts';
 import type { HeldLock } from './recipes/lease.ts';
-import { type LockOptions, lock } from './recipes/lock.ts';
-import { claimOptions, lockOptions, registerOptions, runOnceOptions } from './recipes/options.ts';
+import { type LockOptions, type LockWork, lock } from './recipes/lock.ts';
+import * as rules from './recipes/options.ts';
 import { type LimitedContext, withLimiter } from './recipes/recipe-limiter.ts';
 import { type RegisterOptions, type Registration, register } from './recipes/registration.ts';
 import { type Run, type RunOnceOptions, runOnce } from './recipes/run-once.ts';
 import { runRecipe } from './recipes/run-recipe.ts';
+import { tryLock } from './recipes/try-lock.ts';
 import type { Calls } from './routing/calls.ts';
 import { withCreateFailover } from './routing/create-failover.ts';
 import type { KeyEntry, Sum, WriteOutcome, Written } from './transport/responses.ts';
@@ -72,6 +74,7 @@ export class QuorateClient implements AsyncDisposable {
   #closed: Promise<void> | undefined;
 
   private constructor(calls: Calls, options: ConnectOptions) {
+    knownClients.add(this);
     this.#calls = calls;
     this.#options = {
       consistency: options.consistency ?? defaultConsistencyLevel,
@@ -86,6 +89,7 @@ export class QuorateClient implements AsyncDisposable {
       random: calls.random,
       keys: new ClientKeyView(withCreateFailover(calls, this.#creates), quorum),
       openWork,
+      problem: () => calls.problem(),
       process: `${hostname()}:${process.pid}`,
     };
     this.#recipes = withLimiter(context, this.#options.timeoutMs);
@@ -93,7 +97,7 @@ export class QuorateClient implements AsyncDisposable {
 
   /**
    * Connects to a cluster and waits until at least one node is ready, and then at most 250 ms for the
-   * others.
+   * others. With `connectInBackground`, it returns at once.
    *
    * @param target seed nodes, as `[quorate://][user:secret@]host:port,host:port`, or a ZooKeeper
    * ensemble, as `zookeeper://host:port,host:port/root`. Options may follow as a query string, such
@@ -375,7 +379,7 @@ export class QuorateClient implements AsyncDisposable {
     name: string,
     ...args: WorkArguments<RunOnceOptions, () => Promise<T> | T>
   ): Promise<Run<T>> {
-    return runRecipe(this.#recipes, runOnce, name, args, runOnceOptions);
+    return runRecipe(this.#recipes, runOnce, name, args, rules.runOnceOptions);
   }
 
   /**
@@ -393,11 +397,16 @@ export class QuorateClient implements AsyncDisposable {
    * the wait was aborted, or OVERLOADED if the client refused to queue the call any longer.
    * @throws any error that the callback throws.
    */
-  async lock<T>(
+  async lock<T>(name: string, ...args: WorkArguments<LockOptions, LockWork<T>>): Promise<T> {
+    return runRecipe(this.#recipes, lock, name, args, rules.lockOptions);
+  }
+
+  /** Like {@link lock}, but returns `ran: false` if the lock is held. It throws during an outage. */
+  async tryLock<T>(
     name: string,
-    ...args: WorkArguments<LockOptions, (lock: HeldLock) => Promise<T> | T>
-  ): Promise<T> {
-    return runRecipe(this.#recipes, lock, name, args, lockOptions);
+    ...args: WorkArguments<LockOptions, LockWork<T>>
+  ): Promise<Run<T>> {
+    return runRecipe(this.#recipes, tryLock, name, args, rules.lockOptions);
   }
 
   /**
@@ -412,7 +421,7 @@ export class QuorateClient implements AsyncDisposable {
    * @throws any error that the callback throws before its signal is aborted.
    */
   async lead(name: string, ...args: WorkArguments<LeadOptions, LeaderWork>): Promise<void> {
-    return runRecipe(this.#recipes, lead, name, args, lockOptions);
+    return runRecipe(this.#recipes, lead, name, args, rules.leadOptions);
   }
 
   /**
@@ -435,7 +444,7 @@ export class QuorateClient implements AsyncDisposable {
     name: string,
     ...args: WorkArguments<ClaimOptions, (claim: HeldLock) => Promise<T> | T>
   ): Promise<Claimed<T>> {
-    return runRecipe(this.#recipes, claim, name, args, claimOptions);
+    return runRecipe(this.#recipes, claim, name, args, rules.claimOptions);
   }
 
   /**
@@ -446,13 +455,14 @@ export class QuorateClient implements AsyncDisposable {
    * @throws QuorateError if the first write fails. The client then does not renew the key.
    */
   async register(key: string, value: AnyValue, options?: RegisterOptions): Promise<Registration> {
-    const checked = checkOptions(options ?? {}, registerOptions, '{ ttlMs: 10_000 }');
+    const checked = checkOptions(options ?? {}, rules.registerOptions, '{ ttlMs: 10_000 }');
     const registering = register(this.#recipes, key, value, checked, this.#options.timeoutMs);
     return this.#recipes.openWork.add(registering);
   }
 
   /**
-   * Rejects new calls, waits for pending ones, and disconnects. `await using` calls this method.
+   * Waits for the writes that adapters have queued. Then rejects new calls, waits for pending ones,
+   * and disconnects. `await using` calls this method.
    *
    * Running callbacks of {@link lock}, {@link lead}, {@link claim} and {@link runOnce} first get up
    * to 5 s to finish and release their leases. Their signals, if any, are aborted at once, and they
@@ -475,6 +485,8 @@ export class QuorateClient implements AsyncDisposable {
     if (stopped !== undefined) await stopped;
     const created = this.#creates.end(clock, this.#options.timeoutMs);
     if (created !== undefined) await created;
+    const written = awaitAcceptedWrites(this, this.#calls);
+    if (written !== undefined) await written;
     await this.#calls.close();
   }
 

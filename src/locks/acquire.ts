@@ -1,3 +1,4 @@
+import { withLastFailure } from '../base/last-failure.ts';
 import { cancelled } from '../runtime/cancelled.ts';
 import { abortWith, onAbort } from '../runtime/on-abort.ts';
 import type { RecipeContext } from './context.ts';
@@ -32,7 +33,7 @@ export function acquire(
     const waiter = { arrivedAtMs: context.clock.monotonicMs(), resolve, reject, ...options };
     onAbort(ending.signal, () => {
       contender.remove(waiter);
-      reject(cancelled(ending.signal));
+      reject(withLastFailure(cancelled(ending.signal), contender.problem));
     });
     contender.add(waiter);
   }).finally(stopListening);

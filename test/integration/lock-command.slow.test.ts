@@ -7,7 +7,7 @@ import { after, before, describe, it, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { TestCluster } from '../../src/testing/index.ts';
-import { temporaryFolder, until } from '../support/processes.ts';
+import { runCli, temporaryFolder, until } from '../support/processes.ts';
 import { skipWithoutLinux, skipWithoutTool } from '../support/requirements.ts';
 
 const main = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
@@ -135,4 +135,20 @@ describe('quorate lock', { skip, concurrency: true }, () => {
     const { exitCode, workers } = await start(context, 'daemon', 'sh worker - & exit 7', 1);
     assert.deepEqual([await exitCode(), workers().length], [7, 1]);
   });
+});
+
+it('quorate lock tells a free lock, a held lock and an outage apart', async (test) => {
+  const cluster = await TestCluster.start({ nodes: 2 });
+  test.after(() => cluster.stop());
+  const client = await cluster.connect({ timeoutMs: 30_000 });
+  const lock = async (wait: string) => {
+    const flags = ['--wait', wait, '-s', cluster.address('replica0')];
+    const { code, stderr } = await runCli(['lock', 'job', ...flags, '--', 'sh', '-c', 'exit 7']);
+    return [code, /is held|NOT_ENOUGH_REPLICAS/.exec(stderr)?.[0]];
+  };
+  assert.deepEqual(await lock('0s'), [7, undefined]);
+  assert.deepEqual(await client.lock('job', () => lock('0')), [75, 'is held']);
+  await cluster.kill('replica1');
+  for (const result of await Promise.all([lock('0s'), lock('2s')]))
+    assert.deepEqual(result, [3, 'NOT_ENOUGH_REPLICAS']);
 });

@@ -8,6 +8,7 @@
  *     POST /login/ADA    creates a session
  *     GET /me            returns its user   200 "ADA" or 401
  */
+import { setTimeout } from 'node:timers/promises';
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
 import session from 'express-session';
@@ -30,9 +31,10 @@ const {
   REPORT_AT = '0 3 * * *',
 } = process.env;
 
-const client = await QuorateClient.connect(QUORATE_URL);
+const client = await QuorateClient.connect(QUORATE_URL, { connectInBackground: true });
 const settings = client.mirror<number>('config:');
-await settings.ready;
+// During an outage, start with the default settings.
+await Promise.race([settings.ready, setTimeout(5_000, undefined, { ref: false })]);
 
 const report = ({ dateLocalIso }: TaskContext) => {
   process.stdout.write(`report of ${dateLocalIso}\n`);

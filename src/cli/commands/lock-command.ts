@@ -1,6 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { quoteUnredacted } from '../../base/quote.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
+import type { HeldLock } from '../../client/recipes/lease.ts';
 import { credentialsOf } from '../../client/transport/credentials.ts';
 import { leaseMsMin } from '../../locks/grant.ts';
 import { formatDuration, parseDuration } from '../../model/duration.ts';
@@ -11,6 +12,7 @@ import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts'
 import { optional, preset, required, targetFlags } from '../framework/flags.ts';
 import type { Session } from '../framework/session.ts';
 import { targetOf } from '../framework/target.ts';
+import { visible } from '../framework/terminal.ts';
 import { exitCodeOfSignal, onStopSignal, runLockedProcess } from './locked-process.ts';
 
 const lockArguments = {
@@ -29,8 +31,9 @@ const lockFlags = {
   ttl: preset('30s', 'how long the lock outlives a crashed holder', (text) =>
     readDuration(text, '--ttl', leaseMsMin),
   ),
-  wait: optional('give up after waiting this long for the lock [default: no limit]', (text) =>
-    readDuration(text, '--wait', 1),
+  wait: optional(
+    'give up after waiting this long for the lock; 0s tries once [default: no limit]',
+    (text) => (/^0+(ms|s|m|h)?$/.test(text) ? 0 : readDuration(text, '--wait', 1)),
   ),
 };
 
@@ -42,9 +45,12 @@ export const lockCommand = defineCommand({
   describe: 'Run a command while holding a lock',
   positionals: lockArguments,
   flags: lockFlags,
-  examples: [['$0 lock deploy -- ./deploy.sh', 'one deployment at a time']],
+  examples: [
+    ['$0 lock deploy -- ./deploy.sh', 'one deployment at a time'],
+    ['$0 lock backup --wait 0s -- ./backup.sh', 'skip the backup if one is running'],
+  ],
   notes:
-    "The command receives QUORATE_FENCING_TOKEN and QUORATE_LOCK_NAME. The lock is renewed while it runs; if the lock is lost, the command and every process that it started get SIGTERM and then SIGKILL. Signals are forwarded to them, and the lock is released only after all have ended. A normal exit leaves background processes running, and so does SIGKILL of quorate itself. The exit code is the command's, 3 if --wait elapsed, or 5 if the lock was lost.",
+    "The command receives QUORATE_FENCING_TOKEN and QUORATE_LOCK_NAME. The lock is renewed while it runs; if the lock is lost, the command and every process that it started get SIGTERM and then SIGKILL. Signals are forwarded to them, and the lock is released only after all have ended. A normal exit leaves background processes running, and so does SIGKILL of quorate itself. The exit code is the command's, 3 if --wait elapsed, or 5 if the lock was lost. With --wait 0s, it is 75 if the lock is held, and 3 if the cluster is unavailable.",
   run: async (args, session) => {
     const target = targetOf(args);
     const url = target.startsWith(zookeeperScheme) ? target : nodesScheme + target;
@@ -58,6 +64,8 @@ export const lockCommand = defineCommand({
 });
 
 const waitNoticeMs = 1_000;
+/** EX_TEMPFAIL. Unlike 1, it is rarely the exit code of a command that ran and failed. */
+const heldExitCode = 75;
 
 async function runUnderLock(
   client: QuorateClient,
@@ -72,24 +80,36 @@ async function runUnderLock(
   const notice = clock.schedule(waitNoticeMs, () =>
     session.say(`quorate: waiting for the lock ${shownName}`),
   );
-  const limit =
-    waitMs === undefined
-      ? undefined
-      : clock.schedule(waitMs, () => waiting.abort(exitCodes.retryable));
+  const limit = waitMs
+    ? clock.schedule(waitMs, () => waiting.abort(exitCodes.retryable))
+    : undefined;
+  const options = { ttlMs, signal: waiting.signal };
+  const run = ({ token, signal }: HeldLock): Promise<number> => {
+    notice.cancel();
+    const variables = { QUORATE_FENCING_TOKEN: token, QUORATE_LOCK_NAME: name };
+    // A lease reports its loss a tenth of the TTL before another process can acquire the lock.
+    return runLockedProcess(clock, { command, variables, lost: signal, graceMs: ttlMs / 20 });
+  };
   try {
-    return await client.lock(name, { ttlMs, signal: waiting.signal }, ({ token, signal }) => {
-      notice.cancel();
-      const variables = { QUORATE_FENCING_TOKEN: token, QUORATE_LOCK_NAME: name };
-      // A lease reports its loss a tenth of the TTL before another process can acquire the lock.
-      return runLockedProcess(clock, { command, variables, lost: signal, graceMs: ttlMs / 20 });
-    });
+    if (waitMs !== 0) return await client.lock(name, options, run);
+    const { ran, value } = await client.tryLock(name, options, run);
+    if (ran) return value;
+    session.say(`quorate: the lock ${shownName} is held; the command did not run`);
+    return heldExitCode;
   } catch (error: unknown) {
-    const { code } = QuorateError.from(error);
+    const { code, details, message, retryable } = QuorateError.from(error);
     if (code === 'LOCK_LOST') {
       session.say(`quorate: LOCK_LOST: lost the lock ${shownName} while the command was running`);
       return exitCodes.uncertain;
     }
+    if (waitMs === 0 && retryable) {
+      session.say(`quorate: ${code}: ${visible(message)}`);
+      session.say('quorate: the cluster is unavailable; the command did not run');
+      return exitCodes.retryable;
+    }
     if (code !== 'CANCELLED' || !waiting.signal.aborted) throw error;
+    if ('lastFailure' in details)
+      session.say(`quorate: ${details['lastFailure']}: ${visible(message)}`);
     session.say(`quorate: stopped waiting for the lock ${shownName}; the command did not run`);
     return Number(waiting.signal.reason);
   } finally {

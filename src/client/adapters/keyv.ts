@@ -1,4 +1,5 @@
 /** Entry point of `quorate/keyv`: a store for Keyv. */
+import { QuorateError } from '../../base/quorate-error.ts';
 import type { AnyValue } from '../keys/codec.ts';
 import type { UntypedValue } from '../keys/deprecated.ts';
 import { warnOfIgnoredOptions } from './ignored-options.ts';
@@ -14,6 +15,13 @@ export function keyvStore(client: KeyvClient) {
   warnOfIgnoredOptions('keyvStore()', arguments[1], [], 'pass options to Keyv');
   const entries = new KeyvEntries(client);
   const { namespaces } = entries;
+  /** Only the latest listener is kept, because a program may create a Keyv for each request. */
+  let onError: unknown;
+  /** By default, Keyv turns a failed get into a miss without emitting an error of its own. */
+  const report = (error: unknown): never => {
+    if (typeof onError === 'function' && QuorateError.from(error).retryable) onError(error);
+    throw error;
+  };
   // Keyv's adapter type lets each caller choose the type of a result, which `unknown` does not satisfy.
   const store = {
     get namespace(): string | undefined {
@@ -24,12 +32,13 @@ export function keyvStore(client: KeyvClient) {
     },
     // Keyv iterates only over stores with a name that it knows.
     opts: { dialect: 'etcd', url: '' },
-    /** The store emits no events, but each Keyv instance subscribes once, which reveals sharing. */
-    on: (..._subscription: unknown[]): UntypedValue => {
+    /** Each Keyv instance subscribes once, which also reveals that instances share the store. */
+    on: (...[event, listener]: unknown[]): UntypedValue => {
+      if (event === 'error') onError = listener;
       namespaces.addInstance();
       return store;
     },
-    get: (key: string): Promise<UntypedValue> => entries.get(key),
+    get: (key: string): Promise<UntypedValue> => entries.get(key).catch(report),
     getMany: (keys: string[]): Promise<UntypedValue[]> => entries.getMany(keys),
     has: async (key: string): Promise<boolean> => (await entries.get(key)) !== undefined,
     set: async (key: string, value: AnyValue, ttlMs?: number): Promise<boolean> => {

@@ -57,7 +57,7 @@ function keepsCookie({ session: { cookie } }: Touch, stored: string): boolean {
 }
 
 /** The cookie of a stored session without its expiry time, which every request moves. */
-function settingsOf(stored: string): string {
+export function settingsOf(stored: string): string {
   const { cookie }: Partial<WebSession> = JSON.parse(stored);
   // express-session recomputes `originalMaxAge`, which drifts by milliseconds.
   const originalMaxAge = Math.round(Number(cookie?.originalMaxAge) / 1_000);

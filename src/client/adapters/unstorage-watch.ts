@@ -14,6 +14,8 @@ export type OnChange = (event: 'update' | 'remove', key: string) => unknown;
 
 /** Long, because each retry rereads all keys and the failure may last until an operator acts. */
 const backoffMsMax = 60_000;
+/** A watch that moves to another node recovers sooner. */
+const outageMsMin = 2_000;
 
 /**
  * Reports changes under a prefix. Resolves once the watch is established, with a function that
@@ -32,6 +34,7 @@ export function watchStorage(
   const ending = new AbortController();
   let isEstablished = false;
   let failures = 0;
+  const onProblem = outageWarner(runtime.clock);
   const versions = new KnownVersions((event, key) => {
     if (isEstablished) callListener(() => onChange(event, key.slice(prefix.length)));
   });
@@ -43,7 +46,7 @@ export function watchStorage(
     const follow = async (): Promise<void> => {
       // In bytes, because another writer's key may not be text.
       const range = { prefix: encodeText(prefix), includeCurrent: true };
-      for await (const change of client.watch(range, { signal: ending.signal })) {
+      for await (const change of client.watch(range, { signal: ending.signal, onProblem })) {
         versions.apply(change);
         if (change.type !== 'current') continue;
         isEstablished = true;
@@ -55,8 +58,7 @@ export function watchStorage(
       const { code, message } = QuorateError.from(thrown);
       // CANCELLED means that the client is closed.
       if (!isEstablished || code === 'CANCELLED') throw thrown;
-      if (failures === 0)
-        process.emitWarning(`Quorate is retrying a failed unstorage watch: ${message}`);
+      if (failures === 0) warn(message);
       await pause(runtime, jitteredBackoffMs(runtime, failures++, backoffMsMax), ending.signal);
       if (ending.signal.aborted) throw thrown;
       versions.apply({ type: 'restart' });
@@ -73,6 +75,21 @@ export function watchStorage(
     const following = run();
     following.then(() => resolve(stop), reject);
   });
+}
+
+function warn(cause: string): void {
+  process.emitWarning(`Quorate is retrying a failed unstorage watch: ${cause}`);
+}
+
+/** Returns an `onProblem` listener that warns once per outage. */
+function outageWarner(clock: Clock): (problem: QuorateError | undefined) => void {
+  let warnAtMs: number | undefined;
+  return (problem) => {
+    warnAtMs = problem && (warnAtMs ?? clock.monotonicMs() + outageMsMin);
+    if (problem === undefined || clock.monotonicMs() < Number(warnAtMs)) return;
+    warnAtMs = Number.POSITIVE_INFINITY;
+    warn(problem.message);
+  };
 }
 
 /** Remembers each key's version, to derive the changes that a restarted watch has missed. */

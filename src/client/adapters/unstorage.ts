@@ -2,8 +2,10 @@ import { types } from 'node:util';
 import { dateAt } from '../../runtime/format-time.ts';
 import { type AnyValue, text } from '../keys/codec.ts';
 import type { QuorateClient } from '../quorate-client.ts';
+import { CallOrder } from './call-order.ts';
 import { warnOfIgnoredOptions, warnOfNonTextPrefix } from './ignored-options.ts';
 import { configuredTtlOf } from './lifetime.ts';
+import { orderedSet } from './ordered-set.ts';
 import type { WithView } from './prefix-view.ts';
 import { type OnChange, watchStorage } from './unstorage-watch.ts';
 
@@ -30,42 +32,50 @@ export function unstorageDriver(
   warnOfNonTextPrefix('unstorageDriver()', prefix);
   // biome-ignore lint/complexity/noArguments: the signature must not offer options
   warnOfIgnoredOptions('unstorageDriver()', arguments[2], [], 'pass ttl to each setItem');
-  const get = async (key: string) => (await client.get<string>(prefix + key)) ?? null;
+  const order = new CallOrder(client);
+  const read = (key: string) => order.read([prefix + key], () => client.get<string>(prefix + key));
+  const get = async (key: string) => (await read(key)) ?? null;
+  const remove = async (key: string) => {
+    await order.write([prefix + key], () => client.delete(prefix + key), 'delete');
+  };
   const set = async (key: string, value: AnyValue, { ttl }: WriteOptions = {}) => {
     const ttlMs =
       Number(ttl ?? 0) === 0 ? undefined : configuredTtlOf("unstorage's ttl", Number(ttl) * 1_000);
-    if (ttlMs === 0) await client.delete(prefix + key);
-    else await client.put(prefix + key, toStorable(value), { ttlMs });
+    if (ttlMs === 0) return remove(key);
+    const entry = { key: prefix + key, value: toStorable(value) };
+    await orderedSet(order, entry, (copy) => client.put(entry.key, copy, { ttlMs }));
   };
   const under = (base: string) => client.view(text, { prefix: prefix + base });
   return withOptionWarnings({
     name: 'quorate',
-    hasItem: async (key: string) => (await client.get(prefix + key)) !== undefined,
+    hasItem: async (key: string) => (await read(key)) !== undefined,
     getItem: get,
     getItemRaw: (key: string): Promise<unknown> => get(key),
     getItems: async (items: { readonly key: string }[]) => {
       const keys = items.map(({ key }) => key);
-      const values = await client.getMany<string>(keys.map((key) => prefix + key));
+      const fullKeys = keys.map((key) => prefix + key);
+      const values = await order.read(fullKeys, () => client.getMany<string>(fullKeys));
       return keys.map((key, index) => ({ key, value: values[index] ?? null }));
     },
     setItem: set,
     setItemRaw: set,
-    removeItem: async (key: string) => {
-      await client.delete(prefix + key);
-    },
+    removeItem: remove,
     getMeta: async (key: string) => {
-      const { value, writeTimeMs } = await client.getEntry(prefix + key);
+      const { value, writeTimeMs } = await order.read([prefix + key], () =>
+        client.getEntry(prefix + key),
+      );
       return value === undefined || writeTimeMs === undefined
         ? null
         : { mtime: dateAt(writeTimeMs) };
     },
-    getKeys: async (base = '') => {
-      const keys: string[] = [];
-      for await (const { key } of under(base).list({ keysOnly: true })) keys.push(base + key);
-      return keys;
-    },
+    getKeys: (base = '') =>
+      order.read('all', async () => {
+        const keys: string[] = [];
+        for await (const { key } of under(base).list({ keysOnly: true })) keys.push(base + key);
+        return keys;
+      }),
     clear: async (base = '') => {
-      await under(base).clear();
+      await order.write('all', () => under(base).clear());
     },
     watch: (onChange: OnChange): Promise<() => Promise<void>> =>
       watchStorage(client, prefix, onChange),

@@ -28,7 +28,10 @@ export class BulkWriteError extends QuorateError {
     const mayHaveApplied = written > 0 || failures.some(({ error }) => error.mayHaveApplied);
     const rest = isStopped ? ', and the rest were not tried' : '';
     const message = `${failures.length} writes failed, ${written} succeeded${rest}: ${first.message}`;
-    super(first.code, { mayHaveApplied }, message, { cause: cause ?? first });
+    const lastFailure = failures.map(({ error }) => error.details['lastFailure']).find(Boolean);
+    super(first.code, { mayHaveApplied, ...(lastFailure && { lastFailure }) }, message, {
+      cause: cause ?? first,
+    });
     this.written = written;
     this.failures = failures;
     this.isStopped = isStopped;

@@ -1,5 +1,6 @@
 import { ChurnMap } from '../../base/churn-map.ts';
 import { withOutcome } from '../../base/execution.ts';
+import { withLastFailure } from '../../base/last-failure.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { cancelled } from '../../runtime/cancelled.ts';
@@ -191,6 +192,7 @@ export class BulkWrite<Item> {
         leftMs = deadlineMs - clock.monotonicMs();
         // A retry with little time left would risk an unknown outcome.
         if (leftMs < timeoutMs / 4) return error;
+        if (signal?.aborted) return withLastFailure(cancelled(signal), error);
       }
     }
   }

@@ -59,6 +59,7 @@ const consistency: Rule = {
 const text: Rule = { holds: (value) => typeof value === 'string', form: 'text' };
 /** Callers may pass the contents of a key file by mistake. */
 const path: Rule = { ...text, form: 'the path of a file', isSecret: true };
+export const callback: Rule = { holds: (value) => typeof value === 'function', form: 'a function' };
 const flag: Rule = { holds: (value) => typeof value === 'boolean', form: 'true or false' };
 const timeoutMs = milliseconds(timeoutMsMax);
 
@@ -142,13 +143,13 @@ export const watchRange: Rules<WatchRange> = {
   prefix: textOrBytes,
   includeCurrent: flag,
 };
-export const watchOptions: Rules<WatchOptions> = { signal };
+export const watchOptions: Rules<WatchOptions> = { signal, onProblem: callback };
 
 export const viewOptions: OptionRules = withSharedOptions<ViewOptions>({
   prefix: text,
   consistency,
   timeoutMs,
-  onInvalidValue: { holds: (value) => typeof value === 'function', form: 'a function' },
+  onInvalidValue: callback,
 });
 
 export const connectOptions: OptionRules = withSharedOptions<ConnectOptions>({
@@ -162,6 +163,7 @@ export const connectOptions: OptionRules = withSharedOptions<ConnectOptions>({
   },
   pipelining: flag,
   hedging: flag,
+  connectInBackground: flag,
   certificate: path,
   tlsKey: path,
   tlsCa: path,

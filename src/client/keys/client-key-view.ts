@@ -57,7 +57,8 @@ export interface ClientKeyViewInit<T>
   readonly timeoutMs: number;
 }
 
-type ViewCalls = Pick<Calls, 'make' | 'follow' | 'clock' | 'random'>;
+type ViewCalls = Pick<Calls, 'make' | 'follow' | 'clock' | 'random'> &
+  Partial<Pick<Calls, 'problem'>>;
 
 /** Converts a response. `key` includes the view's prefix. */
 type Reader<Result> = (response: CallResponse, key: Key) => Result;
@@ -172,7 +173,7 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
       clock,
       random,
       watch: (signal, onProblem) =>
-        watch(this.#ranges, range, { signal }, onProblem) as AsyncIterable<Change<T, Uint8Array>>,
+        watch(this.#ranges, range, { signal, onProblem }) as AsyncIterable<Change<T, Uint8Array>>,
     });
   }
 

@@ -212,6 +212,11 @@ export interface ConnectOptions extends Credentials, DeprecatedConnectOptions {
   readonly timeoutMs?: number | undefined;
   /** How long `connect` waits for a ready node. Defaults to 5,000, plus the DNS lookup time. */
   readonly connectTimeoutMs?: number | undefined;
+  /**
+   * Makes `connect` return at once, so that a service can start during an outage. Each call then waits
+   * for a node until its own timeout. Defaults to false.
+   */
+  readonly connectInBackground?: boolean | undefined;
   /** Sends all calls to this node, given by name or as `host:port`. */
   readonly coordinator?: string | undefined;
   /**

@@ -51,7 +51,7 @@ function isUnchanged<T>(entry: KeyEntry<T>, earlier: KeyEntry<T> | undefined): b
 }
 
 /** Makes one call for each key, with a bounded number in flight. */
-export async function mapInBatches<Given extends Key, Result>(
+export async function mapInBatches<Given, Result>(
   keys: readonly Given[],
   call: (key: Given) => Promise<Result>,
 ): Promise<Result[]> {

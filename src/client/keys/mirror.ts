@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { decodeText } from '../../base/bytes.ts';
+import { withLastFailure } from '../../base/last-failure.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -113,8 +114,9 @@ export class Mirror<T> extends EventEmitter<{ change: [MirrorChange<T>] }> {
         signal,
       );
     }
+    const failure = this.#problem;
     this.#problem = new QuorateError('CANCELLED', {}, 'the mirror is closed');
-    if (!this.#isReady) throw this.#problem;
+    if (!this.#isReady) throw withLastFailure(this.#problem, failure);
   }
 
   async #follow(onReady: () => void): Promise<void> {

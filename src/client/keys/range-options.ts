@@ -1,3 +1,4 @@
+import type { QuorateError } from '../../base/quorate-error.ts';
 import type { KeyEntry } from '../transport/responses.ts';
 
 /** Arguments and results of lists and watches. */
@@ -49,6 +50,8 @@ export interface WatchRange<Given extends TextOrBytes = string> {
 export interface WatchOptions {
   /** Aborting ends the iteration without an error. */
   readonly signal?: AbortSignal | undefined;
+  /** Called with each failure that the watch retries, and with `undefined` once it has caught up again. */
+  readonly onProblem?: ((problem: QuorateError | undefined) => void) | undefined;
 }
 
 /**

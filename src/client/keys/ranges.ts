@@ -58,17 +58,11 @@ export function list<T>(
   return view.calls.follow(call, timeoutMs, signal);
 }
 
-/**
- * Implements `KeyView.watch`.
- *
- * @param onProblem called with the error that interrupts the watch, and with `undefined` on
- * recovery.
- */
+/** Implements `KeyView.watch`. */
 export function watch<T>(
   view: RangeView<T>,
   given: WatchRange<TextOrBytes>,
   options: WatchOptions,
-  onProblem?: (problem: QuorateError | undefined) => void,
 ): AsyncIterable<Change<T, TextOrBytes>> {
   checkRange(given, watchRange);
   const range =
@@ -76,7 +70,7 @@ export function watch<T>(
   checkOptions(options, watchOptions);
   const inBytes = isInBytes(range);
   const itemOf = (change: KeyValue) => changeOf(view, change, inBytes);
-  const call = new WatchCall(watchRequest(view.prefix, range), itemOf, onProblem);
+  const call = new WatchCall(watchRequest(view.prefix, range), itemOf, options.onProblem);
   return view.calls.follow(call, Number.POSITIVE_INFINITY, options.signal);
 }
 

@@ -1,3 +1,4 @@
+import { withLastFailure } from '../../base/last-failure.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { KeyEntry, Written } from '../transport/responses.ts';
@@ -27,7 +28,7 @@ const requestMsMax = 1_000;
  * WRITE_TIMEOUT if conflicts use up the timeout.
  */
 export async function update<T>(
-  machine: { readonly clock: Clock },
+  machine: { readonly clock: Clock; problem?(): QuorateError | undefined },
   view: Pick<KeyView<T>, 'getEntry' | 'put'>,
   { key, queueId }: { readonly key: Key; readonly queueId: string },
   change: (value: T | undefined) => T | Promise<T>,
@@ -38,7 +39,11 @@ export async function update<T>(
   const deadlineMs = clock.monotonicMs() + options.timeoutMs;
   const queue = queues.get(machine) ?? new UpdateQueue(clock);
   queues.set(machine, queue);
-  const head = await queue.enter(queueId, options.timeoutMs * waitFractionMax, options.signal);
+  const head = await queue
+    .enter(queueId, options.timeoutMs * waitFractionMax, options.signal)
+    .catch((thrown: unknown) => {
+      throw withLastFailure(QuorateError.from(thrown), machine.problem?.());
+    });
   const startRequest = (tries: number) => {
     const timeoutMs = deadlineMs - clock.monotonicMs();
     if (timeoutMs <= 0) throw contentionTimeout(tries);
@@ -49,7 +54,7 @@ export async function update<T>(
     const read = async (): Promise<KeyEntry<T>> => view.getEntry(key, startRequest(0));
     let current = await read().catch((thrown: unknown) => {
       const isLate = head === undefined && QuorateError.from(thrown).code.endsWith('_TIMEOUT');
-      throw isLate ? overloaded() : thrown;
+      throw isLate ? withLastFailure(overloaded(), machine.problem?.()) : thrown;
     });
     for (let tries = 0; ; tries++) {
       head?.leaveAfter(callbackMsMax);

@@ -6,6 +6,7 @@ import type {
 import type { QuorateError } from '../../base/quorate-error.ts';
 import type { Streams } from '../routing/stream-pool.ts';
 import type { StreamingCall } from '../routing/streaming-call.ts';
+import { callListener } from '../transport/call-listener.ts';
 
 /** A watch event that reports sync state instead of a changed key. */
 export type SyncEvent = { readonly type: 'current' } | { readonly type: 'restart' };
@@ -25,6 +26,7 @@ export class WatchCall<Item> implements StreamingCall<WatchResponse, Item | Sync
   #position: Buffer = noPosition;
   #isCurrent = false;
   #hasEmitted = false;
+  #hasProblem = false;
   /** Whether the next batch must begin with a `restart` event. */
   #needsRestart = false;
 
@@ -62,14 +64,19 @@ export class WatchCall<Item> implements StreamingCall<WatchResponse, Item | Sync
       events.push({ type: 'current' });
       this.#isCurrent = true;
     }
-    if (isCurrent) this.#onProblem(undefined);
+    if (isCurrent && this.#hasProblem) this.#report(undefined);
     if (this.#isCurrent) this.#position = position;
     this.#hasEmitted ||= events.length > 0;
     return events;
   }
 
   onFailure(error: QuorateError): void {
-    this.#onProblem(error);
+    this.#report(error);
+  }
+
+  #report(problem: QuorateError | undefined): void {
+    this.#hasProblem = problem !== undefined;
+    callListener(() => this.#onProblem(problem));
   }
 }
 

@@ -1,6 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { leaderTtlMsDefault } from '../../locks/grant.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
+import { callListener } from '../transport/call-listener.ts';
 import { checkOnRead } from './check-on-read.ts';
 import { Lease } from './lease.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
@@ -16,6 +17,8 @@ export interface LeadOptions {
    * Defaults to `hostname:pid`. The key `lead:NAME` holds `{ holder: 'LABEL:RANDOM' }`.
    */
   readonly label?: string | undefined;
+  /** Called with each failure that the candidate retries, and with `undefined` once the cluster responds again. */
+  readonly onProblem?: ((problem: QuorateError | undefined) => void) | undefined;
 }
 
 /** The leader's callback. `token` is the fencing token of its term. */
@@ -25,12 +28,20 @@ export type LeaderWork = (signal: AbortSignal, token: string) => Promise<void> |
 export async function lead(
   context: LimitedContext,
   name: string,
-  { ttlMs = leaderTtlMsDefault, signal, label }: LeadOptions,
+  { ttlMs = leaderTtlMsDefault, signal, label, onProblem: listener }: LeadOptions,
   work: LeaderWork,
 ): Promise<void> {
+  const onProblem = (problem?: QuorateError): void => callListener(() => listener?.(problem));
   // Retry indefinitely, since no other candidate can lead while the cluster is down. Candidates do
   // not queue: a dead one would delay failover.
-  const options = { ttlMs, signal, label, retryForMs: Number.POSITIVE_INFINITY, isFair: false };
+  const options = {
+    ttlMs,
+    signal,
+    label,
+    onProblem,
+    retryForMs: Number.POSITIVE_INFINITY,
+    isFair: false,
+  };
   const isStopped = () => signal?.aborted || context.openWork.signal.aborted;
   for (let tries = 0; !isStopped(); tries++) {
     let termSignal: AbortSignal | undefined;

@@ -2,7 +2,7 @@
 
 import { timerMsMax } from '../../base/limits.ts';
 import { labelBytesMax, leaseMsMin } from '../../locks/grant.ts';
-import { type Rule, type Rules, signal, ttlMs } from '../keys/checked-arguments.ts';
+import { callback, type Rule, type Rules, signal, ttlMs } from '../keys/checked-arguments.ts';
 import type { ClaimOptions } from './claim.ts';
 import type { LeadOptions } from './lead.ts';
 import type { LockOptions } from './lock.ts';
@@ -24,7 +24,8 @@ const label: Rule = {
   form: `text of 1 to ${labelBytesMax} bytes`,
 };
 
-export const lockOptions: Rules<LockOptions & LeadOptions> = { ttlMs: leaseTtlMs, signal, label };
+export const lockOptions: Rules<LockOptions> = { ttlMs: leaseTtlMs, signal, label };
+export const leadOptions: Rules<LeadOptions> = { ...lockOptions, onProblem: callback };
 export const claimOptions: Rules<ClaimOptions> = { ttlMs: leaseTtlMs, keepMs: ttlMs };
 export const registerOptions: Rules<RegisterOptions> = { ttlMs: leaseTtlMs };
 export const runOnceOptions: Rules<RunOnceOptions> = { ttlMs };

@@ -1,4 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
+import { withLastFailure } from '../../base/last-failure.ts';
 import { timeoutMsDefault } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConditionalKeys, ConditionalOutcome, RecipeContext } from '../../locks/context.ts';
@@ -49,6 +50,7 @@ const queuedCallsMax = 65_536;
 class RecipeLimiter {
   readonly keys: ConditionalKeys;
   readonly #clock: Clock;
+  readonly #problem: RecipeContext['problem'];
   readonly #calls: Task[] = [];
   readonly #reads: Task[] = [];
   readonly #releases: (() => void)[] = [];
@@ -59,13 +61,16 @@ class RecipeLimiter {
   #releasesInFlight = 0;
   /** When a request last succeeded, or work began to queue. */
   #progressAtMs = 0;
+  /** The latest retryable failure since a request succeeded. */
+  #lastFailure: QuorateError | undefined;
   #isDrainScheduled = false;
   /** Set while a call starts, so that its first read does not queue again. */
   #isStarting = false;
   #wasCallCancelled = false;
 
-  constructor({ clock, keys }: RecipeContext, timeoutMs: number) {
+  constructor({ clock, keys, problem }: RecipeContext, timeoutMs: number) {
     this.#clock = clock;
+    this.#problem = problem;
     this.#limit = new AdaptiveLimit(limitMin, writesInFlightMax, timeoutMs / 2);
     this.keys = {
       getEntry: (key) => this.#admit(this.#reads, () => this.#count(keys.getEntry(key))),
@@ -151,7 +156,7 @@ class RecipeLimiter {
         },
         refuse: (error) => {
           stopListening();
-          reject(error);
+          reject(withLastFailure(error, this.#problem?.() ?? this.#lastFailure));
         },
       };
       const ending = new AbortController();
@@ -184,7 +189,11 @@ class RecipeLimiter {
     try {
       const response = await request;
       this.#progressAtMs = this.#clock.monotonicMs();
+      this.#lastFailure = undefined;
       return response;
+    } catch (thrown: unknown) {
+      if (thrown instanceof QuorateError && thrown.retryable) this.#lastFailure = thrown;
+      throw thrown;
     } finally {
       this.#requestsInFlight--;
       if (this.#hasQueued) this.#scheduleDrain();

@@ -7,7 +7,7 @@ export interface RunOnceOptions {
   readonly ttlMs?: number | undefined;
 }
 
-/** The job's result, or `ran: false` if another caller had already started the job. */
+/** The job's result, or `ran: false` if another caller had already started the job or held its lock. */
 export type Run<T> =
   | { readonly ran: true; readonly value: T }
   | { readonly ran: false; readonly value?: undefined };

@@ -1,4 +1,5 @@
 import { isRefusal, withOutcome } from '../../base/execution.ts';
+import { silence, withLastFailure } from '../../base/last-failure.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs } from '../../runtime/backoff.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
@@ -7,6 +8,7 @@ import { onAbort } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
 import { stoppedResponding } from './attempt-failures.ts';
+import type { Availability } from './availability.ts';
 import type { CallAttempt, CallResponse, Failure, OpenCall } from './call-attempt.ts';
 import type { CallTrace } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
@@ -24,6 +26,7 @@ export interface SharedCallState {
   /** Hedging timers; `undefined` if hedging is disabled. */
   readonly slowReads: SlowReads | undefined;
   readonly budget: RetryBudget;
+  readonly availability?: Availability;
   /** Calls waiting for a node to become available. */
   readonly waiting: Set<OpenCall>;
   /** Rejects a call because of overload. */
@@ -222,7 +225,8 @@ export class Call<Result> implements CallAttempt, OpenCall {
 
   #succeed(response: CallResponse, sentAtMs: number): void {
     if (this.#isOver) return;
-    const { budget, slowReads } = this.#context;
+    const { availability, budget, slowReads } = this.#context;
+    availability?.noteSuccess();
     budget.deposit(this.#tries > 0);
     if (!this.#isWrite) slowReads?.noteLatency(response.atMs - sentAtMs);
     this.#end();
@@ -236,8 +240,12 @@ export class Call<Result> implements CallAttempt, OpenCall {
   }
 
   #onFailure(link: NodeLink, failure: Failure): void {
-    if (!this.#isOver) this.#init.trace?.attemptFailed(link.address, failure.error);
-    // A subscriber may have aborted the call.
+    if (this.#isOver) return;
+    // A subscriber of the trace may abort the call, whose error must then reflect this attempt.
+    if (failure.error.mayHaveApplied) this.#uncertainError = failure.error;
+    if (!link.isFrozen) this.#lastError = failure.error;
+    this.#context.availability?.noteFailure(failure.error, this.outgoing.level);
+    this.#init.trace?.attemptFailed(link.address, failure.error);
     if (this.#isOver) return;
     const { clock, links } = this.#context;
     const nowMs = clock.monotonicMs();
@@ -246,7 +254,6 @@ export class Call<Result> implements CallAttempt, OpenCall {
     else this.#noteFailure(link, failure, nowMs);
     // The other attempt may still succeed.
     if (this.#isInFlight) return;
-    if (failure.error.mayHaveApplied) this.#uncertainError = failure.error;
     const retry = idempotentRetry(this.outgoing, failure);
     this.outgoing = retry ?? this.outgoing;
     const verdict = verdictOf(failure, this.#isWrite && retry === undefined);
@@ -260,7 +267,6 @@ export class Call<Result> implements CallAttempt, OpenCall {
 
   #noteFailure(link: NodeLink, failure: Failure, nowMs: number): void {
     this.#failed = [...this.#failed, link];
-    this.#lastError = failure.error;
     if (!shouldPenalizeNode(failure, this.outgoing.level)) return;
     link.score.failed(nowMs);
     if (failure.error.code === 'OVERLOADED') return;
@@ -289,7 +295,16 @@ export class Call<Result> implements CallAttempt, OpenCall {
   #cancel({ reason }: AbortSignal): void {
     const mayHaveApplied = this.#isWrite && (this.#isSent || this.#uncertainError !== undefined);
     const cause: unknown = reason;
-    this.#fail(new QuorateError('CANCELLED', { mayHaveApplied }, undefined, { cause }));
+    const error = new QuorateError('CANCELLED', { mayHaveApplied }, undefined, { cause });
+    this.#fail(withLastFailure(error, this.#problem));
+  }
+
+  /** Why the call has not succeeded yet. */
+  get #problem(): QuorateError | undefined {
+    const { clock, links, waiting } = this.#context;
+    if (waiting.has(this)) return links.connectError;
+    if (this.#lastError?.retryable) return this.#lastError;
+    return this.#link && silence(clock.monotonicMs() - this.queuedAtMs);
   }
 
   #deadlineError(): QuorateError {

@@ -5,6 +5,7 @@ import { Deadlines } from '../../runtime/deadlines.ts';
 import { clientClosed } from '../../runtime/open-work.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
+import { Availability } from './availability.ts';
 import { Call, type SharedCallState, type WriteRecovery } from './call.ts';
 import type { CallResponse } from './call-attempt.ts';
 import { CallTrace } from './call-trace.ts';
@@ -31,6 +32,7 @@ export class Calls {
   readonly random: Random;
   readonly #links: ClusterLinks;
   readonly #context: SharedCallState & StreamingCallComponents;
+  readonly #availability = new Availability();
   readonly #openMax: number;
   #open = 0;
   #onEmpty: () => void = () => undefined;
@@ -59,7 +61,9 @@ export class Calls {
       deadlines: new Deadlines(clock, deadlineStepMs, (call) => call.onDeadline()),
       slowReads: isHedging && coordinator === undefined ? new SlowReads(clock) : undefined,
       budget: new RetryBudget(clock.monotonicMs(), retryReserve),
+      availability: this.#availability,
       waiting: new Set(),
+      streams: new Set(),
       refuse: (reject, error) => this.#refuse(reject, error),
       onOver: () => this.#onOver(),
     };
@@ -68,6 +72,22 @@ export class Calls {
   /** Aborted when the client begins to close. */
   get closing(): AbortSignal {
     return this.#closing.signal;
+  }
+
+  /** Whether a call other than a watch is running. */
+  get isBusy(): boolean {
+    return this.#open > 0 || [...this.#context.streams].some(({ isEndless }) => !isEndless);
+  }
+
+  /** Why the calls in flight make no progress; `undefined` if nothing suggests an outage. */
+  problem(): QuorateError | undefined {
+    if (!this.#links.isAnyUp) return this.#links.connectError;
+    return this.#availability.problem(this.clock.monotonicMs());
+  }
+
+  /** Begins to connect. Calls wait for a node until their deadlines. */
+  connectInBackground(lookupMs: number): void {
+    this.#links.startInBackground(lookupMs);
   }
 
   /** Waits until a node is ready. @throws QuorateError NO_COORDINATOR or UNAUTHENTICATED */
@@ -124,6 +144,7 @@ export class Calls {
       const call = new Call(this.#context, init);
       this.#open++;
       call.start(nowMs);
+      if (!call.isOver) this.#availability.noteStart(nowMs, this.#open === 1);
     });
     return trace === undefined ? result : trace.endAfter(result);
   }

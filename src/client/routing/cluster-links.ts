@@ -29,6 +29,8 @@ export interface ClusterLinksInit {
 
 const refreshMs = 15_000;
 const relistMs = 2_000;
+/** A search for seeds keeps the process alive, even after the client has closed. */
+const lookupMsMax = 10_000;
 /** The first refresh after a node goes down. Nodes that move in turn must not all be lost. */
 const afterDownMs = 1_000;
 
@@ -49,6 +51,9 @@ export class ClusterLinks {
   #routes = new Routes(undefined, []);
   #timer: Timer | undefined;
   #refreshDelayMs = refreshMs;
+  #lookupMs = relistMs;
+  /** Why the latest search for seeds failed. */
+  #seedProblem: string | undefined;
   #isRefreshing = false;
   #isClosed = false;
 
@@ -65,6 +70,13 @@ export class ClusterLinks {
     this.#pauses.start();
     await this.#addSeeds(timeoutMs);
     this.#scheduleRefresh();
+  }
+
+  /** Like {@link start}, but keeps searching if the seeds cannot be found. */
+  startInBackground(lookupMs: number): void {
+    this.#lookupMs = Math.min(Math.max(lookupMs, relistMs), lookupMsMax);
+    this.#pauses.start();
+    void this.#refresh();
   }
 
   /** Whether any node can take calls. */
@@ -84,7 +96,7 @@ export class ClusterLinks {
       const label = name === undefined ? address : `${name} at ${address}`;
       return `${label}: ${problem?.details['reason'] ?? problem?.message ?? 'no response yet'}`;
     });
-    return problems.join('; ') || 'no node is known';
+    return problems.join('; ') || (this.#seedProblem ?? 'no node is known');
   }
 
   /** Why no node is usable. Rejected credentials take precedence over unreachable nodes. */
@@ -262,10 +274,7 @@ export class ClusterLinks {
   #scheduleRefresh(): void {
     this.#timer?.cancel();
     const delayMs = this.isAnyUp ? this.#refreshDelayMs : relistMs;
-    this.#timer = this.#components.clock.schedule(delayMs, () => {
-      // Each link records its own error and reconnects independently.
-      this.#refresh().catch(() => undefined);
-    });
+    this.#timer = this.#components.clock.schedule(delayMs, () => void this.#refresh());
   }
 
   async #refresh(): Promise<void> {
@@ -275,12 +284,15 @@ export class ClusterLinks {
     this.#closeDrained();
     try {
       const link = this.#pick(this.#links.filter((each) => each.isUp));
-      if (link === undefined) await this.#addSeeds(relistMs);
+      if (link === undefined) await this.#addSeeds(this.#lookupMs);
       else {
         const cluster = await link.describeCluster();
         // A response in flight can still arrive after `close`.
         if (!this.#isClosed) this.#adopt(cluster);
       }
+    } catch (thrown: unknown) {
+      // Each link records its own error and reconnects independently.
+      if (this.#links.length === 0) this.#seedProblem = QuorateError.from(thrown).message;
     } finally {
       this.#isRefreshing = false;
       if (!this.#isClosed) this.#scheduleRefresh();

@@ -1,8 +1,11 @@
+import { silence, withLastFailure } from '../../base/last-failure.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
+import { cancelled } from '../../runtime/cancelled.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
+import { connectionFailed } from './attempt-failures.ts';
 import { CallTrace, type TracedCall } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { NodeLink } from './node-link.ts';
@@ -25,6 +28,8 @@ export interface StreamingCallComponents {
   readonly clock: Clock;
   readonly random: Random;
   readonly links: Pick<ClusterLinks, 'any' | 'connectError' | 'stalled'>;
+  /** The running lists and watches. */
+  readonly streams: Set<{ readonly isEndless: boolean }>;
 }
 
 /**
@@ -59,6 +64,7 @@ export async function* follow<Response, Item>(
   const failures = new RetryState(context, retryForMs);
   const trace = CallTrace.start(context.clock, call.operation, call.consistency);
   const stopListening = abortWith(ending, signals);
+  context.streams.add(call);
   try {
     while (!signal.aborted) {
       const link = context.links.any(failures.links);
@@ -72,7 +78,7 @@ export async function* follow<Response, Item>(
         if (!call.isEndless) return;
       } catch (thrown: unknown) {
         if (signal.aborted) break;
-        const error = QuorateError.from(thrown);
+        const error = streamError(thrown);
         trace?.attemptFailed(link?.address, error);
         failures.noteTimeout(link, error, openedAtMs);
         failures.throwIfFinal(link, error);
@@ -81,15 +87,21 @@ export async function* follow<Response, Item>(
       await failures.backOff(link, signal);
     }
     if (call.isEndless) return;
-    const cause: unknown = signal.reason;
-    throw new QuorateError('CANCELLED', { mayHaveApplied: false }, undefined, { cause });
+    throw withLastFailure(cancelled(signal), failures.problem);
   } catch (error: unknown) {
     trace?.setError(error);
     throw error;
   } finally {
+    context.streams.delete(call);
     stopListening();
     trace?.end();
   }
+}
+
+/** Closing a connection fails its streams with CANCELLED, although no caller has cancelled them. */
+function streamError(thrown: unknown): QuorateError {
+  const error = QuorateError.from(thrown);
+  return error.code === 'CANCELLED' ? connectionFailed(error, false) : error;
 }
 
 /** Yields the items of one stream at the consumer's pace, until it ends or `signal` is aborted. */
@@ -124,6 +136,9 @@ class RetryState {
   /** The addresses that the call has left because they seemed frozen. */
   readonly #left = new Set<string>();
   #sinceMs: number | undefined;
+  #lastError: QuorateError | undefined;
+  /** When the call started; `undefined` after its first response. */
+  #startMs: number | undefined;
   #tries = 0;
   #refusals: { readonly sinceMs: number; readonly links: Set<NodeLink> } | undefined;
   #refusedMsMax = refusedMsMax.new;
@@ -131,6 +146,13 @@ class RetryState {
   constructor(context: StreamingCallComponents, retryForMs: number) {
     this.#context = context;
     this.#retryForMs = retryForMs;
+    this.#startMs = context.clock.monotonicMs();
+  }
+
+  /** Why the call makes no progress, if that is known. */
+  get problem(): QuorateError | undefined {
+    const nowMs = this.#context.clock.monotonicMs();
+    return this.#lastError ?? silence(nowMs - (this.#startMs ?? nowMs));
   }
 
   get links(): readonly NodeLink[] {
@@ -140,6 +162,8 @@ class RetryState {
   clear(): void {
     this.#links = [];
     this.#left.clear();
+    this.#lastError = undefined;
+    this.#startMs = undefined;
     this.#sinceMs = undefined;
     this.#tries = 0;
     this.#refusals = undefined;
@@ -160,13 +184,13 @@ class RetryState {
 
   /** Rethrows the error if it is not retryable or the retry period has run out. */
   throwIfFinal(link: NodeLink | undefined, error: QuorateError): void {
+    this.#lastError = error;
     // The stream could have waited for its node, so leaving must not shorten the retry period.
     if (error.details['isFrozen'] && link !== undefined) return void this.#left.add(link.address);
     const nowMs = this.#context.clock.monotonicMs();
     this.#sinceMs ??= nowMs;
     const mayBeRenewed = link === undefined && nowMs - this.#sinceMs < rejectedMsMax;
-    // Closing a connection fails its streams with CANCELLED.
-    const isRetryable = error.retryable || error.code === 'CANCELLED' || mayBeRenewed;
+    const isRetryable = error.retryable || mayBeRenewed;
     if (!isRetryable || nowMs - this.#sinceMs >= this.#retryForMs) throw error;
     const isEndless = this.#retryForMs === Number.POSITIVE_INFINITY;
     if (!isEndless || error.code !== 'OVERLOADED' || link === undefined) return;

@@ -1,4 +1,4 @@
-/** Random operation sequences must give the same results as each host's own memory store. */
+/** Random programs must give the same results as each host's own memory store. */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { promisify } from 'node:util';
@@ -13,15 +13,21 @@ import { unstorageDriver } from '../../../src/client/adapters/unstorage.ts';
 import type { QuorateClient } from '../../../src/client/index.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 import { fc } from '../../support/fast-check.ts';
+import { isLong } from '../../support/long-suite.ts';
 
 let cluster: TestCluster;
-let client: QuorateClient;
+/** A client and a wrapper of it, which adapters treat differently. */
+let clients: readonly QuorateClient[];
 let runs = 0;
 
 before(async () => {
   cluster = await TestCluster.start({ nodes: 1 });
   // The adapters must work even where the client's default level allows no conditional writes.
-  client = await cluster.connect({ timeoutMs: 10_000, consistency: 'ONE' });
+  const client = await cluster.connect({ timeoutMs: 10_000, consistency: 'ONE' });
+  clients = [
+    client,
+    new Proxy(client, { get: (_, name) => Reflect.get(client, name)?.bind(client) }),
+  ];
 });
 after(() => cluster.stop());
 
@@ -30,21 +36,48 @@ const centuryMs = 876_000 * hourMs;
 const key = fc.constantFrom('a', 'a:b', 'kö 🌍');
 const value = fc.constantFrom<string | number | boolean | object>('', 'text', 0, false, { a: [1] });
 
-/** Applies the same operations to a fresh reference and adapter, and compares every result. */
+type Operations<Host, Input> = Record<string, (host: Host, input: Input) => Promise<unknown>>;
+
+interface Subject<Host, Input> {
+  /** Most of these are not awaited before the next step. */
+  readonly writes: Operations<Host, Input>;
+  /** Always awaited, because a read may see a later write. */
+  readonly reads: Operations<Host, Input>;
+  readonly state: (host: Host) => Promise<unknown>;
+}
+
+/** Runs the same programs on a fresh reference and adapter, and compares results and final state. */
 async function compare<Host, Input>(
-  create: (prefix: string) => Promise<[reference: Host, adapter: Host]>,
+  create: (client: QuorateClient, prefix: string) => Promise<[reference: Host, adapter: Host]>,
   input: fc.Arbitrary<Input>,
-  operations: Record<string, (host: Host, input: Input) => Promise<unknown>>,
+  { writes, reads, state }: Subject<Host, Input>,
 ): Promise<void> {
-  const step = fc.tuple(fc.constantFrom(...Object.keys(operations)), input);
+  const operations = { ...writes, ...reads };
+  const names = [...Object.keys(writes), ...Object.keys(operations)];
+  const step = fc.tuple(
+    fc.constantFrom(...names),
+    input,
+    fc.constantFrom(true, false, false, false),
+  );
   const property = fc.asyncProperty(fc.array(step, { minLength: 40 }), async (steps) => {
-    const [reference, adapter] = await create(`run${runs++}:`);
-    for (const [name, given] of steps) {
-      const run = operations[name] ?? assert.fail(name);
-      assert.deepEqual(await run(adapter, given), await run(reference, given));
-    }
+    const run = async (host: Host) => {
+      const results: Promise<unknown>[] = [];
+      const touches: Promise<unknown>[] = [];
+      for (const [name, given, isAwaited] of steps) {
+        // An intended difference: no read waits for a touch.
+        if (name in reads) await Promise.all(touches);
+        const result = operations[name]?.(host, given) ?? assert.fail(name);
+        results.push(result);
+        if (name === 'touch') touches.push(result);
+        // Lets the host's own promises pass the call to the store, without any I/O.
+        await (isAwaited || name in reads ? result : new Promise((done) => process.nextTick(done)));
+      }
+      return { results: await Promise.all(results), state: await state(host) };
+    };
+    const [reference, adapter] = await create(clients[runs % 2] ?? assert.fail(), `run${runs++}:`);
+    assert.deepEqual(await run(adapter), await run(reference));
   });
-  await fc.assert(property, { numRuns: 6, endOnFailure: true });
+  await fc.assert(property, { numRuns: isLong ? 60 : 6, endOnFailure: true });
 }
 
 it('express-session matches MemoryStore', () => {
@@ -56,40 +89,67 @@ it('express-session matches MemoryStore', () => {
     .map((options): unknown => Reflect.construct(session.Cookie, [options]));
   const call = (store: object, method: string, ...args: unknown[]): Promise<object | undefined> =>
     promisify(Reflect.get(store, method)).call(store, ...args);
+  const all = async (store: object) => ({ ...(await call(store, 'all')) });
   return compare(
-    async (prefix): Promise<[object, object]> => [
+    async (client, prefix): Promise<[object, object]> => [
       new session.MemoryStore(),
       sessionStore(session, client, { prefix }),
     ],
     fc.record({ key, value, cookie }),
     {
-      set: (store, { key, ...data }) => call(store, 'set', key, data),
-      touch: (store, { key, ...data }) => call(store, 'touch', key, data),
-      get: async (store, { key }) => (await call(store, 'get', key)) ?? null,
-      destroy: (store, { key }) => call(store, 'destroy', key),
-      all: async (store) => ({ ...(await call(store, 'all')) }),
-      length: (store) => call(store, 'length'),
-      clear: (store) => call(store, 'clear'),
+      writes: {
+        set: (store, { key, ...data }) => call(store, 'set', key, data),
+        touch: (store, { key, ...data }) => call(store, 'touch', key, data),
+        destroy: (store, { key }) => call(store, 'destroy', key),
+        clear: (store) => call(store, 'clear'),
+      },
+      reads: {
+        get: async (store, { key }) => (await call(store, 'get', key)) ?? null,
+        all,
+        length: (store) => call(store, 'length'),
+        saveRepeatedly: async (store, { key, value }) => {
+          const loaded = await call(store, 'get', key);
+          if (!loaded) return undefined;
+          const saves = [1, 2, value].map((value) =>
+            call(store, 'set', key, Object.assign(loaded, { value })),
+          );
+          Object.assign(loaded, { value: 'not saved' });
+          return Promise.all([...saves, call(store, 'get', key)]);
+        },
+      },
+      state: all,
     },
   );
 });
 
+const callers = ['', '::1', 'token'.repeat(400)];
+const hitsOf = async (store: Store, key: string) => (await store.get?.(key))?.totalHits ?? 0;
+
 it('express-rate-limit matches MemoryStore', () =>
   compare(
-    async (prefix) => {
+    async (client, prefix) => {
       const stores: [Store, Store] = [new MemoryStore(), rateLimitStore(client, prefix)];
       for (const store of stores) await store.init?.({ windowMs: hourMs } as Options);
       return stores;
     },
-    fc.constantFrom('', '::1', 'token'.repeat(400)),
+    fc.constantFrom(...callers),
     {
-      increment: async (store, key) => (await store.increment(key)).totalHits,
-      get: async (store, key) => (await store.get?.(key))?.totalHits ?? 0,
-      decrement: async (store, key) => store.decrement(key),
-      resetKey: async (store, key) => store.resetKey(key),
-      resetAll: async (store) => store.resetAll?.(),
+      writes: {
+        increment: async (store, key) => (await store.increment(key)).totalHits,
+        decrement: async (store, key) => store.decrement(key),
+        resetKey: async (store, key) => store.resetKey(key),
+        resetAll: async (store) => store.resetAll?.(),
+      },
+      reads: { get: hitsOf },
+      state: (store) => Promise.all(callers.map((key) => hitsOf(store, key))),
     },
   ));
+
+async function entriesOf(keyv: Keyv): Promise<string[]> {
+  const entries: string[] = [];
+  for await (const entry of keyv.iterator?.(undefined) ?? []) entries.push(JSON.stringify(entry));
+  return entries.sort();
+}
 
 for (const options of [{}, { useKeyPrefix: false }, { ttl: hourMs }, { namespace: '' }]) {
   it(`Keyv with ${JSON.stringify(options)} matches a Map for each namespace`, () => {
@@ -106,33 +166,34 @@ for (const options of [{}, { useKeyPrefix: false }, { ttl: hourMs }, { namespace
       return both;
     };
     return compare(
-      async (): Promise<[Pair, Pair]> => [
+      async (client): Promise<[Pair, Pair]> => [
         await pair(() => new Map()),
         await pair(() => keyvStore(client)),
       ],
       fc.record({ side, key, value, ttl }),
       {
-        // The get evicts an expired entry from the Map, whose delete would still count it.
-        set: async (keyv, { side, key, value, ttl }) => [
-          await keyv[side].set(key, value, ttl),
-          await keyv[side].get(key),
-        ],
-        setMany: (keyv, { side, key, value }) =>
-          keyv[side].setMany([
-            { key, value },
-            { key: 'b', value },
-          ]),
-        getMany: (keyv, { side, key }) => keyv[side].getMany([key, 'b']),
-        has: (keyv, { side, key }) => keyv[side].has(key),
-        delete: (keyv, { side, key }) => keyv[side].delete(key),
-        deleteMany: (keyv, { side, key }) => keyv[side].deleteMany([key, 'b']),
-        clear: (keyv, { side }) => keyv[side].clear(),
-        iterator: async (keyv, { side }) => {
-          const entries: string[] = [];
-          for await (const entry of keyv[side].iterator?.(undefined) ?? [])
-            entries.push(JSON.stringify(entry));
-          return entries.sort();
+        writes: {
+          set: (keyv, { side, key, value }) => keyv[side].set(key, value),
+          setMany: (keyv, { side, key, value }) =>
+            keyv[side].setMany([
+              { key, value },
+              { key: 'b', value },
+            ]),
+          delete: (keyv, { side, key }) => keyv[side].delete(key),
+          deleteMany: (keyv, { side, key }) => keyv[side].deleteMany([key, 'b']),
+          clear: (keyv, { side }) => keyv[side].clear(),
         },
+        reads: {
+          // The get evicts an expired entry from the Map, whose delete would still count it.
+          setWithTtl: async (keyv, { side, key, value, ttl }) => [
+            await keyv[side].set(key, value, ttl),
+            await keyv[side].get(key),
+          ],
+          getMany: (keyv, { side, key }) => keyv[side].getMany([key, 'b']),
+          has: (keyv, { side, key }) => keyv[side].has(key),
+          iterator: (keyv, { side }) => entriesOf(keyv[side]),
+        },
+        state: (both) => Promise.all(both.map(entriesOf)),
       },
     );
   });
@@ -143,25 +204,31 @@ it('unstorage matches the memory driver', () => {
   const { buffer } = Uint8Array.of(0, 1, 2, 255);
   const raw = fc.constantFrom<unknown>(buffer, new DataView(buffer, 1, 2), Buffer.of(7), 'text');
   return compare(
-    async (prefix): Promise<[Storage, Storage]> => [
+    async (client, prefix): Promise<[Storage, Storage]> => [
       createStorage(),
       createStorage({ driver: unstorageDriver(client, prefix) }),
     ],
     fc.record({ key, value, ttl, raw }),
     {
-      setItem: (storage, { key, value, ttl }) => storage.setItem(key, value, { ttl }),
-      setItems: (storage, { key, value }) => storage.setItems([{ key, value }]),
-      getItem: (storage, { key }) => storage.getItem(key),
-      getItems: (storage, { key }) => storage.getItems([key, 'absent']),
-      hasItem: (storage, { key }) => storage.hasItem(key),
-      removeItem: (storage, { key }) => storage.removeItem(key, { removeMeta: true }),
-      getKeys: async (storage, { key }) => (await storage.getKeys(key)).sort(),
-      topKeys: async (storage) => (await storage.getKeys('', { maxDepth: 0 })).sort(),
-      clear: (storage) => storage.clear(),
-      raw: async (storage, { raw, ttl }) => {
-        await storage.setItemRaw('raw', raw, { ttl });
-        return new Blob([(await storage.getItemRaw('raw')) as Buffer]).arrayBuffer();
+      writes: {
+        setItem: (storage, { key, value, ttl }) => storage.setItem(key, value, { ttl }),
+        setItems: (storage, { key, value }) => storage.setItems([{ key, value }]),
+        removeItem: (storage, { key }) => storage.removeItem(key, { removeMeta: true }),
+        clear: (storage) => storage.clear(),
       },
+      reads: {
+        getItem: (storage, { key }) => storage.getItem(key),
+        getItems: (storage, { key }) => storage.getItems([key, 'absent']),
+        hasItem: (storage, { key }) => storage.hasItem(key),
+        getKeys: async (storage, { key }) => (await storage.getKeys(key)).sort(),
+        topKeys: async (storage) => (await storage.getKeys('', { maxDepth: 0 })).sort(),
+        raw: async (storage, { raw, ttl }) => {
+          await storage.setItemRaw('raw', raw, { ttl });
+          return new Blob([(await storage.getItemRaw('raw')) as Buffer]).arrayBuffer();
+        },
+      },
+      state: async (storage) =>
+        storage.getItems((await storage.getKeys()).filter((key) => key !== 'raw').sort()),
     },
   );
 });

@@ -1,6 +1,7 @@
 /** Routing of conditional writes, and retries of writes whose outcome is unknown. */
 
 import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { describe, it } from 'node:test';
 import { type PutRequest, PutResponse } from '../../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
@@ -216,4 +217,17 @@ describe('a write that may have been applied', () => {
       mayHaveApplied: true,
     });
   });
+});
+
+it('a write that a trace subscriber cancels after a lost response may have been applied', async (test) => {
+  const { cluster, client } = await planned('silence');
+  const breaker = new AbortController();
+  const abort = () => breaker.abort();
+  subscribe('quorate:attempt:error', abort);
+  test.after(() => unsubscribe('quorate:attempt:error', abort));
+  const put = client.put(key, 'x', { signal: breaker.signal });
+  const failed = assert.rejects(put, { code: 'CANCELLED', mayHaveApplied: true });
+  await cluster.time.advance(10);
+  cluster.node('a').kill();
+  await cluster.time.settle(failed);
 });

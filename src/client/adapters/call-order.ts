@@ -1,0 +1,150 @@
+/**
+ * Makes the calls of one store object take effect in call order, as they do in memory or on one Redis
+ * connection. A call starts once the earlier writes of its keys have settled. Reads delay no call.
+ */
+import type { Clock } from '../../runtime/clock.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { acceptedWrites, knownClients } from '../accepted-writes.ts';
+import { addFailure, admit, type Failures, type ProbedClient } from './queue-failures.ts';
+
+/** The full keys that a call reads or writes, or all keys of the store. */
+type Keys = readonly string[] | 'all';
+
+/** Resolves when some writes have settled. Never rejects. */
+type Settled = Promise<Failures | undefined>;
+
+/** A write that has not settled. */
+interface Write {
+  readonly group: string | undefined;
+  /** The writes that this one waits for; `undefined` once they have settled. */
+  earlier: Settled | undefined;
+  /** Covers this write and all earlier ones. */
+  readonly settled: Settled;
+  batch?: { readonly kind: string; readonly items: unknown[]; readonly result: Promise<unknown> };
+}
+
+/** The queues of one store object. */
+export class CallOrder {
+  /**
+   * Whether the client is a wrapper or a fake. It must then receive every write in its caller's async
+   * context, from which it may derive the real key or cluster, as for the tenant of a request.
+   */
+  readonly isWrapped: boolean;
+  readonly #context: { readonly client: ProbedClient; readonly clock: Clock };
+  /** The latest write of each key, if it follows `#lastWriteOfAll`. */
+  readonly #lastWrites = new Map<string, Write>();
+  #lastWriteOfAll: Write | undefined;
+
+  constructor(client: ProbedClient, clock: Clock = new SystemClock()) {
+    this.isWrapped = !knownClients.has(client);
+    this.#context = { client, clock };
+  }
+
+  /** Runs a call that no later call waits for. */
+  async read<Result>(keys: Keys, run: () => Promise<Result>): Promise<Result> {
+    const earlier = this.#writesOf(keys);
+    if (earlier === undefined) return run();
+    const call = { key: firstOf(keys), atMs: this.#context.clock.monotonicMs(), isWrite: false };
+    await admit(this.#context, call, await earlier);
+    return run();
+  }
+
+  /** @param group adjacent writes of a single key with the same group run concurrently. */
+  write<Result>(keys: Keys, run: () => Promise<Result>, group?: string): Promise<Result> {
+    return this.#enqueue(keys, run, group).result;
+  }
+
+  /**
+   * Adds an item to the last write of a key, if that write is still waiting and has the same kind.
+   * Otherwise queues a new write. All items of a write share its outcome.
+   *
+   * @param run must be equivalent for all calls with the same key and kind.
+   */
+  merge<Item, Result>(
+    key: string,
+    kind: string,
+    item: Item,
+    run: (last: Item, all: readonly Item[]) => Promise<Result>,
+  ): Promise<Result> {
+    const batch = this.#waitingBatch(key, kind);
+    batch?.items.push(item);
+    if (batch !== undefined) return batch.result as Promise<Result>;
+    const items = [item];
+    const { write, result } = this.#enqueue([key], () => run(items.at(-1) as Item, items));
+    write.batch = { kind, items, result };
+    return result;
+  }
+
+  /** Whether {@link merge} would add to a waiting write. */
+  canMerge(key: string, kind: string): boolean {
+    return this.#waitingBatch(key, kind) !== undefined;
+  }
+
+  #waitingBatch(key: string, kind: string): Write['batch'] {
+    const last = this.#lastWrites.get(key);
+    return last?.earlier !== undefined && last.batch?.kind === kind ? last.batch : undefined;
+  }
+
+  #enqueue<Result>(
+    keys: Keys,
+    run: () => Promise<Result>,
+    group?: string,
+  ): { readonly write: Write; readonly result: Promise<Result> } {
+    const { clock } = this.#context;
+    const call = { key: firstOf(keys), atMs: clock.monotonicMs(), isWrite: true };
+    const last = group === undefined ? undefined : this.#lastWrites.get(call.key ?? '');
+    const peer = last?.group === group ? last : undefined;
+    const earlier = peer === undefined ? this.#writesOf(keys) : peer.earlier;
+    let failures: Failures | undefined;
+    let startMs = call.atMs;
+    const start = async (): Promise<Result> => {
+      if (earlier === undefined) return run();
+      failures = await earlier;
+      write.earlier = undefined;
+      startMs = clock.monotonicMs();
+      await admit(this.#context, call, failures);
+      return run();
+    };
+    const result = start();
+    const own = result.then(
+      () => undefined,
+      (error: unknown) => addFailure(failures, error, call.key, clock.monotonicMs() - startMs),
+    );
+    const write: Write = { group, earlier, settled: peer ? allOf([own, peer.settled]) : own };
+    this.#track(keys, write);
+    // A new promise, because the handler above would hide an unhandled rejection from Node.js.
+    return { write, result: result.then() };
+  }
+
+  #track(keys: Keys, write: Write): void {
+    if (keys === 'all') {
+      this.#lastWrites.clear();
+      this.#lastWriteOfAll = write;
+    } else for (const key of keys) this.#lastWrites.set(key, write);
+    acceptedWrites.set(write, this.#context.client);
+    void write.settled.then(() => {
+      acceptedWrites.delete(write);
+      if (this.#lastWriteOfAll === write) this.#lastWriteOfAll = undefined;
+      if (keys === 'all') return;
+      for (const key of keys) if (this.#lastWrites.get(key) === write) this.#lastWrites.delete(key);
+    });
+  }
+
+  /** `undefined` if the keys have no unsettled write. */
+  #writesOf(keys: Keys): Settled | undefined {
+    const writes =
+      keys === 'all'
+        ? [...this.#lastWrites.values(), this.#lastWriteOfAll]
+        : keys.map((key) => this.#lastWrites.get(key) ?? this.#lastWriteOfAll);
+    const settled = writes.filter((write) => write !== undefined).map((write) => write.settled);
+    return settled.length > 1 ? allOf(new Set(settled)) : settled[0];
+  }
+}
+
+function firstOf(keys: Keys): string | undefined {
+  return keys === 'all' ? undefined : keys[0];
+}
+
+async function allOf(writes: Iterable<Settled>): Settled {
+  return (await Promise.all(writes)).find((failures) => failures !== undefined);
+}

@@ -1,0 +1,54 @@
+import { AsyncResource } from 'node:async_hooks';
+import { types } from 'node:util';
+import { Execution } from '../../base/execution.ts';
+import { outgoingValue } from '../../wire/value-proto.ts';
+import { type AnyValue, anyKind } from '../keys/codec.ts';
+import type { CallOrder } from './call-order.ts';
+
+/**
+ * Queues a write that replaces a key's value. Of adjacent waiting sets of one kind, only the last is sent,
+ * unless the client is wrapped.
+ *
+ * @param send receives the value as it was at the time of this call.
+ */
+export function orderedSet<Value extends AnyValue>(
+  order: CallOrder,
+  {
+    key,
+    value,
+    kind = 'set',
+  }: { readonly key: string; readonly value: Value; readonly kind?: string },
+  send: (value: Value) => Promise<unknown>,
+): Promise<unknown> {
+  const copy = validCopy(value) as Value | undefined;
+  // An invalid set must fail alone. It is still sent, because a wrapper of the client may convert it.
+  if (copy === undefined) return order.write([key], () => send(value));
+  const sendCopy = () => send(copy);
+  if (order.isWrapped) return order.merge(key, kind, AsyncResource.bind(sendCopy), sendAll);
+  return order.merge(key, kind, sendCopy, (sendLast) => sendLast());
+}
+
+type Send = () => Promise<unknown>;
+
+/** Sends the replaced sets concurrently, so that a burst stays fast, and the last set after them. */
+function sendAll(sendLast: Send, all: readonly Send[]): Promise<unknown> {
+  if (all.length === 1) return sendLast();
+  return Execution.of(async (execution) => {
+    const replaced = all.slice(0, -1).map((send) => execution.run(send));
+    await Promise.allSettled(replaced);
+    return Promise.all([execution.run(sendLast), ...replaced]);
+  });
+}
+
+/** `undefined` if the client would reject the value. */
+function validCopy(value: AnyValue): unknown {
+  try {
+    const stored = anyKind.encode(value);
+    outgoingValue(stored);
+    return types.isUint8Array(value)
+      ? Uint8Array.prototype.slice.call(value)
+      : anyKind.decode(stored);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Keeps the queued calls of a store from timing out one after another during an outage.
+ *
+ * One failed write does not prove an outage: its node may have frozen while the others serve. The next
+ * call therefore probes its key with a read, for the rest of its own timeout. A wrapped client does not
+ * reveal that timeout, so the duration of the failed write stands in for it.
+ */
+import { timeoutMsMax } from '../../base/limits.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { QuorateClient } from '../quorate-client.ts';
+
+/** A rate limit store accepts a client without `get`, and then makes no probes. */
+export type ProbedClient = Partial<Pick<QuorateClient, 'get'>>;
+
+/** The consecutive failed writes ahead of a call. */
+export interface Failures {
+  readonly count: number;
+  readonly lastError: QuorateError;
+  /** The latest key that one of the writes named. */
+  readonly key: string | undefined;
+  readonly longestMs: number;
+  readonly totalMs: number;
+}
+
+interface QueuedCall {
+  /** `undefined` for a call on all keys. */
+  readonly key: string | undefined;
+  /** When the store accepted the call. */
+  readonly atMs: number;
+  readonly isWrite: boolean;
+}
+
+/** The shortest probe, and the shortest run of failures that counts as an outage. */
+const waitMsMin = 250;
+
+/** Counts a failed write. @returns `undefined` if its error is no sign of an outage. */
+export function addFailure(
+  earlier: Failures | undefined,
+  error: unknown,
+  key: string | undefined,
+  durationMs: number,
+): Failures | undefined {
+  if (!isOutage(error)) return undefined;
+  const { count = 0, longestMs = 0, totalMs = 0 } = earlier ?? {};
+  return {
+    count: count + 1,
+    lastError: error,
+    key: key ?? earlier?.key,
+    longestMs: Math.min(Math.max(longestMs, durationMs), timeoutMsMax),
+    totalMs: totalMs + durationMs,
+  };
+}
+
+/** Resolves if a call may start. @throws QuorateError as not applied: OVERLOADED, or the outage's code. */
+export async function admit(
+  { client, clock }: { readonly client: ProbedClient; readonly clock: Clock },
+  call: QueuedCall,
+  failures: Failures | undefined,
+): Promise<void> {
+  const { key = failures?.key, atMs, isWrite } = call;
+  const waitedMs = clock.monotonicMs() - atMs;
+  if (failures === undefined || failures.totalMs < waitMsMin) {
+    if (waitedMs < timeoutMsMax) return;
+    throw QuorateError.overloaded(
+      {},
+      `the call waited ${timeoutMsMax} ms for this store's earlier writes`,
+    );
+  }
+  const { count, lastError, longestMs } = failures;
+  const leftMs = Math.max(longestMs, waitMsMin) - waitedMs;
+  // Another key may have other replicas, so it gets one more chance.
+  const isOutageCertain = count > (key === failures.key ? 1 : 2);
+  if (isWrite && isOutageCertain && leftMs <= 0) throw notSent(lastError);
+  if (longestMs < waitMsMin || key === undefined) return;
+  try {
+    await client.get?.(key, { timeoutMs: Math.max(leftMs, longestMs / 4, waitMsMin) });
+  } catch (error: unknown) {
+    if (isOutage(error)) throw isWrite ? notSent(lastError) : error;
+  }
+}
+
+function isOutage(error: unknown): error is QuorateError {
+  // Full disks still serve reads and deletes.
+  return error instanceof QuorateError && error.retryable && error.code !== 'DISK_FULL';
+}
+
+const notSentPrefix = 'the write was not sent, because an earlier write of its key failed: ';
+
+function notSent(earlier: QuorateError): QuorateError {
+  if (earlier.details['isNotSent']) return earlier;
+  const details = { mayHaveApplied: false, isNotSent: true };
+  return new QuorateError(earlier.code, details, notSentPrefix + earlier.message, {
+    cause: earlier,
+  });
+}
