@@ -2,8 +2,8 @@
  * Lets a closing client wait for the writes that adapters have accepted, but may not have sent yet.
  *
  * An adapter may hold a wrapper of the client, so it cannot tell the client about them. Instead, one map
- * holds the writes of all adapters in the process. Any client may be the one behind a wrapper, unless it
- * stays idle.
+ * holds the writes of all adapters in the process. A closing client waits for its own writes and for those
+ * of all wrappers. It stops waiting once it stays idle, because the writes then evidently do not need it.
  */
 import { timeoutMsMax } from '../base/limits.ts';
 import { sleep } from '../runtime/clock.ts';
@@ -39,8 +39,9 @@ async function awaitWhileBusy(writes: readonly object[], calls: Calls): Promise<
   for (const write of writes) {
     while (acceptedWrites.has(write)) {
       if (idleMs >= idleMsMax || clock.monotonicMs() >= endMs) return;
+      const { startedCalls } = calls;
       await sleep(clock, pollMs);
-      idleMs = calls.isBusy ? 0 : idleMs + pollMs;
+      idleMs = calls.isBusy || calls.startedCalls > startedCalls ? 0 : idleMs + pollMs;
     }
   }
 }

@@ -16,10 +16,10 @@ export interface WaitOptions
   readonly execution: Execution;
   /** How long to keep trying while the cluster does not respond. */
   readonly retryForMs: number;
-  /** Called with each failure while the waiter waits, and with `undefined` once a request succeeds again. */
+  /** Called with each failure while the waiter waits, and with `undefined` whenever the lock's state is learned. */
   readonly onProblem?: ((problem: QuorateError | undefined) => void) | undefined;
-  /** Reads the lock before the first write, so that an outage ends the wait with a definite outcome. */
-  readonly readsFirst?: boolean;
+  /** Set for `tryLock`, which must end soon and with a definite outcome if the cluster is unavailable. */
+  readonly triesOnce?: boolean;
   /** Replaces the name of this process in the holder ID. */
   readonly label?: string | undefined;
   /** Called whenever the lock is found held. It may return an error that ends the wait. */

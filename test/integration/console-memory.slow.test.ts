@@ -9,6 +9,7 @@ const scripts = {
   escapes: () => `put a "${'\\n'.repeat(4e6)}"`,
   'a stray quote': () => `put a 'tis\n${`put key ${'v'.repeat(91)}\n`.repeat(1e6)}`,
   'an endless line': () => `put a ${'x'.repeat(15e7)}`,
+  brackets: () => `put a ${'['.repeat(8e6)}`,
   'unquoted words': () => `put a ${'x '.repeat(4e6)}`,
   'JSON elements': () => `put a '[${'{},'.repeat(3e6)}{}]' --json`,
 };

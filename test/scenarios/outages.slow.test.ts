@@ -119,6 +119,9 @@ async function start(test: TestContext) {
   const { time } = cluster;
   // Adapters time their queues with the system clock.
   test.mock.method(SystemClock.prototype, 'monotonicMs', () => time.nowMs);
+  test.mock.method(SystemClock.prototype, 'schedule', (ms: number, callback: () => void) =>
+    time.at(time.nowMs + ms, callback),
+  );
   const abortAfter = (ms: number) => {
     const controller = new AbortController();
     time.at(time.nowMs + ms, () => controller.abort('reason'));

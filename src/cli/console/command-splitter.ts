@@ -23,8 +23,8 @@ export class CommandSplitter {
   /** The length of the current command, with a line feed after each line. */
   #length = 0;
   #open: OpenValue;
-  /** Whether the collected lines must never run in parts: they continue JSON, or one is oversized. */
-  #isOneValue = false;
+  /** Whether the collected lines include JSON of several lines, which must never run in parts. */
+  #isJsonContinued = false;
 
   /** @param keepsGoing lets a line with an unclosed quote fail alone, so that later commands run. */
   constructor(isCommand: (line: string) => boolean, keepsGoing = false) {
@@ -39,7 +39,7 @@ export class CommandSplitter {
 
   /** Whether the collected lines may be separate commands instead of the start of a value. */
   get isAmbiguous(): boolean {
-    if (!this.isOpen || this.#isOneValue) return false;
+    if (!this.isOpen || this.#isJsonContinued || this.isTooLong) return false;
     return typeof this.#open === 'object' || this.#keepsGoing;
   }
 
@@ -49,13 +49,12 @@ export class CommandSplitter {
    */
   *add(line: string): Generator<string> {
     if (this.#startsCommand(line)) yield* this.flush();
-    const wasTooLong = this.#isTooLong;
-    this.#isOneValue ||= line.length > commandLengthMax;
-    this.#isOneValue ||= typeof this.#open === 'object' && !isIgnored(line);
+    const wasTooLong = this.isTooLong;
+    this.#isJsonContinued ||= typeof this.#open === 'object' && !isIgnored(line);
     this.#open = scan(line, this.#open);
     if (!wasTooLong) this.#collect(line);
-    if (!this.isOpen || (this.#isTooLong && this.isAmbiguous)) yield* this.flush();
-    else if (this.#isTooLong && !wasTooLong) yield this.#takeBlocks().join('\n');
+    if (!this.isOpen) yield* this.flush();
+    else if (this.isTooLong && !wasTooLong) yield this.#takeBlocks().join('\n');
   }
 
   /** Whether a value would be open after this start of the next line. */
@@ -68,7 +67,7 @@ export class CommandSplitter {
     const { isAmbiguous } = this;
     const blocks = this.#takeBlocks();
     this.#open = undefined;
-    this.#isOneValue = false;
+    this.#isJsonContinued = false;
     this.#length = 0;
     if (!isAmbiguous) return yield* blocks.length === 0 ? [] : [blocks.join('\n')];
     for (const [index, block] of blocks.entries()) {
@@ -79,7 +78,8 @@ export class CommandSplitter {
     yield* this.flush();
   }
 
-  get #isTooLong(): boolean {
+  /** Whether an open value has exceeded the limit. */
+  get isTooLong(): boolean {
     return this.#length - 1 > commandLengthMax;
   }
 

@@ -10,6 +10,8 @@ import type { ConsoleSession } from './console-session.ts';
  * Without a bound, a program that awaits each command's response would deadlock.
  */
 const lookaheadMs = 1_000;
+/** The rest of a longer line is dropped. Up to this length, a script can continue after refusing the line. */
+const lineLengthMax = 2 * commandLengthMax;
 
 /**
  * Runs the commands in order, and stops at the first error unless told to continue.
@@ -31,6 +33,12 @@ export async function runPipe(
     if (command.trim() !== '') last = exitCode;
     if (exitCode !== exitCodes.ok && exitCode !== exitCodes.absent) failure ??= exitCode;
     if (failure !== undefined && !keepsGoing) break;
+    if (splitter.isTooLong) {
+      session.say(
+        'the script stops here, because a quote or bracket of that command is not closed',
+      );
+      break;
+    }
   }
   return failure ?? last;
 }
@@ -68,22 +76,15 @@ export async function* readCommands(
 /** Splits at CR, LF and CRLF. Readline also splits at U+2028 and U+2029 in some Node.js versions. */
 async function* readLines(input: AsyncIterable<string>): AsyncGenerator<string[], void> {
   let unfinished = '';
-  /** A line over the limit is refused. Its end is kept, because that may close its quote. */
-  let overflow = '';
   let followsReturn = false;
   for await (const text of input) {
     const lines = text.slice(followsReturn && text.startsWith('\n') ? 1 : 0).split(/\r\n?|\n/);
     followsReturn = text.endsWith('\r');
-    if (lines.length === 1 && unfinished.length > commandLengthMax) {
-      overflow = overflow.slice(-4_096) + text;
-      continue;
-    }
-    lines[0] = unfinished + overflow + lines[0];
-    overflow = '';
+    lines[0] = unfinished.length > lineLengthMax ? unfinished : unfinished + lines[0];
     unfinished = lines.pop() ?? '';
     yield lines;
   }
-  if (unfinished !== '') yield [unfinished + overflow];
+  if (unfinished !== '') yield [unfinished];
 }
 
 function isLate(clock: Clock, lines: Promise<unknown>, waitMs: number): Promise<boolean> {

@@ -1,4 +1,5 @@
 /** Checks JSON piece by piece, so that a line continues only if it can still become JSON. Pure. */
+import { valueBytesMax } from '../../base/limits.ts';
 
 /** The position within an unfinished JSON object or array. */
 export interface JsonPrefix {
@@ -11,6 +12,7 @@ export interface JsonPrefix {
 /** The unclosed brackets, innermost first. */
 interface Brackets {
   readonly closer: '}' | ']';
+  readonly depth: number;
   readonly outer: Brackets | undefined;
 }
 
@@ -58,11 +60,14 @@ function prefixAfter(token: string, prefix: JsonPrefix): JsonPrefix | undefined 
 }
 
 function prefixAfterValue(token: string, brackets: Brackets | undefined): JsonPrefix | undefined {
+  const depth = (brackets?.depth ?? 0) + 1;
+  // Deeper JSON cannot fit in a value, and its brackets alone could exhaust the heap.
+  if (depth > valueBytesMax) return undefined;
   if (token === '{') {
-    return { expected: 'name', mayClose: true, brackets: { closer: '}', outer: brackets } };
+    return { expected: 'name', mayClose: true, brackets: { closer: '}', depth, outer: brackets } };
   }
   if (token === '[') {
-    return { expected: 'value', mayClose: true, brackets: { closer: ']', outer: brackets } };
+    return { expected: 'value', mayClose: true, brackets: { closer: ']', depth, outer: brackets } };
   }
   return isScalar(token) ? { expected: ',', mayClose: true, brackets } : undefined;
 }

@@ -5,7 +5,13 @@
 import type { Clock } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { acceptedWrites, knownClients } from '../accepted-writes.ts';
-import { addFailure, admit, type Failures, type ProbedClient } from './queue-failures.ts';
+import {
+  addFailure,
+  admit,
+  type Failures,
+  type ProbedClient,
+  type QueuedCall,
+} from './queue-failures.ts';
 
 /** The full keys that a call reads or writes, or all keys of the store. */
 type Keys = readonly string[] | 'all';
@@ -15,6 +21,7 @@ type Settled = Promise<Failures | undefined>;
 
 /** A write that has not settled. */
 interface Write {
+  readonly call: QueuedCall;
   readonly group: string | undefined;
   /** The writes that this one waits for; `undefined` once they have settled. */
   earlier: Settled | undefined;
@@ -66,9 +73,12 @@ export class CallOrder {
     item: Item,
     run: (last: Item, all: readonly Item[]) => Promise<Result>,
   ): Promise<Result> {
-    const batch = this.#waitingBatch(key, kind);
-    batch?.items.push(item);
-    if (batch !== undefined) return batch.result as Promise<Result>;
+    const last = this.#lastWrites.get(key);
+    if (last?.batch !== undefined && this.canMerge(key, kind)) {
+      last.batch.items.push(item);
+      last.call.mergedAtMs = this.#context.clock.monotonicMs();
+      return last.batch.result as Promise<Result>;
+    }
     const items = [item];
     const { write, result } = this.#enqueue([key], () => run(items.at(-1) as Item, items));
     write.batch = { kind, items, result };
@@ -77,12 +87,8 @@ export class CallOrder {
 
   /** Whether {@link merge} would add to a waiting write. */
   canMerge(key: string, kind: string): boolean {
-    return this.#waitingBatch(key, kind) !== undefined;
-  }
-
-  #waitingBatch(key: string, kind: string): Write['batch'] {
     const last = this.#lastWrites.get(key);
-    return last?.earlier !== undefined && last.batch?.kind === kind ? last.batch : undefined;
+    return last?.earlier !== undefined && last.batch?.kind === kind;
   }
 
   #enqueue<Result>(
@@ -110,7 +116,7 @@ export class CallOrder {
       () => undefined,
       (error: unknown) => addFailure(failures, error, call.key, clock.monotonicMs() - startMs),
     );
-    const write: Write = { group, earlier, settled: peer ? allOf([own, peer.settled]) : own };
+    const write: Write = { call, group, earlier, settled: peer ? allOf([own, peer.settled]) : own };
     this.#track(keys, write);
     // A new promise, because the handler above would hide an unhandled rejection from Node.js.
     return { write, result: result.then() };

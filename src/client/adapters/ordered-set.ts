@@ -1,6 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
 import { types } from 'node:util';
-import { Execution } from '../../base/execution.ts';
+import { afterEffect } from '../../base/execution.ts';
 import { outgoingValue } from '../../wire/value-proto.ts';
 import { type AnyValue, anyKind } from '../keys/codec.ts';
 import type { CallOrder } from './call-order.ts';
@@ -24,20 +24,27 @@ export function orderedSet<Value extends AnyValue>(
   // An invalid set must fail alone. It is still sent, because a wrapper of the client may convert it.
   if (copy === undefined) return order.write([key], () => send(value));
   const sendCopy = () => send(copy);
-  if (order.isWrapped) return order.merge(key, kind, AsyncResource.bind(sendCopy), sendAll);
+  if (order.isWrapped) return sendEach(order, key, kind, AsyncResource.bind(sendCopy));
   return order.merge(key, kind, sendCopy, (sendLast) => sendLast());
 }
 
 type Send = () => Promise<unknown>;
 
-/** Sends the replaced sets concurrently, so that a burst stays fast, and the last set after them. */
-function sendAll(sendLast: Send, all: readonly Send[]): Promise<unknown> {
-  if (all.length === 1) return sendLast();
-  return Execution.of(async (execution) => {
-    const replaced = all.slice(0, -1).map((send) => execution.run(send));
-    await Promise.allSettled(replaced);
-    return Promise.all([execution.run(sendLast), ...replaced]);
+/** Sends the waiting sets concurrently, so that a burst stays fast, except that the last follows the others. */
+async function sendEach(order: CallOrder, key: string, kind: string, send: Send): Promise<void> {
+  let own: Promise<unknown> | undefined;
+  const sendOwn: Send = () => {
+    own = new Promise((resolve) => resolve(send()));
+    return own;
+  };
+  const last = order.merge(key, kind, sendOwn, async (sendLast, all) => {
+    if (all.length > 1) await Promise.allSettled(all.slice(0, -1).map((sendOne) => sendOne()));
+    return sendLast();
   });
+  await Promise.allSettled([last]);
+  await (own ?? last);
+  // If the last set has failed, the key may hold the value of any of the others.
+  await afterEffect(last);
 }
 
 /** `undefined` if the client would reject the value. */

@@ -2,8 +2,8 @@
  * Keeps the queued calls of a store from timing out one after another during an outage.
  *
  * One failed write does not prove an outage: its node may have frozen while the others serve. The next
- * call therefore probes its key with a read, for the rest of its own timeout. A wrapped client does not
- * reveal that timeout, so the duration of the failed write stands in for it.
+ * call therefore probes its key with a read, for the rest of its own timeout. An adapter does not
+ * know its client's timeout, so the duration of the failed write stands in for it.
  */
 import { timeoutMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
@@ -23,11 +23,14 @@ export interface Failures {
   readonly totalMs: number;
 }
 
-interface QueuedCall {
+/** A call that waits for earlier writes. */
+export interface QueuedCall {
   /** `undefined` for a call on all keys. */
   readonly key: string | undefined;
   /** When the store accepted the call. */
   readonly atMs: number;
+  /** When a later call was last merged into this one. */
+  mergedAtMs?: number;
   readonly isWrite: boolean;
 }
 
@@ -47,7 +50,7 @@ export function addFailure(
     count: count + 1,
     lastError: error,
     key: key ?? earlier?.key,
-    longestMs: Math.min(Math.max(longestMs, durationMs), timeoutMsMax),
+    longestMs: Math.max(longestMs, durationMs),
     totalMs: totalMs + durationMs,
   };
 }
@@ -58,34 +61,40 @@ export async function admit(
   call: QueuedCall,
   failures: Failures | undefined,
 ): Promise<void> {
-  const { key = failures?.key, atMs, isWrite } = call;
-  const waitedMs = clock.monotonicMs() - atMs;
+  const { key = failures?.key, atMs, mergedAtMs = atMs, isWrite } = call;
+  const nowMs = clock.monotonicMs();
   if (failures === undefined || failures.totalMs < waitMsMin) {
-    if (waitedMs < timeoutMsMax) return;
+    if (nowMs - mergedAtMs < timeoutMsMax) return;
     throw QuorateError.overloaded(
       {},
       `the call waited ${timeoutMsMax} ms for this store's earlier writes`,
     );
   }
   const { count, lastError, longestMs } = failures;
-  const leftMs = Math.max(longestMs, waitMsMin) - waitedMs;
-  // Another key may have other replicas, so it gets one more chance.
+  const leftMs = Math.max(longestMs, waitMsMin) - (nowMs - atMs);
+  // Another key may have other replicas, so it takes one more failure to refuse it untried.
   const isOutageCertain = count > (key === failures.key ? 1 : 2);
   if (isWrite && isOutageCertain && leftMs <= 0) throw notSent(lastError);
   if (longestMs < waitMsMin || key === undefined) return;
+  // A signal cannot extend the client's timeout, which a failed `clear` may have far exceeded.
+  const probe = new AbortController();
+  const timer = clock.schedule(Math.max(leftMs, longestMs / 4, waitMsMin), () => probe.abort());
   try {
-    await client.get?.(key, { timeoutMs: Math.max(leftMs, longestMs / 4, waitMsMin) });
+    await client.get?.(key, { signal: probe.signal });
   } catch (error: unknown) {
-    if (isOutage(error)) throw isWrite ? notSent(lastError) : error;
+    if (probe.signal.aborted || isOutage(error)) throw notSent(lastError);
+  } finally {
+    timer.cancel();
   }
 }
 
 function isOutage(error: unknown): error is QuorateError {
-  // Full disks still serve reads and deletes.
-  return error instanceof QuorateError && error.retryable && error.code !== 'DISK_FULL';
+  if (!(error instanceof QuorateError)) return false;
+  // Full disks still serve reads and deletes. A call with rejected credentials waits for its timeout.
+  return error.retryable ? error.code !== 'DISK_FULL' : error.code === 'UNAUTHENTICATED';
 }
 
-const notSentPrefix = 'the write was not sent, because an earlier write of its key failed: ';
+const notSentPrefix = 'the call was not sent, because an earlier write failed: ';
 
 function notSent(earlier: QuorateError): QuorateError {
   if (earlier.details['isNotSent']) return earlier;

@@ -14,7 +14,7 @@ export type OnChange = (event: 'update' | 'remove', key: string) => unknown;
 
 /** Long, because each retry rereads all keys and the failure may last until an operator acts. */
 const backoffMsMax = 60_000;
-/** A watch that moves to another node recovers sooner. */
+/** Delays the warning, so that a failover to another node causes none. */
 const outageMsMin = 2_000;
 
 /**

@@ -31,7 +31,11 @@ export async function lead(
   { ttlMs = leaderTtlMsDefault, signal, label, onProblem: listener }: LeadOptions,
   work: LeaderWork,
 ): Promise<void> {
-  const onProblem = (problem?: QuorateError): void => callListener(() => listener?.(problem));
+  let reported: QuorateError | undefined;
+  const onProblem = (problem: QuorateError | undefined): void => {
+    if (problem !== reported) callListener(() => listener?.(problem));
+    reported = problem;
+  };
   // Retry indefinitely, since no other candidate can lead while the cluster is down. Candidates do
   // not queue: a dead one would delay failover.
   const options = {
@@ -54,6 +58,7 @@ export async function lead(
     } catch (thrown: unknown) {
       if (termSignal === undefined && QuorateError.from(thrown).retryable) {
         // The limiter refused the campaign.
+        onProblem(QuorateError.from(thrown));
         await pause(context, jitteredBackoffMs(context, tries), context.openWork.signal);
       } else if (!termSignal?.aborted && !isStopped()) {
         // Errors from a callback that was asked to stop are ignored.

@@ -5,9 +5,9 @@ import type { LockOptions, LockWork } from './lock.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
 import type { Run } from './run-once.ts';
 
-/** Ends the wait when the lock is found held. */
+/** Ends the wait when the lock is found held. `Lease.acquire` passes on only this code unchanged. */
 const held = new QuorateError('CANCELLED');
-const once = { retryForMs: 0, isFair: true, readsFirst: true, onHeld: () => held };
+const once = { retryForMs: 0, isFair: true, triesOnce: true, onHeld: () => held };
 
 /** Implements `QuorateClient.tryLock`. */
 export async function tryLock<T>(
@@ -17,7 +17,7 @@ export async function tryLock<T>(
   work: LockWork<T>,
 ): Promise<Run<T>> {
   const options = { ttlMs, signal, label, ...once };
-  // The callers of one context share their reads, but a read that preceded this call may be outdated.
+  // A copy of the context gets its own contender. A shared one could report a read that preceded this call.
   const ownContext = { ...context };
   const lease = await Lease.acquire(ownContext, `lock:${name}`, options).catch(
     (thrown: unknown) => {

@@ -5,7 +5,7 @@ import { needsAllReplicas } from './retry-policy.ts';
 
 /** What a client's latest calls show about the cluster. It only explains errors, and affects no call. */
 export class Availability {
-  /** Set until a call succeeds. */
+  /** Set until a call that needs several replicas succeeds. */
   #noQuorum: QuorateError | undefined;
   /** The start of the first call since the latest success. */
   #waitingSinceMs: number | undefined;
@@ -16,8 +16,8 @@ export class Availability {
     this.#waitingSinceMs ??= nowMs;
   }
 
-  noteSuccess(): void {
-    this.#noQuorum = undefined;
+  noteSuccess(level?: ConsistencyLevel): void {
+    if (level !== 'ONE') this.#noQuorum = undefined;
     this.#waitingSinceMs = undefined;
   }
 

@@ -226,7 +226,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
   #succeed(response: CallResponse, sentAtMs: number): void {
     if (this.#isOver) return;
     const { availability, budget, slowReads } = this.#context;
-    availability?.noteSuccess();
+    availability?.noteSuccess(this.outgoing.level);
     budget.deposit(this.#tries > 0);
     if (!this.#isWrite) slowReads?.noteLatency(response.atMs - sentAtMs);
     this.#end();

@@ -30,6 +30,7 @@ const deadlineStepMs = 16;
 export class Calls {
   readonly clock: Clock;
   readonly random: Random;
+  startedCalls = 0;
   readonly #links: ClusterLinks;
   readonly #context: SharedCallState & StreamingCallComponents;
   readonly #availability = new Availability();
@@ -143,6 +144,7 @@ export class Calls {
       const init = { outgoing, deadlineMs, signal, trace, take, recovery, resolve, reject };
       const call = new Call(this.#context, init);
       this.#open++;
+      this.startedCalls++;
       call.start(nowMs);
       if (!call.isOver) this.#availability.noteStart(nowMs, this.#open === 1);
     });

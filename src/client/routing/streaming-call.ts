@@ -5,7 +5,6 @@ import { cancelled } from '../../runtime/cancelled.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
-import { connectionFailed } from './attempt-failures.ts';
 import { CallTrace, type TracedCall } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { NodeLink } from './node-link.ts';
@@ -73,7 +72,7 @@ export async function* follow<Response, Item>(
         if (link === undefined) throw context.links.connectError;
         const node = link.streams(() => failures.mayLeave(link));
         trace?.setAddress(link.address);
-        yield* streamFromNode(context.clock, call, node, signal, () => failures.clear());
+        yield* streamFromNode(context.clock, call, node, signal, failures);
         if (signal.aborted) break;
         if (!call.isEndless) return;
       } catch (thrown: unknown) {
@@ -101,7 +100,8 @@ export async function* follow<Response, Item>(
 /** Closing a connection fails its streams with CANCELLED, although no caller has cancelled them. */
 function streamError(thrown: unknown): QuorateError {
   const error = QuorateError.from(thrown);
-  return error.code === 'CANCELLED' ? connectionFailed(error, false) : error;
+  if (error.code !== 'CANCELLED') return error;
+  return new QuorateError('CONNECTION_FAILED', { reason: 'the connection was closed' });
 }
 
 /** Yields the items of one stream at the consumer's pace, until it ends or `signal` is aborted. */
@@ -110,11 +110,11 @@ async function* streamFromNode<Response, Item>(
   call: StreamingCall<Response, Item>,
   node: Streams,
   signal: AbortSignal,
-  onResponse: () => void,
+  failures: RetryState,
 ): AsyncGenerator<Item, void> {
   let busyMs = 0;
   for await (const response of call.ask(node, signal)) {
-    onResponse();
+    failures.clear();
     for (const item of call.take(response)) {
       const yieldedAtMs = clock.monotonicMs();
       yield item;
@@ -125,6 +125,7 @@ async function* streamFromNode<Response, Item>(
       }
       if (signal.aborted) return;
     }
+    failures.waitingSinceMs = clock.monotonicMs();
   }
 }
 
@@ -137,8 +138,8 @@ class RetryState {
   readonly #left = new Set<string>();
   #sinceMs: number | undefined;
   #lastError: QuorateError | undefined;
-  /** When the call started; `undefined` after its first response. */
-  #startMs: number | undefined;
+  /** When the wait for the next response began; `undefined` while the consumer is working. */
+  waitingSinceMs: number | undefined;
   #tries = 0;
   #refusals: { readonly sinceMs: number; readonly links: Set<NodeLink> } | undefined;
   #refusedMsMax = refusedMsMax.new;
@@ -146,13 +147,13 @@ class RetryState {
   constructor(context: StreamingCallComponents, retryForMs: number) {
     this.#context = context;
     this.#retryForMs = retryForMs;
-    this.#startMs = context.clock.monotonicMs();
+    this.waitingSinceMs = context.clock.monotonicMs();
   }
 
   /** Why the call makes no progress, if that is known. */
   get problem(): QuorateError | undefined {
     const nowMs = this.#context.clock.monotonicMs();
-    return this.#lastError ?? silence(nowMs - (this.#startMs ?? nowMs));
+    return this.#lastError ?? silence(nowMs - (this.waitingSinceMs ?? nowMs));
   }
 
   get links(): readonly NodeLink[] {
@@ -163,7 +164,7 @@ class RetryState {
     this.#links = [];
     this.#left.clear();
     this.#lastError = undefined;
-    this.#startMs = undefined;
+    this.waitingSinceMs = undefined;
     this.#sinceMs = undefined;
     this.#tries = 0;
     this.#refusals = undefined;

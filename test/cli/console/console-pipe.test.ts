@@ -62,9 +62,11 @@ describe('a script with --keep-going', () => {
 });
 
 it('a value over the limit is refused before it ends, and none of its lines run', () => {
-  const strict = new CommandSplitter(() => true);
+  const commands = splitter();
   const line = `delete ${'k'.repeat(commandLengthMax / 2)}`;
   const lines = ["put a 'open", line, line, 'delete b', "end'", 'get a'];
-  const starts = lines.map((each) => [...strict.add(each)].map((text) => text.slice(0, 5)).join());
+  const starts = lines.map((each) =>
+    [...commands.add(each)].map((text) => text.slice(0, 5)).join(),
+  );
   assert.deepEqual(starts, ['', '', 'put a', '', '', 'get a']);
 });

@@ -208,3 +208,18 @@ it('keeps a backlog after brief failures, and refuses writes that have waited fo
     'OVERLOADED',
   ]);
 });
+
+it('fails a set that a wrapper rejects alone', async (test) => {
+  const { client, outcomes } = await start(test);
+  const wrapper = {
+    put: (key: string, value: number) => (value === 1 ? uncertain() : client.put(key, value)),
+  };
+  const driver = unstorageDriver(wrapper as typeof client, '');
+  assert.deepEqual(await outcomes(...times(4, (index) => driver.setItem('a', index))), [
+    undefined,
+    'WRITE_TIMEOUT',
+    undefined,
+    undefined,
+  ]);
+  assert.deepEqual(await outcomes(client.get('a')), [3]);
+});
