@@ -52,10 +52,14 @@ describe('the typed client during node failures', () => {
       values,
       keys.map((key) => `value ${key}`),
     );
-    await until('each node coordinates again', async () => {
+    // One burst goes only to the fastest nodes, and the client avoids a node for 30 s after a slow failure.
+    const coordinators = new Set<string | undefined>();
+    const haveAllCoordinated = async () => {
       const read = (key: number) => client.getEntry(key, { explain: true });
-      const entries = await Promise.all(keys.map(read));
-      return new Set(entries.map(({ explanation }) => explanation?.coordinator)).size === 4;
-    });
+      for (const { explanation } of await Promise.all(keys.map(read)))
+        coordinators.add(explanation?.coordinator);
+      return coordinators.size === 4;
+    };
+    await until('each node coordinates again', haveAllCoordinated, 45_000);
   });
 });
