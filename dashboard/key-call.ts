@@ -27,7 +27,7 @@ export interface KeyResponse {
   readonly found?: boolean;
   readonly value?: string;
   readonly rawValue?: string;
-  readonly valueIsJson?: boolean;
+  readonly json?: unknown;
   /** The stored JSON text, pretty-printed only if that is lossless. */
   readonly jsonText?: string;
   readonly version?: string;
@@ -104,17 +104,20 @@ async function sendRequest(request: KeyRequest): Promise<KeyResponse | KeyError>
   if (isJson && !isExact(value)) return putVerbatim(request);
   const form = isJson ? { json: JSON.parse(value) as unknown } : { value };
   const written = verb === 'write' ? { ...form, ...condition, ...(ttl !== '' && { ttl }) } : {};
-  const fields = verb === 'read' ? { jsonAsText: true } : written;
   const response = await fetch(`./quorate.v1.KeyValueService/${methods[verb]}`, {
     method: 'POST',
     headers: jsonType,
-    body: JSON.stringify({ ...keyField(key), consistency: level, explain: true, ...fields }),
+    body: JSON.stringify({ ...keyField(key), consistency: level, explain: true, ...written }),
   });
   if (!response.ok) return errorOf(response, verb);
   const result = (await response.json()) as KeyResponse;
   if (verb === 'write' && condition && !result.applied) return conflict;
-  const received = { ...result, clockOffsetMs: clockOffsetOf(response) };
-  return result.valueIsJson ? { ...received, jsonText: prettyPrint(result.value ?? '') } : received;
+  const { json, ...rest } = { ...result, clockOffsetMs: clockOffsetOf(response) };
+  if (json === undefined) return rest;
+  const stored = await fetch(`${urlOf(key)}&consistency=${level}`);
+  // `json` is no substitute: an edit would store its rounded numbers.
+  if (!stored.ok) return errorOf(stored, verb);
+  return { ...rest, jsonText: prettyPrint(await stored.text()) };
 }
 
 /**
