@@ -88,7 +88,7 @@ describe('invalid arguments', () => {
     ['list', ['user:'], "options is 'user:': it must be an object such as { prefix: 'user:' }"],
     ['list', [{ limit: 0 }], 'limit is 0: it must be a positive integer; omit it for all keys'],
     ['watch', [{ prefix: 7 }], 'prefix is 7: it must be text or a Uint8Array'],
-    ['watch', [{}, { timeoutMs: 5 }], 'unknown option "timeoutMs": use signal'],
+    ['watch', [{}, { timeoutMs: 5 }], 'unknown option "timeoutMs": use signal, onProblem'],
     ['watch', [{ key: 'a', prefix: 'b' }], 'watch either a key or a prefix, not both'],
     ['lock', ['a', {}], 'work is {}: it must be a function'],
     ['lock', [() => 1], 'name is [Function (anonymous)]: it must be text'],

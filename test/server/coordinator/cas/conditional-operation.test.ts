@@ -70,9 +70,11 @@ describe('a conditional write', () => {
     const held = recordOf('json', '5');
     const change = { kind: 'add', by: 1n, ttlMs: 60_000 } as const;
     const write = writeIf(change);
+    await settlePromises();
     const proposed = accepting(held);
     const attempt = await attemptIn(write);
     void writeIf(change, attempt);
+    await settlePromises();
     assert.deepEqual(accepting(held), proposed);
     assert.deepEqual([proposed.value?.kind, proposed.value?.expireTimeMs], ['json', undefined]);
   });
@@ -80,9 +82,11 @@ describe('a conditional write', () => {
   it('starts a counter with a full TTL when retried after the old one expired', async () => {
     const change = { kind: 'add', by: 1n, ttlMs: 60_000 } as const;
     const write = writeIf(change);
+    await settlePromises();
     accepting(recordOf('text', '5', 50));
     const attempt = await attemptIn(write);
     void writeIf(change, attempt);
+    await settlePromises();
     const { value } = accepting(recordOf('text', '9', -10), 'never');
     assert.equal(value?.expireTimeMs, replicas.host.realtimeMs() + 60_000);
   });
@@ -101,6 +105,7 @@ describe('a conditional write', () => {
       sum: undefined,
     };
     const write = writeIf({ kind: 'write', condition, value }, attempt);
+    await settlePromises();
     const proposed = accepting(held);
     assert.deepEqual(proposed.version, attempt.version);
     assert.ok(madeAt(proposed) > madeAt(held));
@@ -125,6 +130,7 @@ describe('a conditional write', () => {
     const goOn = async () => {
       const { value } = before;
       write = writeIf({ kind: 'write', condition: { kind: 'present' }, value });
+      await settlePromises();
       for (const { reply } of replicas.take().slice(0, 2)) reply(promised(before));
       const [first, second] = replicas.take();
       assert.ok(first?.request.operation === 'accept');
@@ -167,6 +173,7 @@ describe('a conditional write', () => {
     const halfWritten = { ...before, version: { clock: clock + 1n, node } };
     const condition = { kind: 'absent' } as const;
     const write = writeIf({ kind: 'write', condition, value: before.value });
+    await settlePromises();
     const records = [halfWritten, before, before];
     for (const [index, { reply }] of replicas.take().entries()) {
       reply({ ...promised(records[index] ?? before), isPromised: false } as ReplicaReply);
@@ -177,11 +184,12 @@ describe('a conditional write', () => {
     await assert.rejects(replicas.time.settle(write));
   });
 
-  it('waits for a second promise, without a new ballot, if a lagging replica withholds one', () => {
+  it('waits for a second promise, without a new ballot, if a lagging replica withholds one', async () => {
     const old = recordOf('text', 'old');
     const current = { ...old, version: { ...old.version, clock: old.version.clock + 1n } };
     const condition = { kind: 'version', version: current.version } as const;
     void writeIf({ kind: 'write', condition, value: old.value });
+    await settlePromises();
     const [first, second, third] = replicas.take();
     first?.reply({ ...promised(old), isPromised: false } as ReplicaReply);
     second?.reply(promised(current));
@@ -197,6 +205,7 @@ describe('a conditional write', () => {
     const written = async (): Promise<VersionedValue> => {
       const before = recordOf('text', 'old');
       const write = replace(before);
+      await settlePromises();
       for (const { reply } of replicas.take()) reply(promised(before));
       const accepts = replicas.take();
       const [first] = accepts;
@@ -230,6 +239,7 @@ describe('a conditional write', () => {
     ] as const) {
       it(`counts the acceptance of a ${order[0]} request although the other is refused`, async () => {
         void replace(await written());
+        await settlePromises();
         const asked = askSecond();
         asked[order[0]].reply(replicas.holds(undefined));
         asked[order[1]].reply({ outcome: 'refused', reason: 'superseded' });
@@ -242,6 +252,7 @@ describe('a conditional write', () => {
 
     it('stays bound to its proposal if the local replica refuses only after a failed fsync', async () => {
       const write = replace(await written());
+      await settlePromises();
       replicas.take()[1]?.reply({ outcome: 'refused', reason: 'read-only' });
       await attemptIn(write);
     });
@@ -252,6 +263,7 @@ describe('a conditional write', () => {
       for (const key of [1, 2]) void replicas.coordinator.get({ key: numberKey(key), ...read });
       replicas.take();
       void replace(record);
+      await settlePromises();
       const [, own, ...others] = replicas.take();
       assert.deepEqual(others, []);
       own?.reply(replicas.holds(undefined));
@@ -264,6 +276,7 @@ describe('a conditional write', () => {
     it('commits to the other replicas but waits only for the local one', async () => {
       const record = await written();
       const write = replace(record);
+      await settlePromises();
       const { reply, version } = askSecond();
       reply(replicas.holds(version));
       const stores = replicas.take();
@@ -280,6 +293,7 @@ describe('a conditional write', () => {
 
     it('marks no request as decisive if the local replica has refused', async () => {
       replace(await written()).catch(() => undefined);
+      await settlePromises();
       const [, own, ...others] = replicas.take();
       own?.reply({ outcome: 'refused', reason: 'not-now' });
       assert.deepEqual(
@@ -292,6 +306,7 @@ describe('a conditional write', () => {
 
     it('responds only once a majority has stored the record', async () => {
       const write = replace(await written());
+      await settlePromises();
       askSecond().reply(replicas.holds(undefined));
       await attemptIn(write);
     });
@@ -299,7 +314,9 @@ describe('a conditional write', () => {
     it('caches no result that a put has superseded', async () => {
       const record = await written();
       const first = replace(record);
+      await settlePromises();
       const queued = replace(record);
+      await settlePromises();
       const { reply, version } = askSecond();
       reply(replicas.holds(version));
       replicas.take()[0]?.reply(replicas.holds({ clock: version.clock + 1n, node: 'c' }));
@@ -310,6 +327,7 @@ describe('a conditional write', () => {
     it('asks the third replica if the second is unresponsive', async () => {
       const record = await written();
       void replace(record);
+      await settlePromises();
       askSecond();
       await replicas.time.advance(110);
       const [third] = replicas.take();
@@ -319,9 +337,12 @@ describe('a conditional write', () => {
     it('does not reject locally a request that arrived after the last write became visible', async () => {
       const record = await written();
       const first = replace(record);
+      await settlePromises();
       const early = replace(record);
+      await settlePromises();
       const { reply, version } = askSecond();
       const late = replace(record);
+      await settlePromises();
       reply(replicas.holds(version));
       replicas.take()[0]?.reply(replicas.holds(version));
       assert.equal((await replicas.time.settle(first)).isApplied, true);
@@ -333,6 +354,7 @@ describe('a conditional write', () => {
     it('marks the token dirty if the decisive reply is lost', async () => {
       const record = await written();
       const write = replace(record);
+      await settlePromises();
       askSecond();
       await attemptIn(write);
       assert.deepEqual(replicas.marked, [], 'the replica may still store the record');
@@ -343,6 +365,7 @@ describe('a conditional write', () => {
     it('does not mark the token dirty if all replicas refused', async () => {
       const record = await written();
       const write = replace(record);
+      await settlePromises();
       askSecond().reply({ outcome: 'refused', reason: 'superseded' });
       replicas.take()[0]?.reply({ outcome: 'refused', reason: 'superseded' });
       await attemptIn(write);
@@ -363,6 +386,7 @@ describe('a conditional write', () => {
       change: { kind: 'write', condition: { kind: 'absent' }, value },
       requestId: 'mine',
     });
+    await settlePromises();
     for (const { reply } of replicas.take()) {
       reply({ ...promised(record), isPromised: false } as ReplicaReply);
     }
