@@ -57,8 +57,8 @@ function keepsCookie({ session: { cookie } }: Touch, stored: string): boolean {
 }
 
 /** The cookie of a stored session without its expiry time, which every request moves. */
-export function settingsOf(stored: string): string {
-  const { cookie }: Partial<WebSession> = JSON.parse(stored);
+export function settingsOf(stored: string | WebSession): string {
+  const { cookie }: Partial<WebSession> = typeof stored === 'string' ? JSON.parse(stored) : stored;
   // express-session recomputes `originalMaxAge`, which drifts by milliseconds.
   const originalMaxAge = Math.round(Number(cookie?.originalMaxAge) / 1_000);
   return JSON.stringify({ ...cookie, originalMaxAge, expires: undefined });

@@ -1,0 +1,68 @@
+import type { CallOrder } from './call-order.ts';
+import { settingsOf, type Touch } from './session-changes.ts';
+
+/** Of the touches that parallel requests make within this time, one is enough. */
+export const parallelTouchMs = 100;
+
+interface RunningTouch {
+  readonly touch: Touch;
+  /** Equal for touches with nearly the same cookie, whose order does not matter. */
+  readonly group: string;
+  result?: Promise<void>;
+}
+
+/**
+ * The unfinished touches of a session store.
+ *
+ * Most requests end with a touch, and waiting for it would slow the next request. Only other touches
+ * therefore wait for a touch, and a later save or delete cancels it. A put that the touch has already
+ * sent is conditional, so it cannot undo the later write.
+ */
+export class SessionTouches {
+  readonly #order: CallOrder;
+  readonly #running = new Map<string, RunningTouch[]>();
+
+  /** @param order must be used for touches only. */
+  constructor(order: CallOrder) {
+    this.#order = order;
+  }
+
+  async run(
+    key: string,
+    touch: Touch,
+    ttlMs: number | undefined,
+    send: () => Promise<void>,
+  ): Promise<void> {
+    const group = `${Math.round(Number(ttlMs) / 1_000)} ${settingsOf(touch.session)}`;
+    const running = this.#running.get(key) ?? [];
+    const last = running.at(-1);
+    if (last?.group === group && !this.#order.isWrapped && repeats(touch, last.touch))
+      return last.result;
+    const own: RunningTouch = { touch, group };
+    running.push(own);
+    this.#running.set(key, running);
+    own.result = this.#order.write([key], send, group).finally(() => {
+      running.splice(running.indexOf(own), 1);
+      if (this.#running.get(key)?.length === 0) this.#running.delete(key);
+    });
+    return own.result;
+  }
+
+  isCancelled(key: string, touch: Touch): boolean {
+    return !this.#running.get(key)?.some((running) => running.touch === touch);
+  }
+
+  cancel(key: string): void {
+    this.#running.delete(key);
+  }
+
+  cancelAll(): void {
+    this.#running.clear();
+  }
+}
+
+/** Whether a touch could only conflict with an earlier one, and would then be skipped as redundant. */
+function repeats({ loaded, expireTimeMs = 0 }: Touch, earlier: Touch): boolean {
+  if (loaded === undefined || loaded.version !== earlier.loaded?.version) return false;
+  return Math.abs(expireTimeMs - (earlier.expireTimeMs ?? 0)) < parallelTouchMs;
+}
