@@ -27,7 +27,9 @@ export interface KeyResponse {
   readonly found?: boolean;
   readonly value?: string;
   readonly rawValue?: string;
+  /** Only in the entries of a list. */
   readonly json?: unknown;
+  readonly valueIsJson?: boolean;
   /** The stored JSON text, pretty-printed only if that is lossless. */
   readonly jsonText?: string;
   readonly version?: string;
@@ -104,20 +106,17 @@ async function sendRequest(request: KeyRequest): Promise<KeyResponse | KeyError>
   if (isJson && !isExact(value)) return putVerbatim(request);
   const form = isJson ? { json: JSON.parse(value) as unknown } : { value };
   const written = verb === 'write' ? { ...form, ...condition, ...(ttl !== '' && { ttl }) } : {};
+  const fields = verb === 'read' ? { jsonAsText: true } : written;
   const response = await fetch(`./quorate.v1.KeyValueService/${methods[verb]}`, {
     method: 'POST',
     headers: jsonType,
-    body: JSON.stringify({ ...keyField(key), consistency: level, explain: true, ...written }),
+    body: JSON.stringify({ ...keyField(key), consistency: level, explain: true, ...fields }),
   });
   if (!response.ok) return errorOf(response, verb);
   const result = (await response.json()) as KeyResponse;
   if (verb === 'write' && condition && !result.applied) return conflict;
-  const { json, ...rest } = { ...result, clockOffsetMs: clockOffsetOf(response) };
-  if (json === undefined) return rest;
-  const stored = await fetch(`${urlOf(key)}&consistency=${level}`);
-  // `json` is no substitute: an edit would store its rounded numbers.
-  if (!stored.ok) return errorOf(stored, verb);
-  return { ...rest, jsonText: prettyPrint(await stored.text()) };
+  const received = { ...result, clockOffsetMs: clockOffsetOf(response) };
+  return result.valueIsJson ? { ...received, jsonText: prettyPrint(result.value ?? '') } : received;
 }
 
 /**

@@ -141,15 +141,6 @@ describe('JSON on the dashboard', () => {
     });
   }
 
-  it('fails a read instead of showing rounded numbers', async (context) => {
-    await call('write', 'id', '1234567890123456789');
-    const { fetch } = globalThis;
-    context.mock.method(globalThis, 'fetch', (path: string, init?: RequestInit) =>
-      path.startsWith('./v1/') ? Response.json({}, { status: 503 }) : fetch(path, init),
-    );
-    assert.equal(outcomeLabel(await call('read', 'id'), ago), 'Read failed');
-  });
-
   it('is pretty-printed if that is lossless', async () => {
     await call('write', 'cart', '{"customer":"ada \\" lovelace", "total":41.5}');
     const { value } = draftOf(await call('read', 'cart'), 'cart');

@@ -20,6 +20,7 @@ import { ClientPacer } from '../../src/server/api/request/client-pacer.ts';
 import type { EngineService, EngineStats, Handlers } from '../../src/server/api/request/engine.ts';
 import { RequestQuota } from '../../src/server/api/request/request-quota.ts';
 import { ResponseQuota } from '../../src/server/api/request/response-quota.ts';
+import { withJsonAsText } from '../../src/server/handlers/key-handlers.ts';
 import type { KeyResult } from '../../src/wire/result-codec.ts';
 
 /** An in-memory engine without replication. */
@@ -114,7 +115,8 @@ export class SingleReplicaEngine implements EngineService {
     const explanation = undefined;
     const at = bytesToMapKey(request.key);
     if (request.kind === 'get') {
-      return { record: this.records.get(at), expireTimeMs: undefined, explanation };
+      const read = { record: this.records.get(at), expireTimeMs: undefined, explanation };
+      return request.isJsonAsText ? withJsonAsText(read) : read;
     }
     if (request.kind === 'expire') {
       // This engine stores no TTLs, so it only reports whether the key exists.
