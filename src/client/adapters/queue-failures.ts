@@ -50,7 +50,7 @@ export function addFailure(
     count: count + 1,
     lastError: error,
     key: key ?? earlier?.key,
-    longestMs: Math.max(longestMs, durationMs),
+    longestMs: Math.min(Math.max(longestMs, durationMs), timeoutMsMax),
     totalMs: totalMs + durationMs,
   };
 }
