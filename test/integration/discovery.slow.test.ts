@@ -66,6 +66,18 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
     assert.match((await runCli(['hints', '--zookeeper', target])).stderr, /asking replica\d at /);
   });
 
+  it('connects in the background to a cluster that registers later', async (test) => {
+    const root = `${zookeeper.address}/later`;
+    await using client = await QuorateClient.connect(`zookeeper://${root}`, {
+      connectInBackground: true,
+    });
+    await assert.rejects(client.get('a', { timeoutMs: 100 }), { code: 'NO_COORDINATOR' });
+    const later = await startCluster({ nodes: 1, args: ['--zookeeper', root] });
+    test.after(() => later.stop());
+    await client.put('a', 1, { timeoutMs: 30_000 });
+    assert.equal(await client.get('a'), 1);
+  });
+
   it('discovers nodes with the typed client', async () => {
     await using client = await QuorateClient.connect(`zookeeper://${target}?consistency=all`);
     await client.put('typed', 'found');
