@@ -14,6 +14,8 @@ import { type QuorateClient, QuorateError, type QuorateErrorCode } from '../../s
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { SimulatedConnection } from '../support/simulated-connection.ts';
+import { fastLink } from '../support/simulated-pipeline.ts';
 
 interface Outage {
   readonly codes: readonly QuorateErrorCode[];
@@ -240,4 +242,13 @@ it('a held lock is not reported as an outage, even while one node is down', asyn
   await time.settle(holder.lock('a', whileHeld));
   for (const client of [other, other, holder])
     assert.deepEqual(await time.settle(tryLock(client)), { ran: true, value: 'done' });
+});
+
+it('tryLock does not report its own late grant as a held lock', async (test) => {
+  const { cluster, time } = await start(test);
+  const slowLink = { ...fastLink, responseDelayMs: () => 1_500 };
+  const open = (node: string) => new SimulatedConnection(cluster, node, slowLink);
+  const client = await time.settle(connectClient(cluster, { timeoutMs: 10_000 }, undefined, open));
+  const late = { code: 'WRITE_TIMEOUT', message: /granted too late/ };
+  await assert.rejects(time.settle(client.tryLock('a', { ttlMs: 2_000 }, work)), late);
 });
