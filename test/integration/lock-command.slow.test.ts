@@ -22,7 +22,7 @@ function stateOf(pid: number): string {
 /** A worker that records its PID, and ignores SIGTERM if its argument is an empty string. */
 const worker = `trap "$1" TERM; echo $$ >> workers; sleep 30 & wait; [ -z "$1" ] && sleep 30`;
 
-describe('quorate lock', { skip, concurrency: true }, () => {
+describe('quorate lock', { skip, concurrency: 2 }, () => {
   let cluster: TestCluster;
   let client: QuorateClient;
   before(async () => {
