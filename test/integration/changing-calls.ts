@@ -90,6 +90,7 @@ export const clientCalls: Record<string, readonly Row<ClientCall>[]> = {
   clear: [[(client, { key }) => client.view(text, { prefix: key }).clear(), 'several steps']],
   runOnce: [[(client, { key }) => client.runOnce(key, work)]],
   lock: [[(client, { key }) => client.lock(key, work)]],
+  tryLock: [[(client, { key }) => client.tryLock(key, work)]],
   lead: [[(client, { key }) => client.lead(key, { signal: AbortSignal.timeout(5_000) }, work)]],
   claim: [[(client, { key }) => client.claim(key, work), 'several steps']],
   register: [[(client, { key }) => client.register(`${key}/c`, 'new')]],
