@@ -5,6 +5,7 @@
 import type { Clock } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { acceptedWrites, knownClients } from '../accepted-writes.ts';
+import { enclose, isNested } from './nested-calls.ts';
 import {
   addFailure,
   admit,
@@ -50,7 +51,7 @@ export class CallOrder {
   /** Runs a call that no later call waits for. */
   async read<Result>(keys: Keys, run: () => Promise<Result>): Promise<Result> {
     const earlier = this.#writesOf(keys);
-    if (earlier === undefined) return run();
+    if (earlier === undefined || isNested(this)) return run();
     const call = { key: firstOf(keys), atMs: this.#context.clock.monotonicMs(), isWrite: false };
     await admit(this.#context, call, await earlier);
     return run();
@@ -58,7 +59,7 @@ export class CallOrder {
 
   /** @param group adjacent writes of a single key with the same group run concurrently. */
   write<Result>(keys: Keys, run: () => Promise<Result>, group?: string): Promise<Result> {
-    return this.#enqueue(keys, run, group).result;
+    return isNested(this) ? run() : this.#enqueue(keys, run, group).result;
   }
 
   /**
@@ -73,6 +74,7 @@ export class CallOrder {
     item: Item,
     run: (last: Item, all: readonly Item[]) => Promise<Result>,
   ): Promise<Result> {
+    if (isNested(this)) return run(item, [item]);
     const last = this.#lastWrites.get(key);
     if (last?.batch !== undefined && this.canMerge(key, kind)) {
       last.batch.items.push(item);
@@ -111,7 +113,7 @@ export class CallOrder {
       await admit(this.#context, call, failures);
       return run();
     };
-    const result = start();
+    const result = this.isWrapped ? enclose(this, start) : start();
     const own = result.then(
       () => undefined,
       (error: unknown) => addFailure(failures, error, call.key, clock.monotonicMs() - startMs),

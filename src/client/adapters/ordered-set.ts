@@ -4,6 +4,7 @@ import { afterEffect } from '../../base/execution.ts';
 import { outgoingValue } from '../../wire/value-proto.ts';
 import { type AnyValue, anyKind } from '../keys/codec.ts';
 import type { CallOrder } from './call-order.ts';
+import { enclose } from './nested-calls.ts';
 
 /**
  * Queues a write that replaces a key's value. Of adjacent waiting sets of one kind, only the last is sent,
@@ -24,7 +25,7 @@ export function orderedSet<Value extends AnyValue>(
   // An invalid set must fail alone. It is still sent, because a wrapper of the client may convert it.
   if (copy === undefined) return order.write([key], () => send(value));
   const sendCopy = () => send(copy);
-  if (order.isWrapped) return sendEach(order, key, kind, AsyncResource.bind(sendCopy));
+  if (order.isWrapped) return sendEach(order, key, kind, sendCopy);
   return order.merge(key, kind, sendCopy, (sendLast) => sendLast());
 }
 
@@ -33,10 +34,10 @@ type Send = () => Promise<unknown>;
 /** Sends the waiting sets concurrently, so that a burst stays fast, except that the last follows the others. */
 async function sendEach(order: CallOrder, key: string, kind: string, send: Send): Promise<void> {
   let own: Promise<unknown> | undefined;
-  const sendOwn: Send = () => {
-    own = new Promise((resolve) => resolve(send()));
+  const sendOwn: Send = AsyncResource.bind(() => {
+    own = enclose(order, send);
     return own;
-  };
+  });
   const last = order.merge(key, kind, sendOwn, async (sendLast, all) => {
     if (all.length > 1) await Promise.allSettled(all.slice(0, -1).map((sendOne) => sendOne()));
     return sendLast();

@@ -187,6 +187,37 @@ it('passes every set to a wrapper, in the context of its caller', async (test) =
   assert.deepEqual(await outcomes(client.getMany(['a:k', 'b:k', 'c:k'])), [[0, 1, 4]]);
 });
 
+it('lets a wrapper await calls of its own store during a write', async (test) => {
+  const { time, client, outcomes } = await start(test);
+  const seen: unknown[] = [];
+  const wrapper = {
+    get: (key: string) => client.get(key),
+    delete: (key: string) => client.delete(key),
+    put: async (key: string, value: number) => {
+      if (value < 0) return client.put(key, value);
+      await time.sleep(1);
+      seen.push(await driver.getItem(key));
+      await driver.removeItem(key);
+      await driver.setItem(key, -1);
+      return client.put(key, value);
+    },
+  };
+  const driver = unstorageDriver(wrapper as typeof client, '');
+  const results = await outcomes(...times(3, (n) => driver.setItem('k', n)), driver.getItem('k'));
+  assert.deepEqual(results, [undefined, undefined, undefined, 2]);
+  assert.deepEqual(seen, [null, 0, 1]);
+});
+
+it('orders the calls that a wrapper makes after its write has settled', async (test) => {
+  const { time } = await start(test);
+  const order = new CallOrder({}, new SimulatedHost(time));
+  const done: number[] = [];
+  const write = (ms: number) => order.write(['a'], () => time.sleep(ms).then(() => done.push(ms)));
+  await order.write(['a'], async () => void time.sleep(1).then(() => [write(20), write(10)]));
+  await time.advance(50);
+  assert.deepEqual(done, [20, 10]);
+});
+
 it('keeps a backlog after brief failures, and refuses writes that have waited for 30 s', async (test) => {
   const { time, client } = await start(test);
   const order = new CallOrder(client, new SimulatedHost(time));
