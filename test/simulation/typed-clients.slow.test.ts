@@ -47,7 +47,8 @@ describe('typed clients in the simulator', () => {
         'expire',
         'get',
       ],
-      ...['increment', 'lead', 'lock', 'put', 'putMany', 'register', 'runOnce', 'update'],
+      ...['increment', 'lead', 'lock', 'put', 'putMany', 'register', 'runOnce'],
+      ...['tryLock', 'update'],
     ]);
   });
 });

@@ -15,7 +15,16 @@ import { TypedRegisters } from './typed-registers.ts';
 /** A call with a timeout must end within this margin after its deadline. */
 const lateMs = 100;
 /** Methods whose duration `timeoutMs` does not limit. */
-const unlimitedMethods = ['putMany', 'deleteMany', 'lock', 'lead', 'claim', 'runOnce', 'register'];
+const unlimitedMethods = [
+  'putMany',
+  'deleteMany',
+  'lock',
+  'tryLock',
+  'lead',
+  'claim',
+  'runOnce',
+  'register',
+];
 /** Slow frames and flushes outlast the faults, so a call after them may need a retry. */
 const finalTriesMax = 3;
 /** Few enough for the smallest scaled limit on a client's calls. */

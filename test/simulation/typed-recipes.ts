@@ -18,7 +18,7 @@ const registrationTtlMs = 3_600_000;
 /** Longer than a lease that a failed call has left behind. */
 const waitMsMax = 8_000;
 
-/** The recipes: `lock`, `lead`, `runOnce`, `claim` and `register`. */
+/** The recipes: `lock`, `tryLock`, `lead`, `runOnce`, `claim` and `register`. */
 export class TypedRecipes implements TypedWorkload {
   readonly #context: WorkloadContext;
   readonly #problems: string[] = [];
@@ -28,6 +28,7 @@ export class TypedRecipes implements TypedWorkload {
   /** Keys whose registration was reported as not applied. */
   readonly #deniedKeys: string[] = [];
   #lastId = 0;
+  #lockCalls = 0;
 
   constructor(context: WorkloadContext) {
     this.#context = context;
@@ -76,13 +77,19 @@ export class TypedRecipes implements TypedWorkload {
   async #lock({ name, client, options, observe }: Caller): Promise<void> {
     let hasRun = false;
     const signal = options.signal ?? this.#abortAfter(waitMsMax);
-    const call = client.lock('typed', { ttlMs, signal }, (lock) => {
+    const work = (lock: HeldLock) => {
       hasRun = true;
       return this.#lockHolders.hold(name, lock, this.#workMs());
-    });
-    const { outcome, error } = await observe('lock', call);
-    if (outcome === (hasRun ? 'failed' : 'ok')) {
-      this.#problems.push(`lock ${hasRun ? 'ran' : 'skipped'} its work, but reported ${error}`);
+    };
+    const method = ++this.#lockCalls % 3 === 0 ? 'tryLock' : 'lock';
+    const call =
+      method === 'lock'
+        ? client.lock('typed', { ttlMs, signal }, work).then(() => true)
+        : client.tryLock('typed', { ttlMs, signal }, work).then(({ ran }) => ran);
+    const { outcome, error, result } = await observe(method, call);
+    if (outcome === 'ok' ? result !== hasRun : outcome === 'failed' && hasRun) {
+      const action = hasRun ? 'ran' : 'skipped';
+      this.#problems.push(`${method} ${action} its work, but reported ${error ?? 'the opposite'}`);
     }
   }
 
