@@ -91,8 +91,8 @@ describe('a ring change', () => {
       isOver = true;
       await time.settle(Promise.all(clients));
     }
-    // A joining replica does not know a token's older Paxos decisions. Over 56 seeds, 0.1 to 0.4
-    // writes per 1,000 were uncertain.
+    // A joining replica does not know a token's older Paxos decisions. Over 24 seeds, about one
+    // write per 1,000 is uncertain, so compare many seeds before blaming a change for a failure here.
     assert.ok(doubted.length * 1_000 <= writes, `${doubted.length} of ${writes}: ${doubted}`);
   });
 

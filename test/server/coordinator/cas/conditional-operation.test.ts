@@ -70,11 +70,9 @@ describe('a conditional write', () => {
     const held = recordOf('json', '5');
     const change = { kind: 'add', by: 1n, ttlMs: 60_000 } as const;
     const write = writeIf(change);
-    await settlePromises();
     const proposed = accepting(held);
     const attempt = await attemptIn(write);
     void writeIf(change, attempt);
-    await settlePromises();
     assert.deepEqual(accepting(held), proposed);
     assert.deepEqual([proposed.value?.kind, proposed.value?.expireTimeMs], ['json', undefined]);
   });
@@ -82,11 +80,9 @@ describe('a conditional write', () => {
   it('starts a counter with a full TTL when retried after the old one expired', async () => {
     const change = { kind: 'add', by: 1n, ttlMs: 60_000 } as const;
     const write = writeIf(change);
-    await settlePromises();
     accepting(recordOf('text', '5', 50));
     const attempt = await attemptIn(write);
     void writeIf(change, attempt);
-    await settlePromises();
     const { value } = accepting(recordOf('text', '9', -10), 'never');
     assert.equal(value?.expireTimeMs, replicas.host.realtimeMs() + 60_000);
   });
@@ -105,7 +101,6 @@ describe('a conditional write', () => {
       sum: undefined,
     };
     const write = writeIf({ kind: 'write', condition, value }, attempt);
-    await settlePromises();
     const proposed = accepting(held);
     assert.deepEqual(proposed.version, attempt.version);
     assert.ok(madeAt(proposed) > madeAt(held));
@@ -130,7 +125,6 @@ describe('a conditional write', () => {
     const goOn = async () => {
       const { value } = before;
       write = writeIf({ kind: 'write', condition: { kind: 'present' }, value });
-      await settlePromises();
       for (const { reply } of replicas.take().slice(0, 2)) reply(promised(before));
       const [first, second] = replicas.take();
       assert.ok(first?.request.operation === 'accept');
@@ -173,7 +167,6 @@ describe('a conditional write', () => {
     const halfWritten = { ...before, version: { clock: clock + 1n, node } };
     const condition = { kind: 'absent' } as const;
     const write = writeIf({ kind: 'write', condition, value: before.value });
-    await settlePromises();
     const records = [halfWritten, before, before];
     for (const [index, { reply }] of replicas.take().entries()) {
       reply({ ...promised(records[index] ?? before), isPromised: false } as ReplicaReply);
@@ -184,12 +177,11 @@ describe('a conditional write', () => {
     await assert.rejects(replicas.time.settle(write));
   });
 
-  it('waits for a second promise, without a new ballot, if a lagging replica withholds one', async () => {
+  it('waits for a second promise, without a new ballot, if a lagging replica withholds one', () => {
     const old = recordOf('text', 'old');
     const current = { ...old, version: { ...old.version, clock: old.version.clock + 1n } };
     const condition = { kind: 'version', version: current.version } as const;
     void writeIf({ kind: 'write', condition, value: old.value });
-    await settlePromises();
     const [first, second, third] = replicas.take();
     first?.reply({ ...promised(old), isPromised: false } as ReplicaReply);
     second?.reply(promised(current));
@@ -205,7 +197,6 @@ describe('a conditional write', () => {
     const written = async (): Promise<VersionedValue> => {
       const before = recordOf('text', 'old');
       const write = replace(before);
-      await settlePromises();
       for (const { reply } of replicas.take()) reply(promised(before));
       const accepts = replicas.take();
       const [first] = accepts;
@@ -386,7 +377,6 @@ describe('a conditional write', () => {
       change: { kind: 'write', condition: { kind: 'absent' }, value },
       requestId: 'mine',
     });
-    await settlePromises();
     for (const { reply } of replicas.take()) {
       reply({ ...promised(record), isPromised: false } as ReplicaReply);
     }
