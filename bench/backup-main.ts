@@ -17,12 +17,12 @@ import {
   stepNames,
   stepsToRun,
   summarizeSteps,
-} from './backup-plan.ts';
-import { type Cluster, requireBuild, startCluster, thisBuild } from './cluster.ts';
-import { readChoices, readNumbers } from './flags.ts';
-import { runMain } from './main.ts';
-import { usageOf } from './node-usage.ts';
-import { type RunScope, withRunScope } from './run-scope.ts';
+} from './scenarios/backup-plan.ts';
+import { type Cluster, requireBuild, startCluster, thisBuild } from './servers/cluster.ts';
+import { readChoices, readNumbers } from './framework/flags.ts';
+import { runMain } from './framework/main.ts';
+import { usageOf } from './servers/node-usage.ts';
+import { type RunScope, withRunScope } from './framework/run-scope.ts';
 
 const help = `npm run bench:backup -- [options]: measures import and export on three durable nodes
 

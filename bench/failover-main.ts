@@ -9,12 +9,12 @@ import {
   failoverWorkloads,
   faults,
   runFailover,
-} from './failover-run.ts';
-import { readChoices } from './flags.ts';
-import { runMain } from './main.ts';
-import { markdownTable } from './markdown-table.ts';
-import { type Outage, windowMs } from './outage.ts';
-import { withRunScope } from './run-scope.ts';
+} from './scenarios/failover-run.ts';
+import { readChoices } from './framework/flags.ts';
+import { runMain } from './framework/main.ts';
+import { markdownTable } from './framework/markdown-table.ts';
+import { type Outage, windowMs } from './scenarios/outage.ts';
+import { withRunScope } from './framework/run-scope.ts';
 import { startEtcdStore } from './stores/etcd-store.ts';
 import { startQuorateStore } from './stores/quorate-store.ts';
 

@@ -5,12 +5,12 @@ import { type Column, formatErrors, layOut } from '../src/cli/bench/columns.ts';
 import { usageError } from '../src/cli/framework/exit-code.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import { readZookeeperTarget } from '../src/cli/framework/target.ts';
-import { readChoice } from './flags.ts';
-import type { GetPutResult } from './get-put-plan.ts';
-import { measureGetPut, startServers } from './get-put-run.ts';
-import { getPutOptions, readSettings } from './get-put-settings.ts';
-import { runMain } from './main.ts';
-import { discoverNodes } from './running-cluster.ts';
+import { readChoice } from './framework/flags.ts';
+import type { GetPutResult } from './get-put/get-put-plan.ts';
+import { measureGetPut, startServers } from './get-put/get-put-run.ts';
+import { getPutOptions, readSettings } from './get-put/get-put-settings.ts';
+import { runMain } from './framework/main.ts';
+import { discoverNodes } from './servers/running-cluster.ts';
 
 const help = `npm run bench -- [options]: measures gets and puts on temporary clusters, and on a gRPC echo server
 

@@ -10,12 +10,12 @@ import {
   randomNodes,
   sampleLatencies,
   warmUp,
-} from './latency-samples.ts';
-import { runMain } from './main.ts';
-import { markdownTable } from './markdown-table.ts';
-import { median } from './median.ts';
-import { PeerProxy } from './peer-proxy.ts';
-import { withRunScope } from './run-scope.ts';
+} from './scenarios/latency-samples.ts';
+import { runMain } from './framework/main.ts';
+import { markdownTable } from './framework/markdown-table.ts';
+import { median } from './framework/median.ts';
+import { PeerProxy } from './servers/peer-proxy.ts';
+import { withRunScope } from './framework/run-scope.ts';
 import { startEtcdStore } from './stores/etcd-store.ts';
 import { startQuorateStore } from './stores/quorate-store.ts';
 

@@ -7,13 +7,13 @@ import { Load } from '../src/cli/bench/load.ts';
 import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { freePorts, host } from '../src/testing/free-ports.ts';
-import { startCluster } from './cluster.ts';
-import { runMain } from './main.ts';
-import { markdownTable } from './markdown-table.ts';
-import { type Figures, measure, type Row, ratioTo, summarize } from './measure.ts';
-import type { RunScope } from './run-scope.ts';
-import { ServerProcess } from './server-process.ts';
-import { startRedis } from './sessions-redis.ts';
+import { startCluster } from './servers/cluster.ts';
+import { runMain } from './framework/main.ts';
+import { markdownTable } from './framework/markdown-table.ts';
+import { type Figures, measure, type Row, ratioTo, summarize } from './get-put/measure.ts';
+import type { RunScope } from './framework/run-scope.ts';
+import { ServerProcess } from './servers/server-process.ts';
+import { startRedis } from './servers/sessions-redis.ts';
 
 const help = `npm run bench:sessions -- [options]: compares express-session on Quorate and on Redis
 
@@ -85,7 +85,7 @@ Touch skipped: with \`touchAfterMs\`, Quorate renews a session at most once a mi
 /** Starts the application on a store, and logs each caller in. */
 async function startApp(scope: RunScope, store: string, url: string, length: number): Promise<App> {
   const [port] = await freePorts(1);
-  const program = fileURLToPath(new URL('sessions-app-main.js', import.meta.url));
+  const program = fileURLToPath(new URL('./servers/sessions-app-main.js', import.meta.url));
   const server = new ServerProcess({
     name: `the application on ${store}`,
     args: [program, String(port), url],

@@ -8,4 +8,4 @@ import { prepare } from './prepare.js';
 import { fail } from './process.js';
 
 if (!(await prepare())) fail('not started: the sources do not compile, see above.');
-await import('../dist/test/support/pictures-main.js');
+await import('../dist/tools/take-pictures.js');

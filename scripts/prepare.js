@@ -21,7 +21,7 @@ import { dirname, join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { capture, fail, readJson, root, runNpm } from './process.js';
 
-const sourceFolders = ['src', 'generated', 'test', 'bench', 'dashboard'];
+const sourceFolders = ['src', 'generated', 'test', 'bench', 'tools', 'dashboard'];
 /** Output folders under dist/. */
 const madeFolders = [...sourceFolders, 'page', 'cjs'];
 const dist = join(root, 'dist');

@@ -72,7 +72,7 @@ export const stages = [
       ...check('power/power-cuts.check'),
     ],
   },
-  { name: 'pack', lane: 'light', command: () => [node, 'dist/test/release/main.js'] },
+  { name: 'pack', lane: 'light', command: () => [node, 'dist/tools/pack-release.js'] },
   { ...tests('scenarios'), lane: 'background' },
   { ...tests('mutants'), lane: 'background' },
   {

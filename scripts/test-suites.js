@@ -32,7 +32,7 @@ export const sharesProcess = (path) =>
 
 /** The one stage of the release check that runs a file. */
 export function releaseStageOf(path) {
-  if (path.startsWith('integration/nemesis.')) return 'nemesis';
+  if (path.startsWith('integration/faults/nemesis.')) return 'nemesis';
   if (isTimed(path)) return 'timing';
   if (path.startsWith('upgrade/')) return 'upgrades';
   if (isFast(path)) return 'fast';

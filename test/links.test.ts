@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { it } from 'node:test';
-import { type Page, readPages, repositoryRoot } from './support/pages.ts';
+import { type Page, readPages, repositoryRoot } from './support/docs/pages.ts';
 
 const pages = readPages();
 

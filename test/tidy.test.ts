@@ -315,6 +315,7 @@ function readTracked(): readonly SourceFile[] | undefined {
 const src = readFolder('src');
 const test = readFolder('test');
 const bench = readFolder('bench');
+const tools = readFolder('tools');
 const dashboard = readFolder('dashboard');
 const tracked = readTracked();
 const lock = [
@@ -385,19 +386,19 @@ const rules: readonly Rule[] = [
   {
     name: 'imports have no cycles',
     check: cycles,
-    files: [...src, ...bench, ...dashboard],
+    files: [...src, ...bench, ...tools, ...dashboard],
     planted: [{ path: 'model/bad.ts', text: "import { a } from './bad.ts';" }],
   },
   {
     name: `no source file is longer than ${sourceLinesMax} lines`,
     check: size,
-    files: [...src, ...bench, ...dashboard],
+    files: [...src, ...bench, ...tools, ...dashboard],
     planted: [{ path: 'node/bad.ts', text: 'a;\n'.repeat(sourceLinesMax + 1) }],
   },
   {
     name: 'files and folders have descriptive kebab-case names',
     check: names,
-    files: [...src, ...test, ...bench, ...dashboard],
+    files: [...src, ...test, ...bench, ...tools, ...dashboard],
     planted: [
       { path: 'utils/bad.ts', text: '' },
       { path: 'model/helpers/bad.ts', text: '' },
@@ -430,7 +431,7 @@ const rules: readonly Rule[] = [
   {
     name: 'every source file says why it exists',
     check: headers,
-    files: [...src, ...bench, ...dashboard],
+    files: [...src, ...bench, ...tools, ...dashboard],
     planted: [
       { path: 'model/bad.ts', text: 'export const a = 1;' },
       {

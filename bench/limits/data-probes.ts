@@ -11,7 +11,7 @@ import { keyBytesMax, requestsInFlightMax } from '../../src/base/limits.ts';
 import { importedEntry } from '../../src/client/transport/responses.ts';
 import { sleep } from '../../src/runtime/clock.ts';
 import { defaultHintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
-import { methods } from '../../src/wire/methods.ts';
+import { methods } from '../../src/wire/schema/methods.ts';
 import {
   flood,
   grpc,

@@ -8,7 +8,7 @@ import { say } from '../../src/cli/framework/terminal.ts';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
 import type { ImportedEntry } from '../../src/client/transport/responses.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
-import type { RunScope } from '../run-scope.ts';
+import type { RunScope } from '../framework/run-scope.ts';
 import { ObservedCluster } from './observed-cluster.ts';
 
 export const sliceCount = 2_000;

@@ -5,7 +5,7 @@ import {
   ReleaseRequest,
 } from '../../generated/quorate/v1/lock.ts';
 import { sleep } from '../../src/runtime/clock.ts';
-import { methods } from '../../src/wire/methods.ts';
+import { methods } from '../../src/wire/schema/methods.ts';
 import { grpc, openSession, openSessions, send } from './clients.ts';
 import { times } from './dataset.ts';
 import type { Probe, ProbeScope } from './probe.ts';

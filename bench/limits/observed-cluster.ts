@@ -1,6 +1,6 @@
 import type { Clock } from '../../src/runtime/clock.ts';
-import { Cluster } from '../cluster.ts';
-import { usageOf } from '../node-usage.ts';
+import { Cluster } from '../servers/cluster.ts';
+import { usageOf } from '../servers/node-usage.ts';
 
 const drainMsMax = 15_000;
 

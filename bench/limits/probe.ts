@@ -2,7 +2,7 @@
 import { once, setMaxListeners } from 'node:events';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { sleep } from '../../src/runtime/clock.ts';
-import { type RunScope, withRunScope } from '../run-scope.ts';
+import { type RunScope, withRunScope } from '../framework/run-scope.ts';
 import { times } from './dataset.ts';
 import type { ObservedCluster } from './observed-cluster.ts';
 

@@ -13,7 +13,7 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import { sleep } from '../../src/runtime/clock.ts';
 import { messagesIn } from '../../src/server/api/request/envelopes.ts';
 import { errorFromWire } from '../../src/wire/error-status.ts';
-import { methods } from '../../src/wire/methods.ts';
+import { methods } from '../../src/wire/schema/methods.ts';
 import {
   flood,
   grpc,

@@ -5,8 +5,8 @@ import { WatchRequest, type WatchResponse } from '../../generated/quorate/v1/key
 import { keyBytesMax, streamsPerConnectionMax } from '../../src/base/limits.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { sleep } from '../../src/runtime/clock.ts';
-import { methods } from '../../src/wire/methods.ts';
-import { usageOf } from '../node-usage.ts';
+import { methods } from '../../src/wire/schema/methods.ts';
+import { usageOf } from '../servers/node-usage.ts';
 import { grpc, largeValue, nodeClient, stall, typedClient } from './clients.ts';
 import { padded, restoreKeys, sliceCount, slicePrefix, smallValue, times } from './dataset.ts';
 import type { Probe, ProbeScope } from './probe.ts';

@@ -1,7 +1,7 @@
 import { Client, credentials, type MethodDefinition } from '@grpc/grpc-js';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { channelOptions } from '../../src/client/transport/channel.ts';
-import type { RunScope } from '../run-scope.ts';
+import type { RunScope } from '../framework/run-scope.ts';
 
 /** Calls a method that sends one response, on the node with the given index. */
 export type Call = <Request, Response>(

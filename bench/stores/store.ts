@@ -1,5 +1,5 @@
 /** The operations that the latency and failover benchmarks run against both stores. */
-import type { PeerProxy } from '../peer-proxy.ts';
+import type { PeerProxy } from '../servers/peer-proxy.ts';
 
 /** The indexes of a store's three nodes. */
 export const nodeIndexes: readonly number[] = [0, 1, 2];

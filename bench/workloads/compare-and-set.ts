@@ -5,7 +5,7 @@ import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import type { ITxnResponse } from 'etcd3';
 import type { QuorateClient } from '../../src/client/index.ts';
 import { channelOptions } from '../../src/client/transport/channel.ts';
-import type { RunScope } from '../run-scope.ts';
+import type { RunScope } from '../framework/run-scope.ts';
 import type { Contender } from './driver.ts';
 import { value } from './values.ts';
 

@@ -1,5 +1,5 @@
 /** The workloads of the etcd comparison. */
-import type { Distribution } from '../key-choice.ts';
+import type { Distribution } from '../load/key-choice.ts';
 import { jsonValue, textValue, value } from './values.ts';
 
 export const defaultWorkloadNames = ['put', 'get', 'ycsb-a', 'ycsb-b', 'ycsb-f'] as const;

@@ -3,9 +3,9 @@ import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
 import { jsonGrowth, requestBytesMax, valueBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { Value } from '../model/versioned-value.ts';
-import { encodeJsonText } from './json-encoder.ts';
-import { encodePlainJson } from './plain-json-encoder.ts';
-import { checkEncodedJson, checkValueBytes, encodedJsonBytes, jsonDepthMax } from './value-size.ts';
+import { encodeJsonText } from './json/json-encoder.ts';
+import { encodePlainJson } from './json/plain-json-encoder.ts';
+import { checkEncodedJson, checkValueBytes, encodedJsonBytes, jsonDepthMax } from './json/value-size.ts';
 
 /** The `value_form` oneof of the generated types; JSON is a plain JavaScript value. */
 export type ValueForm =

@@ -8,10 +8,10 @@ import {
   paceOf,
   planRound,
   resultsOf,
-} from '../../bench/get-put-plan.ts';
-import type { Intensity } from '../../bench/load-spec.ts';
-import { type Figures, measure } from '../../bench/measure.ts';
-import { median, medianOf } from '../../bench/median.ts';
+} from '../../bench/get-put/get-put-plan.ts';
+import type { Intensity } from '../../bench/load/load-spec.ts';
+import { type Figures, measure } from '../../bench/get-put/measure.ts';
+import { median, medianOf } from '../../bench/framework/median.ts';
 
 const operations = operationsOf({
   levels: ['ONE', 'QUORUM'],

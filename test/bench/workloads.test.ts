@@ -1,12 +1,12 @@
 /** Operation mixes, ratios and reports of the workload and hot-key benchmarks. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { parseVariant } from '../../bench/flags.ts';
-import { loadHotKey, sustainedRate } from '../../bench/hot-key-load.ts';
-import { markdownTable } from '../../bench/markdown-table.ts';
-import { measure } from '../../bench/measure.ts';
-import { mainThreadCpuMsOf, usageOf } from '../../bench/node-usage.ts';
-import { withRunScope } from '../../bench/run-scope.ts';
+import { parseVariant } from '../../bench/framework/flags.ts';
+import { loadHotKey, sustainedRate } from '../../bench/scenarios/hot-key-load.ts';
+import { markdownTable } from '../../bench/framework/markdown-table.ts';
+import { measure } from '../../bench/get-put/measure.ts';
+import { mainThreadCpuMsOf, usageOf } from '../../bench/servers/node-usage.ts';
+import { withRunScope } from '../../bench/framework/run-scope.ts';
 import { drawChart } from '../../bench/workloads/chart.ts';
 import { retryUntilApplied } from '../../bench/workloads/compare-and-set.ts';
 import { measureTurns } from '../../bench/workloads/measure-turns.ts';

@@ -14,7 +14,7 @@ import { type ConnectOptions, QuorateClient, QuorateError, text } from '../../sr
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { hashOf, makeSecret } from '../../src/tls/secret.ts';
-import { methods } from '../../src/wire/methods.ts';
+import { methods } from '../../src/wire/schema/methods.ts';
 import {
   CliProcess,
   freePorts,
@@ -22,7 +22,7 @@ import {
   temporaryFolder,
   writeReplicas,
 } from '../support/processes.ts';
-import { runLine } from '../support/run-line.ts';
+import { runLine } from '../support/cli/run-line.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
 const random = new SeededRandom(45);

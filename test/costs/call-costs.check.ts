@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { median } from '../../bench/median.ts';
+import { median } from '../../bench/framework/median.ts';
 import { CliProcess, mainPath, type ProcessCluster, startCluster } from '../support/processes.ts';
 import { latestRelease, releaseProgram } from '../upgrade/release-build.ts';
 import type { Load } from './caller-main.ts';

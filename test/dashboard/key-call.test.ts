@@ -11,7 +11,7 @@ import {
   withoutDetails,
   withReadableDetails,
 } from '../../dashboard/key-call.ts';
-import { HttpTestServer } from '../support/http-test-server.ts';
+import { HttpTestServer } from '../support/network/http-test-server.ts';
 
 function outcomeOf(verb: Verb, result: KeyResponse | KeyError) {
   const request = { verb, key: 'k', level: 'QUORUM', value: '', kind: 'text', ttl: '' } as const;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { checkout, outputOf } from '../support/installation.ts';
+import { checkout, outputOf } from '../support/cli/installation.ts';
 import { temporaryFolder } from '../support/processes.ts';
 import { chart, podSpecOf, render, secureValues } from './chart.ts';
 import { ControlPlane, kubernetesVersion } from './control-plane.ts';

@@ -1,6 +1,6 @@
 /** Renders the chart, with types for the fields that the checks read. */
 import { parseAllDocuments } from 'yaml';
-import { checkout, outputOf } from '../support/installation.ts';
+import { checkout, outputOf } from '../support/cli/installation.ts';
 
 export const chart = 'deploy/helm/quorate';
 export const secureValues = [

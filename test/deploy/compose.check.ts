@@ -3,9 +3,9 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { QuorateClient } from '../../src/client/index.ts';
-import { checkout, execute, outputOf } from '../support/installation.ts';
+import { checkout, execute, outputOf } from '../support/cli/installation.ts';
 import { until } from '../support/processes.ts';
-import { zookeeperInstallation } from '../support/zookeeper.ts';
+import { zookeeperInstallation } from '../support/zookeeper/zookeeper.ts';
 import { createNetwork, gateway, image, publish, Sandbox, volume, waitMs } from './sandbox.ts';
 
 interface Service {

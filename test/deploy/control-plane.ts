@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkout, outputOf } from '../support/installation.ts';
+import { checkout, outputOf } from '../support/cli/installation.ts';
 import { temporaryFolder, until } from '../support/processes.ts';
 import { chart, setFlags } from './chart.ts';
 

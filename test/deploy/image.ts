@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { chownSync, cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { checkout } from '../support/installation.ts';
+import { checkout } from '../support/cli/installation.ts';
 
 export interface Image {
   readonly root: string;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { execute } from '../support/installation.ts';
+import { execute } from '../support/cli/installation.ts';
 import type { PodSpec, Probe } from './chart.ts';
 import { hostsFile, Sandbox, scratch, volume } from './sandbox.ts';
 

@@ -11,7 +11,7 @@ import {
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { QuorateClient } from '../../src/client/index.ts';
-import { outputOf } from '../support/installation.ts';
+import { outputOf } from '../support/cli/installation.ts';
 import { secureValues } from './chart.ts';
 import { domain, Release } from './release.ts';
 import { createNetwork, hostsFile, image, scratch, volume } from './sandbox.ts';

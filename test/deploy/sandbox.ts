@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { execute } from '../support/installation.ts';
+import { execute } from '../support/cli/installation.ts';
 import { temporaryFolder, until } from '../support/processes.ts';
 import type { Image } from './image.ts';
 

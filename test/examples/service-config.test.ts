@@ -9,8 +9,8 @@ import {
   KeyValueServiceClient,
 } from '../../generated/quorate/v1/key_value.ts';
 import { TestCluster } from '../../src/testing/index.ts';
-import { methods } from '../../src/wire/methods.ts';
-import { checkout } from '../support/installation.ts';
+import { methods } from '../../src/wire/schema/methods.ts';
+import { checkout } from '../support/cli/installation.ts';
 
 const config = readFileSync(join(checkout, 'deploy/grpc/service-config.json'), 'utf8');
 

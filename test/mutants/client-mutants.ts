@@ -29,7 +29,7 @@ export const clientMutants: readonly Mutant[] = [
     name: 'refuses an applied conditional write when the response quota is full',
     edits: [
       {
-        file: 'src/wire/pipeline-response-codec.js',
+        file: 'src/wire/codecs/pipeline-response-codec.js',
         find: '{ ...record.value, bytes: noBytes }',
         replace: 'record.value',
       },
@@ -178,7 +178,7 @@ export const clientScenarioMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/silent-node.slow.test.js',
+      'test/scenarios/faults/silent-node.slow.test.js',
       'is not denied when the later puts are refused',
     ],
   },

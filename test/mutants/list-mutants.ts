@@ -35,7 +35,7 @@ export const listMutants: readonly Mutant[] = [
 ];
 
 const everyKeyOnce = [
-  'test/scenarios/lists.slow.test.js',
+  'test/scenarios/watches/lists.slow.test.js',
   'returns every key once and in order, in both directions',
 ] as const;
 
@@ -50,7 +50,7 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/lists.slow.test.js',
+      'test/scenarios/watches/lists.slow.test.js',
       'includes all earlier acknowledged writes despite a concurrent list of the same keys',
     ],
   },
@@ -60,7 +60,7 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
       { file: core, find: '[source, ...witnesses].every(isIntact)', replace: 'isIntact(source)' },
     ],
     test: [
-      'test/scenarios/lists.slow.test.js',
+      'test/scenarios/watches/lists.slow.test.js',
       'includes a key that is missing on one replica and corrupt on another',
     ],
   },
@@ -92,6 +92,6 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (true)',
       },
     ],
-    test: ['test/scenarios/silent-replicas.slow.test.js', 'turns to another replica promptly'],
+    test: ['test/scenarios/faults/silent-replicas.slow.test.js', 'turns to another replica promptly'],
   },
 ];

@@ -36,7 +36,7 @@ export const livenessMutants: readonly Mutant[] = [
   },
 ];
 
-const longLivedKeys = 'test/scenarios/long-lived-keys.test.js';
+const longLivedKeys = 'test/scenarios/gc/long-lived-keys.test.js';
 
 export const livenessScenarioMutants: readonly ScenarioPlant[] = [
   {
@@ -52,7 +52,7 @@ export const livenessScenarioMutants: readonly ScenarioPlant[] = [
   {
     name: 'aborts a GC round that may have committed',
     edits: [{ file: 'src/server/gc/gc-consensus.js', find: 'latest.isCommit', replace: 'false' }],
-    test: ['test/scenarios/gc-recovery.slow.test.js', 'while replica1 stays down'],
+    test: ['test/scenarios/gc/gc-recovery.slow.test.js', 'while replica1 stays down'],
   },
   {
     name: 'resumes a watch across expiries that GC has removed',
@@ -63,6 +63,6 @@ export const livenessScenarioMutants: readonly ScenarioPlant[] = [
         replace: 'true',
       },
     ],
-    test: ['test/scenarios/resumed-watches.test.js', 'restarts once GC'],
+    test: ['test/scenarios/watches/resumed-watches.test.js', 'restarts once GC'],
   },
 ];

@@ -329,8 +329,8 @@ const conditional = 'src/server/coordinator/cas/conditional-operation.js';
 const conditionalCore = 'src/server/coordinator/cas/conditional-core.js';
 const acceptance = 'src/server/coordinator/cas/acceptance.js';
 const conditionalTest = 'test/server/coordinator/cas/conditional-operation.test.js';
-const discardedTest = 'test/scenarios/discarded-writes.long.test.js';
-const shortcutsTest = 'test/scenarios/paxos-shortcuts.test.js';
+const discardedTest = 'test/scenarios/gc/discarded-writes.long.test.js';
+const shortcutsTest = 'test/scenarios/cas/paxos-shortcuts.test.js';
 const prepare = 'src/server/coordinator/cas/prepare-core.js';
 const acceptor = 'src/server/replica/key-acceptor.js';
 
@@ -538,7 +538,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'record = true ?',
       },
     ],
-    test: ['test/scenarios/lock-service.slow.test.js', 'expires unless its holder renews it'],
+    test: ['test/scenarios/locks/lock-service.slow.test.js', 'expires unless its holder renews it'],
   },
   {
     name: 'takes a free lock although the local replica shows an earlier waiter',
@@ -666,7 +666,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/lost-disk.long.test.js',
+      'test/scenarios/storage/lost-disk.long.test.js',
       'recovers writes that only one other replica has',
     ],
   },
@@ -679,7 +679,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/lost-disk.long.test.js', 'delays the rebuild'],
+    test: ['test/scenarios/storage/lost-disk.long.test.js', 'delays the rebuild'],
   },
   {
     name: 'purges tombstones before all replicas are repaired',
@@ -690,7 +690,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (false)',
       },
     ],
-    test: ['test/scenarios/tombstones.slow.test.js', 'kept while a replica has a corrupt record'],
+    test: ['test/scenarios/gc/tombstones.slow.test.js', 'kept while a replica has a corrupt record'],
   },
   {
     name: 'sends stores after the deadline when the coordinator was paused',
@@ -701,7 +701,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'return false;',
       },
     ],
-    test: ['test/scenarios/stalled-requests.slow.test.js', 'a put at QUORUM with WRITE_TIMEOUT'],
+    test: ['test/scenarios/faults/stalled-requests.slow.test.js', 'a put at QUORUM with WRITE_TIMEOUT'],
   },
   {
     name: 'resends in-flight requests after a connection breaks',
@@ -737,7 +737,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: ';',
       },
     ],
-    test: ['test/scenarios/replica-repair.test.js', 'repairs a restarted node on the first read'],
+    test: ['test/scenarios/repair/replica-repair.test.js', 'repairs a restarted node on the first read'],
   },
   {
     name: 'ignores a newer version found during read repair',
@@ -748,7 +748,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: ';',
       },
     ],
-    test: ['test/scenarios/replica-repair.test.js', 'repairs the stale replica that served'],
+    test: ['test/scenarios/repair/replica-repair.test.js', 'repairs the stale replica that served'],
   },
   {
     name: 'accepts a future version from one unverified message',
@@ -759,7 +759,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/forged-messages.test.js', 'dated a year ahead'],
+    test: ['test/scenarios/membership/forged-messages.test.js', 'dated a year ahead'],
   },
   {
     name: 'stops a node because of one unverified message',
@@ -770,7 +770,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'compareThresholds: async () => onOutdated(),',
       },
     ],
-    test: ['test/scenarios/forged-messages.test.js', 'far in the future stops no node'],
+    test: ['test/scenarios/membership/forged-messages.test.js', 'far in the future stops no node'],
   },
   {
     name: 'serves any caller that claims to be a peer',
@@ -843,7 +843,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'Promise.resolve(guessLocally(this.#context, key))',
       },
     ],
-    test: ['test/scenarios/cas-races.slow.test.js', 'that their coordinator has missed'],
+    test: ['test/scenarios/cas/cas-races.slow.test.js', 'that their coordinator has missed'],
   },
   {
     name: 'marks no token dirty when a decisive reply is lost',
@@ -865,7 +865,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'write',
       },
     ],
-    test: ['test/scenarios/hot-keys.slow.test.js', 'applied exactly once'],
+    test: ['test/scenarios/cas/hot-keys.slow.test.js', 'applied exactly once'],
   },
   {
     name: 'treats a vote as decisive long after it was requested',
@@ -914,7 +914,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'isClosed',
       },
     ],
-    test: ['test/scenarios/gc-rounds.slow.test.js', 'loses none of them'],
+    test: ['test/scenarios/gc/gc-rounds.slow.test.js', 'loses none of them'],
   },
   {
     name: 'does not track writes during a GC round',
@@ -925,7 +925,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/gc-rounds.slow.test.js', 'loses none of them'],
+    test: ['test/scenarios/gc/gc-rounds.slow.test.js', 'loses none of them'],
   },
   {
     name: 'reports tracked writes before they are durable',
@@ -947,7 +947,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'const isForgone = false &&',
       },
     ],
-    test: ['test/scenarios/gc-rounds.slow.test.js', 'no create fails'],
+    test: ['test/scenarios/gc/gc-rounds.slow.test.js', 'no create fails'],
   },
   {
     name: 'blocks creates until a crashed GC participant returns',
@@ -958,7 +958,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'const isEnded = false;',
       },
     ],
-    test: ['test/scenarios/gc-rounds.slow.test.js', 'when replica1 dies'],
+    test: ['test/scenarios/gc/gc-rounds.slow.test.js', 'when replica1 dies'],
   },
   {
     name: 'blocks creates until a crashed GC leader returns',
@@ -969,7 +969,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (false)',
       },
     ],
-    test: ['test/scenarios/gc-rounds.slow.test.js', 'when replica0 dies'],
+    test: ['test/scenarios/gc/gc-rounds.slow.test.js', 'when replica0 dies'],
   },
   {
     name: 'revokes its closed timestamp after another replica raised its GC threshold',
@@ -991,7 +991,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/expired-values.slow.test.js', 'while a request may still return it'],
+    test: ['test/scenarios/clocks/expired-values.slow.test.js', 'while a request may still return it'],
   },
 ];
 

@@ -1,6 +1,6 @@
 import { clientsOnly, type Mutant, type ScenarioPlant } from './mutants.ts';
 
-const bulkImport = 'test/scenarios/bulk-import.long.test.js';
+const bulkImport = 'test/scenarios/backup/bulk-import.long.test.js';
 
 /** Bugs in operator procedures. Seeds of this mode are slow, so `rare-mutants.ts` has the others. */
 export const procedureMutants: readonly Mutant[] = [
@@ -77,13 +77,13 @@ export const importMutants: readonly ScenarioPlant[] = [
   {
     name: 'salvages keys whose tombstones were purged',
     edits: [{ file: 'src/cli/backup/salvage-core.js', find: '< deletedBeforeMs', replace: '< 0' }],
-    test: ['test/scenarios/salvage.slow.test.js', 'keeps the changes since the export'],
+    test: ['test/scenarios/backup/salvage.slow.test.js', 'keeps the changes since the export'],
   },
   {
     name: 'lets an import undo a delete from before a snapshot restore',
     edits: [
       { file: 'src/server/handlers/restore-records.js', find: '< completeUntilMs', replace: '< 0' },
     ],
-    test: ['test/scenarios/salvage.slow.test.js', 'imports a newer export whole'],
+    test: ['test/scenarios/backup/salvage.slow.test.js', 'imports a newer export whole'],
   },
 ];

@@ -20,7 +20,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'new QuorumTally(plan.quorums, plan.replicas)',
       },
     ],
-    test: ['test/scenarios/write-acknowledgements.test.js', 'with one copy and one hint'],
+    test: ['test/scenarios/quorum/write-acknowledgements.test.js', 'with one copy and one hint'],
   },
   {
     name: 'counts a refusal as an acknowledgement',
@@ -32,7 +32,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
           "this.#core.addStoreReply(node, reply.outcome === 'refused' ? { outcome: 'ok', version: this.#record.version } : reply);",
       },
     ],
-    test: ['test/scenarios/write-acknowledgements.test.js', 'with one copy and two refusals'],
+    test: ['test/scenarios/quorum/write-acknowledgements.test.js', 'with one copy and two refusals'],
   },
   {
     name: 'changes a record whose transaction has begun',
@@ -54,7 +54,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'this.#clock = laterClock(clock, 0n);',
       },
     ],
-    test: ['test/scenarios/write-acknowledgements.test.js', 'replaces a put from a fast clock'],
+    test: ['test/scenarios/quorum/write-acknowledgements.test.js', 'replaces a put from a fast clock'],
   },
   {
     name: 'ignores a failed flush',
@@ -86,7 +86,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'return decodeRecord(key, bytes);',
       },
     ],
-    test: ['test/scenarios/corruption.long.test.js', 'are never served or treated as absent'],
+    test: ['test/scenarios/storage/corruption.long.test.js', 'are never served or treated as absent'],
   },
   {
     name: 'removes hints before they are delivered',
@@ -103,7 +103,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'return !this.#pause.isStopped;',
       },
     ],
-    test: ['test/scenarios/hint-limits.slow.test.js', 'are delivered without client traffic'],
+    test: ['test/scenarios/repair/hint-limits.slow.test.js', 'are delivered without client traffic'],
   },
   {
     name: 'stores no hint for a replica that timed out',
@@ -114,7 +114,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'if (this.#core.decide())',
       },
     ],
-    test: ['test/scenarios/replica-repair.test.js', 'did not acknowledge by the deadline'],
+    test: ['test/scenarios/repair/replica-repair.test.js', 'did not acknowledge by the deadline'],
   },
   {
     name: 'marks no tokens dirty after a crash',
@@ -126,7 +126,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/hint-limits.slow.test.js',
+      'test/scenarios/repair/hint-limits.slow.test.js',
       'has its tokens repaired on all their replicas',
     ],
   },
@@ -139,7 +139,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'true',
       },
     ],
-    test: ['test/scenarios/dropped-repairs.slow.test.js', 'that is replaced become dirty marks'],
+    test: ['test/scenarios/repair/dropped-repairs.slow.test.js', 'that is replaced become dirty marks'],
   },
   {
     name: 'does not replay hints on a membership notification',
@@ -150,7 +150,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/repair-triggers.test.js', 'only ZooKeeper announces its return'],
+    test: ['test/scenarios/repair/repair-triggers.test.js', 'only ZooKeeper announces its return'],
   },
   {
     name: 'streams no tombstones',
@@ -188,7 +188,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/lost-disk.long.test.js', 'does not count toward a read quorum'],
+    test: ['test/scenarios/storage/lost-disk.long.test.js', 'does not count toward a read quorum'],
   },
   {
     name: 'accepts a proposal older than its stored record',
@@ -200,7 +200,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/write-acknowledgements.test.js',
+      'test/scenarios/quorum/write-acknowledgements.test.js',
       'accepting another value for its version',
     ],
   },
@@ -235,7 +235,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'const newest = undefined;',
       },
     ],
-    test: ['test/scenarios/conditional-writes.slow.test.js', 'survives a crash of all replicas'],
+    test: ['test/scenarios/cas/conditional-writes.slow.test.js', 'survives a crash of all replicas'],
   },
   {
     name: 'trusts a clock only if a majority of the other nodes agrees',
@@ -251,7 +251,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'this.isConfirmedByMajority(now)',
       },
     ],
-    test: ['test/scenarios/clock-majority.slow.test.js', 'serve TTL requests: 3 nodes'],
+    test: ['test/scenarios/clocks/clock-majority.slow.test.js', 'serve TTL requests: 3 nodes'],
   },
   {
     name: 'lets a fast clock advance a watch position past an undelivered expiry',
@@ -263,7 +263,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
       },
       { file: 'src/server/watch/expiries.js', find: ' || timeMs > this.#nowMs()', replace: '' },
     ],
-    test: ['test/scenarios/watch-clock-steps.slow.test.js', 'clock steps by 60000 ms'],
+    test: ['test/scenarios/watches/watch-clock-steps.slow.test.js', 'clock steps by 60000 ms'],
   },
   {
     name: 'lets Expire revive an expired key',
@@ -275,7 +275,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/ttl-changes.slow.test.js',
+      'test/scenarios/clocks/ttl-changes.slow.test.js',
       'does not revive a key that expires after the read',
     ],
   },
@@ -288,7 +288,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'undefined',
       },
     ],
-    test: ['test/scenarios/leases.slow.test.js', 'if the step comes while it is being written'],
+    test: ['test/scenarios/locks/leases.slow.test.js', 'if the step comes while it is being written'],
   },
   {
     name: 'forgets the timers of leases when it restarts',
@@ -299,7 +299,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'if (false)',
       },
     ],
-    test: ['test/scenarios/expired-leases.slow.test.js', 'survives a graceful restart'],
+    test: ['test/scenarios/locks/expired-leases.slow.test.js', 'survives a graceful restart'],
   },
   {
     name: 'collects a lease that may still have a holder',
@@ -310,7 +310,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'false',
       },
     ],
-    test: ['test/scenarios/leases.slow.test.js', 'is garbage-collected only after'],
+    test: ['test/scenarios/locks/leases.slow.test.js', 'is garbage-collected only after'],
   },
   {
     name: 'lets lock waiters ignore the tickets of other clients',
@@ -321,7 +321,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'false',
       },
     ],
-    test: ['test/scenarios/lock-service.slow.test.js', 'are served in arrival order'],
+    test: ['test/scenarios/locks/lock-service.slow.test.js', 'are served in arrival order'],
   },
   {
     name: 'derives the holder ID of a lock from the waiter ID',
@@ -337,7 +337,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'options.id ?? drawId(random)',
       },
     ],
-    test: ['test/scenarios/lock-retries.test.js', 'with the same waiter ID'],
+    test: ['test/scenarios/locks/lock-retries.test.js', 'with the same waiter ID'],
   },
   {
     name: 'has a client that deletes the key of a create that failed over',
@@ -348,7 +348,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: '!outcome.applied || (version === reported && open < 2)',
       },
     ],
-    test: ['test/scenarios/lock-retries.test.js', 'after its create has failed over'],
+    test: ['test/scenarios/locks/lock-retries.test.js', 'after its create has failed over'],
   },
   {
     name: 'does not publish a new address in the ring',
@@ -371,7 +371,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/shrinking-lists.slow.test.js',
+      'test/scenarios/watches/shrinking-lists.slow.test.js',
       'have every write when five replicas become three',
     ],
   },
@@ -394,7 +394,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/restored-versions.slow.test.js',
+      'test/scenarios/backup/restored-versions.slow.test.js',
       'are unaffected by an import into the same cluster',
     ],
   },
@@ -407,7 +407,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'true',
       },
     ],
-    test: ['test/scenarios/restores-during-gc.slow.test.js', 'keeps the order of several files'],
+    test: ['test/scenarios/backup/restores-during-gc.slow.test.js', 'keeps the order of several files'],
   },
   {
     name: 'serves from an empty directory after a restore',
@@ -428,7 +428,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'progress: disk.rebuild, isRestored: disk.restoreMarker.isSet,',
       },
     ],
-    test: ['test/scenarios/missing-snapshots.test.js', 'serves no read from its empty directory'],
+    test: ['test/scenarios/backup/missing-snapshots.test.js', 'serves no read from its empty directory'],
   },
   {
     name: 'has no baseline on a node that is restored without a snapshot',
@@ -440,7 +440,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
           'if (!(this.#isRestoring && ownData.origin.isRebuilding)) await ring.setBaseline(identity.versionBaseline);',
       },
     ],
-    test: ['test/scenarios/missing-snapshots.test.js', 'issues versions above'],
+    test: ['test/scenarios/backup/missing-snapshots.test.js', 'issues versions above'],
   },
   {
     name: 'has a recipe that forgets its uncertain put when it gives up',
@@ -451,7 +451,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'return lastError;',
       },
     ],
-    test: ['test/scenarios/write-acknowledgements.test.js', 'although its retries reach no node'],
+    test: ['test/scenarios/quorum/write-acknowledgements.test.js', 'although its retries reach no node'],
   },
   {
     name: 'omits keys that the source replica missed from a list',
@@ -464,7 +464,7 @@ export const rareMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/lists.slow.test.js',
+      'test/scenarios/watches/lists.slow.test.js',
       'includes keys that one of the queried replicas missed',
     ],
   },

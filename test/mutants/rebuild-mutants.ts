@@ -2,8 +2,8 @@ import type { ScenarioPlant } from './mutants.ts';
 
 const rebuild = 'src/server/repair/rebuild.js';
 const bootstrap = 'src/server/topology/bootstrap.js';
-const afterRingChanges = 'test/scenarios/rebuilds-after-ring-changes.slow.test.js';
-const withStalePeers = 'test/scenarios/rebuilds-with-stale-peers.slow.test.js';
+const afterRingChanges = 'test/scenarios/storage/rebuilds-after-ring-changes.slow.test.js';
+const withStalePeers = 'test/scenarios/storage/rebuilds-with-stale-peers.slow.test.js';
 
 /** Bugs in rebuilds that follow a ring change. */
 export const rebuildMutants: readonly ScenarioPlant[] = [

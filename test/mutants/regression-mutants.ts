@@ -1,6 +1,6 @@
 import type { ScenarioPlant } from './mutants.ts';
 
-const degradedReplicas = 'test/scenarios/degraded-replicas.test.js';
+const degradedReplicas = 'test/scenarios/faults/degraded-replicas.test.js';
 const faultsTest = 'test/simulation/faults.test.js';
 
 /** Each reverts the fix of a bug that a seed found, in the product or in the simulator itself. */
@@ -14,7 +14,7 @@ export const regressionMutants: readonly ScenarioPlant[] = [
         replace: 'if (target === this.context.node || this.#repairSchedulers.has(target))',
       },
     ],
-    test: ['test/scenarios/failing-disks.slow.test.js', 'recovers the missed write once space'],
+    test: ['test/scenarios/storage/failing-disks.slow.test.js', 'recovers the missed write once space'],
   },
   {
     name: 'marks only the compared replica dirty when it drops a comparison',
@@ -25,7 +25,7 @@ export const regressionMutants: readonly ScenarioPlant[] = [
         replace: '[node]',
       },
     ],
-    test: ['test/scenarios/repair-triggers.test.js', 'more reads than read repair can compare'],
+    test: ['test/scenarios/repair/repair-triggers.test.js', 'more reads than read repair can compare'],
   },
   {
     name: 'leaves a copied proposal in doubt until the next scan',
@@ -82,7 +82,7 @@ export const regressionMutants: readonly ScenarioPlant[] = [
     name: 'suffers an injected I/O error after the faults have ended',
     edits: [
       {
-        file: 'test/support/simulated-file-system.js',
+        file: 'test/support/disk/simulated-file-system.js',
         find: 'this.onCommit = undefined;\n        this.#failingAt.clear();',
         replace: 'this.onCommit = undefined;',
       },
@@ -109,14 +109,14 @@ export const regressionMutants: readonly ScenarioPlant[] = [
         replace: 'false',
       },
     ],
-    test: ['test/scenarios/empty-directories.slow.test.js', 'never reached ZooKeeper'],
+    test: ['test/scenarios/storage/empty-directories.slow.test.js', 'never reached ZooKeeper'],
   },
   {
     name: 'refuses an intact node whose hello was overtaken by a data mark',
     edits: [
       { file: 'src/server/peers/link-set.js', find: 'this.#mayBeDelayed(hello)', replace: 'false' },
     ],
-    test: ['test/scenarios/operator-advice.slow.test.js', 'look like an old copy'],
+    test: ['test/scenarios/monitoring/operator-advice.slow.test.js', 'look like an old copy'],
   },
   {
     name: 'restarts a rebuild in every epoch',
@@ -127,7 +127,7 @@ export const regressionMutants: readonly ScenarioPlant[] = [
         replace: 'false',
       },
     ],
-    test: ['test/scenarios/operator-advice.slow.test.js', 'keeps a completed stream'],
+    test: ['test/scenarios/monitoring/operator-advice.slow.test.js', 'keeps a completed stream'],
   },
   {
     name: 'misses a restart when ZooKeeper reuses a czxid',

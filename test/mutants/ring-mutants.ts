@@ -43,7 +43,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/ring-changes.slow.test.js',
+      'test/scenarios/membership/ring-changes.slow.test.js',
       'keeps a token on its old replicas until the new ones can stream it',
     ],
   },
@@ -57,7 +57,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/ring-changes.slow.test.js',
+      'test/scenarios/membership/ring-changes.slow.test.js',
       'blocks a ring change until the operator declares it lost',
     ],
   },
@@ -71,7 +71,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/leaving-nodes.slow.test.js',
+      'test/scenarios/membership/leaving-nodes.slow.test.js',
       'stays until it has handed off unreplicated writes and delivered its hints',
     ],
   },
@@ -85,7 +85,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/ring-changes.slow.test.js',
+      'test/scenarios/membership/ring-changes.slow.test.js',
       'stays readable below the closed timestamp while another replica is unreachable',
     ],
   },

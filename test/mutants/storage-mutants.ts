@@ -108,6 +108,6 @@ export const storageScenarioMutants: readonly ScenarioPlant[] = [
         replace: 'return files.remove(join(directory, creatingFileName));',
       },
     ],
-    test: ['test/scenarios/interrupted-starts.slow.test.js', 'a first start'],
+    test: ['test/scenarios/membership/interrupted-starts.slow.test.js', 'a first start'],
   },
 ];

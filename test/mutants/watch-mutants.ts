@@ -10,10 +10,10 @@ const feed = 'src/server/watch/feed.js';
 const follower = 'src/server/watch/replica-follower.js';
 const sync = 'src/server/watch/feed-sync.js';
 const missed = 'src/server/watch/missed-keys.js';
-const restarts = 'test/scenarios/watch-restarts.slow.test.js';
-const stale = 'test/scenarios/stale-watches.slow.test.js';
+const restarts = 'test/scenarios/watches/watch-restarts.slow.test.js';
+const stale = 'test/scenarios/watches/stale-watches.slow.test.js';
 const changes = 'src/server/replica/recent-changes.js';
-const scenarios = 'test/scenarios/watches.slow.test.js';
+const scenarios = 'test/scenarios/watches/watches.slow.test.js';
 
 const watched: Partial<Profile> = {
   nodes: 4,
@@ -182,7 +182,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: ';',
       },
     ],
-    test: ['test/scenarios/deleted-keys.long.test.js', 'once a list has skipped a partial delete'],
+    test: ['test/scenarios/gc/deleted-keys.long.test.js', 'once a list has skipped a partial delete'],
   },
   {
     name: 'advances a watch position past an expiry that is being read',
@@ -219,7 +219,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'true',
       },
     ],
-    test: ['test/scenarios/watch-permissions.test.js', 'a resumed watch restarts exactly'],
+    test: ['test/scenarios/watches/watch-permissions.test.js', 'a resumed watch restarts exactly'],
   },
   {
     name: 'buffers events without limit for stalled watchers',

@@ -4,10 +4,10 @@ import { brief, type Mutant, type ScenarioPlant } from './mutants.ts';
 const incrementBatch = 'src/server/coordinator/cas/increment-batch.js';
 
 const counting: Partial<Profile> = { counters: 2, conditional: 0.8, olderReleases: [] };
-const sharedCounters = 'test/scenarios/shared-counters.slow.test.js';
-const sharedLocks = 'test/scenarios/shared-locks.slow.test.js';
-const firstTtl = 'test/scenarios/lock-first-ttl.slow.test.js';
-const lockPauses = 'test/scenarios/lock-pauses.slow.test.js';
+const sharedCounters = 'test/scenarios/cas/shared-counters.slow.test.js';
+const sharedLocks = 'test/scenarios/locks/shared-locks.slow.test.js';
+const firstTtl = 'test/scenarios/locks/lock-first-ttl.slow.test.js';
+const lockPauses = 'test/scenarios/locks/lock-pauses.slow.test.js';
 const leaseTable = 'test/server/replica/advisory-lease-table.test.js';
 const locking: Partial<Profile> = { lockers: 3, clients: 2, durationMs: 6_000 };
 
@@ -84,7 +84,7 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/scenarios/lock-service.slow.test.js',
+      'test/scenarios/locks/lock-service.slow.test.js',
       'for its full TTL if it is granted after a wait',
     ],
   },
@@ -233,7 +233,7 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
         replace: 'false',
       },
     ],
-    test: ['test/scenarios/weak-levels.slow.test.js', 'leaving replica alone'],
+    test: ['test/scenarios/quorum/weak-levels.slow.test.js', 'leaving replica alone'],
   },
   {
     name: 'serves a repaired record before a resuming watch can find it',
@@ -244,7 +244,7 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
         replace: 'void (',
       },
     ],
-    test: ['test/scenarios/corruption.long.test.js', 'reach a resuming watch'],
+    test: ['test/scenarios/storage/corruption.long.test.js', 'reach a resuming watch'],
   },
   {
     name: 'leaves the lease of a cancelled waiter to a peer that has failed',
@@ -266,6 +266,6 @@ export const workloadScenarioMutants: readonly ScenarioPlant[] = [
         replace: 'true',
       },
     ],
-    test: ['test/scenarios/traffic-samples.test.js', 'names nodes that are down'],
+    test: ['test/scenarios/monitoring/traffic-samples.test.js', 'names nodes that are down'],
   },
 ];

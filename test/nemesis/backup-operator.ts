@@ -9,7 +9,7 @@ import { exitCodes } from '../../src/cli/framework/exit-code.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
 import { keyFromWire, spellingToWire } from '../../src/wire/key-proto.ts';
 import type { Call } from '../checkers/history.ts';
-import { serverFlags } from '../support/cluster-certificates.ts';
+import { serverFlags } from '../support/security/cluster-certificates.ts';
 import { runCli } from '../support/processes.ts';
 import { AcknowledgedWrites, type KeyState, omissionsIn } from './acknowledged-writes.ts';
 import type { NemesisCluster } from './nemesis-cluster.ts';

@@ -9,7 +9,7 @@ import type { DescribedCluster } from '../../src/client/transport/responses.ts';
 import { peerPortOffset } from '../../src/model/node-address.ts';
 import { keyFromWire, spellingToWire } from '../../src/wire/key-proto.ts';
 import { freePorts, ProcessCluster } from '../support/processes.ts';
-import { startZookeeper } from '../support/zookeeper.ts';
+import { startZookeeper } from '../support/zookeeper/zookeeper.ts';
 import { clientUser } from './client-certificates.ts';
 import type { FaultKind } from './faults.ts';
 import { Outages } from './outages.ts';

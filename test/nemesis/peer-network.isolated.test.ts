@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { until } from '../support/processes.ts';
-import { settlesBeforeTimer } from '../support/timer-order.ts';
+import { settlesBeforeTimer } from '../support/runtime/timer-order.ts';
 import { PeerNetwork } from './peer-network.ts';
 
 describe('the proxied link from node a to node b', () => {

@@ -1,4 +1,4 @@
-import type { CallRecorder } from '../support/call-recorder.ts';
+import type { CallRecorder } from '../support/workloads/call-recorder.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { Fault } from './faults.ts';

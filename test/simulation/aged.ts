@@ -10,7 +10,7 @@ import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { rangeOfPrefix } from '../../src/model/key-range.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
-import { ReturningWatcher } from '../support/returning-watcher.ts';
+import { ReturningWatcher } from '../support/workloads/returning-watcher.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { AgedWorkload } from './aged-workload.ts';

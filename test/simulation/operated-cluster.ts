@@ -25,7 +25,7 @@ import {
   SimulatedCluster,
   type SimulatedClusterOptions,
 } from '../support/simulated-cluster.ts';
-import { dataPath, type FolderCopy, simulatedClusterName } from '../support/simulated-disk.ts';
+import { dataPath, type FolderCopy, simulatedClusterName } from '../support/disk/simulated-disk.ts';
 import type { SimulatedHost } from '../support/simulated-time.ts';
 import { MachineAddresses } from './machine-addresses.ts';
 

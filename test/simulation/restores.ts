@@ -3,8 +3,8 @@ import { encodeText } from '../../src/base/bytes.ts';
 
 import { tokenCount } from '../../src/model/partitioner.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
-import { entryToWire } from '../../src/wire/entry-proto.ts';
-import { CallRecorder } from '../support/call-recorder.ts';
+import { entryToWire } from '../../src/wire/codecs/entry-proto.ts';
+import { CallRecorder } from '../support/workloads/call-recorder.ts';
 import { textValue } from '../support/simulated-cluster.ts';
 import { realtimeStartMs } from '../support/simulated-time.ts';
 import { type ExportBackup, rethrowUnlessFailedRequest, type SnapshotBackup } from './backups.ts';

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
 import type { TableChange } from '../../src/server/storage/tables/tables.ts';
-import type { UnsyncedFate } from '../support/simulated-file.ts';
-import { SimulatedFileSystem } from '../support/simulated-file-system.ts';
+import type { UnsyncedFate } from '../support/disk/simulated-file.ts';
+import { SimulatedFileSystem } from '../support/disk/simulated-file-system.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../support/simulated-time.ts';
 
 const fileBytes = 8_192;

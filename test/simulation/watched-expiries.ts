@@ -2,7 +2,7 @@ import { encodeText, formatHex } from '../../src/base/bytes.ts';
 import { rangeOfPrefix } from '../../src/model/key-range.ts';
 import { type SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
-import { WatchingClient } from '../support/watching-client.ts';
+import { WatchingClient } from '../support/workloads/watching-client.ts';
 import type { Profile } from './profile.ts';
 
 const prefix = 'expiring:';

@@ -4,7 +4,7 @@ import { formatVersion } from '../../src/model/version.ts';
 import type { Call } from '../checkers/history.ts';
 import { type SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
-import { WatchingClient } from '../support/watching-client.ts';
+import { WatchingClient } from '../support/workloads/watching-client.ts';
 import { keysOf } from './clients.ts';
 import type { Profile } from './profile.ts';
 

@@ -16,8 +16,8 @@ import { NodeClient, type NodeClientOptions } from '../../src/client/transport/n
 import { peerPortOffset } from '../../src/model/node-address.ts';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
 import { freePorts, host } from '../../src/testing/free-ports.ts';
-import type { HostedCall, HostedExit } from './cli-host.ts';
-import { ClusterCertificates } from './cluster-certificates.ts';
+import type { HostedCall, HostedExit } from './cli/cli-host.ts';
+import { ClusterCertificates } from './security/cluster-certificates.ts';
 
 export const mainPath = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 const untilMsDefault = 10_000;
@@ -203,7 +203,7 @@ let isHostBusy = false;
 
 /** Runs a command in a reused process; see cli-host.ts. */
 async function runHosted(words: readonly string[], env: CliOptions['env']) {
-  cliHost ??= fork(fileURLToPath(new URL('./cli-host.js', import.meta.url)), {
+  cliHost ??= fork(fileURLToPath(new URL('./cli/cli-host.js', import.meta.url)), {
     serialization: 'advanced',
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });

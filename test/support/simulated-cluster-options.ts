@@ -10,10 +10,10 @@ import type { HintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
 import type { Membership } from '../../src/server/membership/membership.ts';
 import type { Disk } from '../../src/server/node/disk.ts';
 import type { EngineOptions } from '../../src/server/node/engine-options.ts';
-import { simulatedClusterName } from './simulated-disk.ts';
-import type { FlushMs } from './simulated-file-system.ts';
+import { simulatedClusterName } from './disk/simulated-disk.ts';
+import type { FlushMs } from './disk/simulated-file-system.ts';
 import type { SimulatedTime } from './simulated-time.ts';
-import type { SimulatedZookeeper } from './simulated-zookeeper.ts';
+import type { SimulatedZookeeper } from './zookeeper/simulated-zookeeper.ts';
 
 /** The settings of a `SimulatedCluster`. */
 export interface SimulatedClusterOptions {

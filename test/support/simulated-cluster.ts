@@ -31,12 +31,12 @@ import { beginChange } from '../../src/server/ring/ring-change.ts';
 import { withNode } from '../../src/server/ring/ring-nodes.ts';
 import { planLeave, type RingPlan } from '../../src/server/ring/ring-plan.ts';
 import { engineOptionsOf, type SimulatedClusterOptions } from './simulated-cluster-options.ts';
-import { SimulatedDisk } from './simulated-disk.ts';
-import type { UnsyncedFate } from './simulated-file.ts';
-import { SimulatedNetwork } from './simulated-network.ts';
+import { SimulatedDisk } from './disk/simulated-disk.ts';
+import type { UnsyncedFate } from './disk/simulated-file.ts';
+import { SimulatedNetwork } from './network/simulated-network.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
-import { defaultRoot, SimulatedZookeeper } from './simulated-zookeeper.ts';
-import { WriteAudit } from './write-audit.ts';
+import { defaultRoot, SimulatedZookeeper } from './zookeeper/simulated-zookeeper.ts';
+import { WriteAudit } from './workloads/write-audit.ts';
 
 export type { SimulatedClusterOptions };
 

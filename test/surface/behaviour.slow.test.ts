@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import { checkout } from '../support/installation.ts';
+import { checkout } from '../support/cli/installation.ts';
 import { runCli } from '../support/processes.ts';
 import { observeBehaviour } from './observe-behaviour.ts';
 import { assertCompatible, recordedFacts, releases } from './releases.ts';

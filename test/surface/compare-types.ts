@@ -9,7 +9,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { checkout, execute } from '../support/installation.ts';
+import { checkout, execute } from '../support/cli/installation.ts';
 import { temporaryFolder } from '../support/processes.ts';
 import { type Declarations, type Exported, exportsOf } from './declarations.ts';
 

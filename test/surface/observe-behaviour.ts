@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { launchCluster } from '../support/installation.ts';
+import { launchCluster } from '../support/cli/installation.ts';
 import { temporaryFolder } from '../support/processes.ts';
 import { jsonFacts, observeHttp } from './observe-http.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { checkout, execute, outputOf } from '../support/installation.ts';
+import { checkout, execute, outputOf } from '../support/cli/installation.ts';
 import { temporaryFolder } from '../support/processes.ts';
 import { assertCompatible, recordedPath, releases } from './releases.ts';
 

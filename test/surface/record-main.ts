@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { checkout, execute, outputOf } from '../support/installation.ts';
+import { checkout, execute, outputOf } from '../support/cli/installation.ts';
 import { readDeclarations } from './declarations.ts';
 import { observeBehaviour } from './observe-behaviour.ts';
 import { recordedPath } from './releases.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkout } from '../support/installation.ts';
+import { checkout } from '../support/cli/installation.ts';
 import { exceptions } from './exceptions.ts';
 
 const folder = join(checkout, 'test/surface/releases');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { checkout } from '../support/installation.ts';
+import { checkout } from '../support/cli/installation.ts';
 import { compareTypes } from './compare-types.ts';
 import { type Declarations, readDeclarations } from './declarations.ts';
 import { assertCompatible, recordedPath, releases } from './releases.ts';

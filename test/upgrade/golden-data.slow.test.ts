@@ -11,8 +11,8 @@ import { Revocations } from '../../src/server/config/revocations.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
 import { ScrubProgress } from '../../src/server/storage/state/scrub-progress.ts';
 import { runCli, until } from '../support/processes.ts';
-import { skipWithoutZookeeper, startZookeeper } from '../support/zookeeper.ts';
-import { createSession } from '../support/zookeeper-cluster.ts';
+import { skipWithoutZookeeper, startZookeeper } from '../support/zookeeper/zookeeper.ts';
+import { createSession } from '../support/zookeeper/zookeeper-cluster.ts';
 import {
   GoldenFixture,
   type Manifest,

@@ -11,7 +11,7 @@ import { pathToFileURL } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { ImportReport } from '../../src/cli/backup/import-report.ts';
 import { ImportSource } from '../../src/cli/backup/import-source.ts';
-import { checkout } from '../support/installation.ts';
+import { checkout } from '../support/cli/installation.ts';
 import { skipUnlessLong } from '../support/long-suite.ts';
 import { temporaryFolder } from '../support/processes.ts';
 import { type OrdinaryFile, ordinaryFiles } from './ordinary-files.ts';

@@ -11,8 +11,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { formatHexKey, parseKey } from '../../src/server/config/key-spelling.ts';
 import { freePorts, ProcessCluster, until } from '../support/processes.ts';
-import { startZookeeper } from '../support/zookeeper.ts';
-import { ZookeeperCluster } from '../support/zookeeper-cluster.ts';
+import { startZookeeper } from '../support/zookeeper/zookeeper.ts';
+import { ZookeeperCluster } from '../support/zookeeper/zookeeper-cluster.ts';
 import { acquireServiceLease, writeApplicationData } from './application-data.ts';
 import {
   archivePath,

@@ -13,7 +13,7 @@ import type {
 import type { ReplicaReply, ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
 import { arbitraryKey, arbitraryRecord, arbitraryVersion } from '../model/samples.ts';
 import { fc } from '../support/fast-check.ts';
-import { ringOf } from '../support/node-context.ts';
+import { ringOf } from '../support/cluster/node-context.ts';
 
 /** Random generators for every kind of peer frame. */
 

@@ -1,12 +1,12 @@
 /**
  * One test for each known failure mode of node-zookeeper-client and ZooKeeper. The real client runs
  * against a fake server in simulated time. For real servers, see
- * test/integration/zookeeper-session.long.test.ts.
+ * test/integration/zookeeper/zookeeper-session.timed.long.test.ts.
  */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { ZookeeperError } from '../../src/zookeeper/zookeeper-error.ts';
-import { FakeZnodes } from '../support/fake-znodes.ts';
+import { FakeZnodes } from '../support/zookeeper/fake-znodes.ts';
 import {
   bytes,
   codeOf,

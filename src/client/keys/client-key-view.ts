@@ -2,7 +2,7 @@ import { encodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
 import { plainKey } from '../../wire/key-proto.ts';
-import { expiringAt, outgoingRequest } from '../../wire/outgoing-request.ts';
+import { expiringAt, outgoingRequest } from '../../wire/codecs/outgoing-request.ts';
 import {
   type OutgoingValue,
   outgoingPlainJson,

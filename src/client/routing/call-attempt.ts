@@ -7,7 +7,7 @@ import type {
 import type { CapacityLimits } from '../../base/capacity-limits.ts';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
+import type { OutgoingRequest } from '../../wire/codecs/outgoing-request.ts';
 import type { PlainValue } from '../../wire/value-proto.ts';
 import type { PipelineEvents, PipelineStream } from '../transport/pipeline-stream.ts';
 import type {

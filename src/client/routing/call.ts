@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { Deadline, Deadlines } from '../../runtime/deadlines.ts';
 import { onAbort } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
-import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
+import type { OutgoingRequest } from '../../wire/codecs/outgoing-request.ts';
 import { stoppedResponding } from './attempt-failures.ts';
 import type { Availability } from './availability.ts';
 import type { CallAttempt, CallResponse, Failure, OpenCall } from './call-attempt.ts';

@@ -4,7 +4,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { Deadlines } from '../../runtime/deadlines.ts';
 import { clientClosed } from '../../runtime/open-work.ts';
 import type { Random } from '../../runtime/random.ts';
-import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
+import type { OutgoingRequest } from '../../wire/codecs/outgoing-request.ts';
 import { Availability } from './availability.ts';
 import { Call, type SharedCallState, type WriteRecovery } from './call.ts';
 import type { CallResponse } from './call-attempt.ts';

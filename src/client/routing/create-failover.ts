@@ -12,7 +12,7 @@
  */
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { OpenWork } from '../../runtime/open-work.ts';
-import { type OutgoingRequest, outgoingRequest } from '../../wire/outgoing-request.ts';
+import { type OutgoingRequest, outgoingRequest } from '../../wire/codecs/outgoing-request.ts';
 import type { CallResponse } from './call-attempt.ts';
 import type { Calls } from './calls.ts';
 

@@ -11,7 +11,7 @@
  * node slow to half its speed. The rate reflects capacity only while the node is saturated, and as in
  * CoDel (Nichols and Jacobson 2012), a persistent queueing delay is the evidence of saturation.
  */
-import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
+import type { OutgoingRequest } from '../../wire/codecs/outgoing-request.ts';
 import type { CallAttempt } from './call-attempt.ts';
 import { Lane, type LaneInit } from './lane.ts';
 import { needsAllReplicas } from './retry-policy.ts';

@@ -11,7 +11,7 @@
 import { assumedAttempt, formatAttempt } from '../../model/attempt.ts';
 import { parseVersion } from '../../model/version.ts';
 import type { Random } from '../../runtime/random.ts';
-import type { OutgoingConditional, OutgoingRequest } from '../../wire/outgoing-request.ts';
+import type { OutgoingConditional, OutgoingRequest } from '../../wire/codecs/outgoing-request.ts';
 import type { Failure } from './call-attempt.ts';
 
 /** Adds a request ID to an `ifVersion` write, so that it can be retried after a lost response. */

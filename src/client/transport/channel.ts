@@ -13,7 +13,7 @@ import { resolvedTarget } from '../../runtime/grpc-resolver.ts';
 import { runFakedTicks } from '../../runtime/real-timers.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { errorFromWire, statusDetailsKey } from '../../wire/error-status.ts';
-import { type Method, methods } from '../../wire/methods.ts';
+import { type Method, methods } from '../../wire/schema/methods.ts';
 import { connectionProblem, isRefusedStream } from '../../wire/transport-failure.ts';
 import { type Credentials, callMetadata, channelCredentials } from './credentials.ts';
 import type { HalfClosableStream, PipelineEvents, PipelineStream } from './pipeline-stream.ts';

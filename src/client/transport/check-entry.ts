@@ -1,7 +1,7 @@
 import { keyBytesMax, valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { entryFromWire } from '../../wire/entry-proto.ts';
-import { checkEncodedJson } from '../../wire/value-size.ts';
+import { entryFromWire } from '../../wire/codecs/entry-proto.ts';
+import { checkEncodedJson } from '../../wire/json/value-size.ts';
 import { type ImportedEntry, importedEntry } from './responses.ts';
 
 /**

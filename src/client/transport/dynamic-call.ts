@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { type JsonMethod, jsonMethods } from '../../wire/json-methods.ts';
-import { methodAt } from '../../wire/methods.ts';
+import { type JsonMethod, jsonMethods } from '../../wire/schema/json-methods.ts';
+import { methodAt } from '../../wire/schema/methods.ts';
 import { Channel } from './channel.ts';
 import type { Credentials } from './credentials.ts';
 

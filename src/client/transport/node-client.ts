@@ -18,14 +18,14 @@ import {
   ringActions,
 } from '../../wire/cluster-proto.ts';
 import { spellingToWire, type WireKeySpelling } from '../../wire/key-proto.ts';
-import { type Method, methods } from '../../wire/methods.ts';
+import { type Method, methods } from '../../wire/schema/methods.ts';
 import {
   type OutgoingConditional,
   type OutgoingRequest,
   outgoingRequest,
   type RequestOptions,
-} from '../../wire/outgoing-request.ts';
-import { trafficReportFromWire } from '../../wire/traffic-proto.ts';
+} from '../../wire/codecs/outgoing-request.ts';
+import { trafficReportFromWire } from '../../wire/codecs/traffic-proto.ts';
 import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-proto.ts';
 import { durationToWire } from '../../wire/version-proto.ts';
 import { Channel, type ChannelInit } from './channel.ts';

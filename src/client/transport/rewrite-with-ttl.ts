@@ -17,7 +17,7 @@ import { buffer } from 'node:stream/consumers';
 import { isQuorateErrorCode, QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort, parseHost } from '../../model/node-address.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
+import type { OutgoingRequest } from '../../wire/codecs/outgoing-request.ts';
 import { outgoingValue } from '../../wire/value-proto.ts';
 import { type Credentials, callMetadata, channelCredentials } from './credentials.ts';
 import type { GetResult, KeyCallResult } from './responses.ts';

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
-import { PipelineCallReader, splitCalls } from '../../wire/pipeline-call-codec.ts';
-import { encodeResponses, PipelineResponseReader } from '../../wire/pipeline-response-codec.ts';
+import { PipelineCallReader, splitCalls } from '../../wire/codecs/pipeline-call-codec.ts';
+import { encodeResponses, PipelineResponseReader } from '../../wire/codecs/pipeline-response-codec.ts';
 import type { HalfClosableStream, PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 
 interface Segment {

@@ -12,7 +12,7 @@ import type { Server } from '@grpc/grpc-js';
 import { headerBytesMax } from '../../base/limits.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Pacer } from '../../runtime/pacer.ts';
-import { methods } from '../../wire/methods.ts';
+import { methods } from '../../wire/schema/methods.ts';
 import type { CallStreams } from './grpc/call-streams.ts';
 import type { DirectCalls } from './grpc/direct-calls.ts';
 import { normalizeTimeout } from './grpc/grpc-timeout.ts';

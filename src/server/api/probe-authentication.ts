@@ -1,6 +1,6 @@
 import { type ChannelCredentials, Client, status } from '@grpc/grpc-js';
 import { resolvedTarget } from '../../runtime/grpc-resolver.ts';
-import { methods } from '../../wire/methods.ts';
+import { methods } from '../../wire/schema/methods.ts';
 
 /**
  * Asks a node's client port for its status, without the credentials of a user.

@@ -4,7 +4,7 @@ import type {
 } from '../../../generated/quorate/v1/cluster.ts';
 import { keyAfter } from '../../base/bytes.ts';
 import type { RingView } from '../../model/ring.ts';
-import { entryToWire } from '../../wire/entry-proto.ts';
+import { entryToWire } from '../../wire/codecs/entry-proto.ts';
 import { keyFromWire } from '../../wire/key-proto.ts';
 import type { StreamContext } from '../api/request/engine.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';

@@ -12,7 +12,7 @@ import type { ReadRequest } from '../../model/request.ts';
 import type { RingView } from '../../model/ring.ts';
 import { type KeyedRecord, recordBytes } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { firstMessageOf } from '../../wire/entry-proto.ts';
+import { firstMessageOf } from '../../wire/codecs/entry-proto.ts';
 import type { BatchResult, BatchWriter, SentProposal } from '../coordinator/batch/batch-writer.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';

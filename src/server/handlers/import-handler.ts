@@ -16,7 +16,7 @@ import { reached } from '../../base/rare-paths.ts';
 import type { CallContext } from '../../model/request.ts';
 import { isThresholdVersion } from '../../model/version.ts';
 import type { KeyedRecord } from '../../model/versioned-value.ts';
-import { entryFromWire } from '../../wire/entry-proto.ts';
+import { entryFromWire } from '../../wire/codecs/entry-proto.ts';
 import type { NewValue, SentProposal } from '../coordinator/batch/batch-writer.ts';
 import { raisedPrefixOf } from '../protocol/import-decision.ts';
 import {

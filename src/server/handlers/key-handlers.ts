@@ -9,7 +9,7 @@ import type {
   WriteRequest,
   WriteResult,
 } from '../../model/request.ts';
-import type { KeyResult } from '../../wire/result-codec.ts';
+import type { KeyResult } from '../../wire/codecs/result-codec.ts';
 import type { Handlers, UnaryHandler } from '../api/request/engine.ts';
 
 interface KeyCoordinator {

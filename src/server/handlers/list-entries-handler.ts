@@ -9,7 +9,7 @@ import { isWithin, type KeyRange } from '../../model/key-range.ts';
 import type { RingView } from '../../model/ring.ts';
 import { clockToMs } from '../../model/version.ts';
 import { type KeyedRecord, recordBytes } from '../../model/versioned-value.ts';
-import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
+import { entryToWire, firstMessageOf } from '../../wire/codecs/entry-proto.ts';
 import { withNumberKey } from '../../wire/key-proto.ts';
 import type { StreamContext } from '../api/request/engine.ts';
 import { Retained } from '../api/request/response-quota.ts';

@@ -1,6 +1,6 @@
 import type { PackedRecord } from '../../model/packed-records.ts';
 import type { ListPart, ListQuery, WatchEvents } from '../../model/range-request.ts';
-import { firstMessageOf } from '../../wire/entry-proto.ts';
+import { firstMessageOf } from '../../wire/codecs/entry-proto.ts';
 import type { Handlers, StreamContext } from '../api/request/engine.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { scopePositions } from '../watch/scope-positions.ts';

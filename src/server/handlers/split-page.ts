@@ -1,6 +1,6 @@
 import { Memo } from '../../base/memo.ts';
 import type { PackedRecord } from '../../model/packed-records.ts';
-import { firstMessageOf } from '../../wire/entry-proto.ts';
+import { firstMessageOf } from '../../wire/codecs/entry-proto.ts';
 import type { StreamContext } from '../api/request/engine.ts';
 import { Retained } from '../api/request/response-quota.ts';
 

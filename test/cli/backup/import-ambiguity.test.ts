@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import type { SourceOptions } from '../../../src/cli/backup/import-source.ts';
 import { temporaryFolder } from '../../support/processes.ts';
-import { readImport } from '../../support/read-import.ts';
+import { readImport } from '../../support/cli/read-import.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());

@@ -10,7 +10,7 @@ import { entryLineOf } from '../../../src/cli/framework/key-value-output.ts';
 import type { EntryResult } from '../../../src/client/transport/responses.ts';
 import { fc } from '../../support/fast-check.ts';
 import { temporaryFolder } from '../../support/processes.ts';
-import { readImport } from '../../support/read-import.ts';
+import { readImport } from '../../support/cli/read-import.ts';
 
 type Pairs = readonly (readonly [key: string, value: string])[];
 

@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib';
 import type { SourceOptions } from '../../../src/cli/backup/import-source.ts';
 import { murmur3 } from '../../../src/model/murmur3.ts';
 import { temporaryFolder } from '../../support/processes.ts';
-import { readImport } from '../../support/read-import.ts';
+import { readImport } from '../../support/cli/read-import.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());

@@ -11,7 +11,7 @@ import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { withRevocation } from '../../../src/server/config/revocations.ts';
 import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
 import { temporaryFolder } from '../../support/processes.ts';
-import { runLine } from '../../support/run-line.ts';
+import { runLine } from '../../support/cli/run-line.ts';
 
 describe('quorate certificates', () => {
   let folder: ReturnType<typeof temporaryFolder>;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { backlogSummary } from '../../../src/cli/commands/status-command.ts';
-import { describedNode } from '../../support/described-cluster.ts';
+import { describedNode } from '../../support/cluster/described-cluster.ts';
 
 const atMs = Date.UTC(2026, 0, 2, 3, 4, 5);
 const whole = describedNode({ name: 'replica0' });

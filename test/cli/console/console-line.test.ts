@@ -11,7 +11,7 @@ import { CoordinatorSelector } from '../../../src/cli/framework/coordinator-sele
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
 import type { GetResult, Written } from '../../../src/client/transport/responses.ts';
-import { describedCluster, describedNode } from '../../support/described-cluster.ts';
+import { describedCluster, describedNode } from '../../support/cluster/described-cluster.ts';
 import { fc } from '../../support/fast-check.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';

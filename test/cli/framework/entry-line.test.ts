@@ -10,7 +10,7 @@ import { importedEntry, toEntryResult } from '../../../src/client/transport/resp
 import { byteOrderedPartitioner } from '../../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../../src/model/ring.ts';
 import { expiringValue, type Value } from '../../../src/model/versioned-value.ts';
-import { entryFromWire, entryToWire } from '../../../src/wire/entry-proto.ts';
+import { entryFromWire, entryToWire } from '../../../src/wire/codecs/entry-proto.ts';
 import { valueFromJsonText, valueFromWire } from '../../../src/wire/value-proto.ts';
 import { arbitraryKey, arbitraryVersion } from '../../model/samples.ts';
 import { fc } from '../../support/fast-check.ts';

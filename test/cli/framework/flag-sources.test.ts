@@ -12,7 +12,7 @@ import { targetOf } from '../../../src/cli/framework/target.ts';
 import { resourceLimits, workersThatFit } from '../../../src/runtime/resource-limits.ts';
 import type { Settings } from '../../../src/server/config/settings.ts';
 import { temporaryFolder } from '../../support/processes.ts';
-import { runLine } from '../../support/run-line.ts';
+import { runLine } from '../../support/cli/run-line.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());

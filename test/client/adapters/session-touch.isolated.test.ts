@@ -7,7 +7,7 @@ import type session from 'express-session';
 import type { SessionStoreOptions } from '../../../src/client/adapters/express-session.ts';
 import type { QuorateClient } from '../../../src/client/index.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
-import { startSessionApp } from '../../support/session-app.ts';
+import { startSessionApp } from '../../support/client/session-app.ts';
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;

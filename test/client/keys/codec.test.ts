@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { runInNewContext } from 'node:vm';
 import { anyKind, bytes, type Codec, json, text } from '../../../src/client/keys/codec.ts';
-import { encodeRequest, outgoingRequest } from '../../../src/wire/outgoing-request.ts';
-import { decodeRequest } from '../../../src/wire/request-codec.ts';
+import { encodeRequest, outgoingRequest } from '../../../src/wire/codecs/outgoing-request.ts';
+import { decodeRequest } from '../../../src/wire/codecs/request-codec.ts';
 import { outgoingValue, plainFromWire, valueToWire } from '../../../src/wire/value-proto.ts';
 import { fc } from '../../support/fast-check.ts';
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { KeyView } from '../../../src/client/keys/key-view.ts';
-import { FakeCluster } from '../../support/fake-cluster.ts';
+import { FakeCluster } from '../../support/client/fake-cluster.ts';
 
 /** Generates calls and records their outcomes. */
 class Tally {

@@ -11,7 +11,7 @@ import type {
 } from '../../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { Change } from '../../../src/client/keys/range-options.ts';
-import { FakeCluster, type FakeNode } from '../../support/fake-cluster.ts';
+import { FakeCluster, type FakeNode } from '../../support/client/fake-cluster.ts';
 import { settlePromises } from '../../support/simulated-time.ts';
 
 setFlagsFromString('--expose-gc');

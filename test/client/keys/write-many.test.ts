@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { BulkWriteError } from '../../../src/client/keys/bulk-write-error.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { FakeCluster } from '../../support/fake-cluster.ts';
+import { FakeCluster } from '../../support/client/fake-cluster.ts';
 
 async function start(names = ['a']) {
   const cluster = new FakeCluster(names);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { FakeCluster } from '../../support/fake-cluster.ts';
+import { FakeCluster } from '../../support/client/fake-cluster.ts';
 
 async function start() {
   const cluster = new FakeCluster(['a']);

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { lead } from '../../../src/client/recipes/lead.ts';
 import { pause } from '../../../src/runtime/backoff.ts';
-import { MemoryKeys } from '../../support/memory-keys.ts';
+import { MemoryKeys } from '../../support/client/memory-keys.ts';
 
 /** Candidates in one election, and the sequence of leaders. */
 function candidates(names: readonly string[]) {

@@ -4,7 +4,7 @@ import { Lease } from '../../../src/client/recipes/lease.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
 import type { LimitedContext } from '../../../src/client/recipes/recipe-limiter.ts';
 import { pause } from '../../../src/runtime/backoff.ts';
-import { MemoryKeys } from '../../support/memory-keys.ts';
+import { MemoryKeys } from '../../support/client/memory-keys.ts';
 
 const queueKey = 'lock:a#quorate-waiters';
 const hold = (process: LimitedContext, ms: number): Promise<void> =>

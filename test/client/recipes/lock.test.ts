@@ -7,7 +7,7 @@ import type { HeldLock } from '../../../src/client/recipes/lease.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
 import type { LimitedContext } from '../../../src/client/recipes/recipe-limiter.ts';
 import { pause } from '../../../src/runtime/backoff.ts';
-import { MemoryKeys } from '../../support/memory-keys.ts';
+import { MemoryKeys } from '../../support/client/memory-keys.ts';
 import type { SimulatedHost } from '../../support/simulated-time.ts';
 
 const ttlMs = 3_000;

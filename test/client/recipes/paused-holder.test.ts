@@ -6,7 +6,7 @@ import { lead } from '../../../src/client/recipes/lead.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
 import type { LimitedContext } from '../../../src/client/recipes/recipe-limiter.ts';
 import { pause } from '../../../src/runtime/backoff.ts';
-import { MemoryKeys } from '../../support/memory-keys.ts';
+import { MemoryKeys } from '../../support/client/memory-keys.ts';
 
 const ttlMs = 30_000;
 const lost = { code: 'LOCK_LOST' };

@@ -10,7 +10,7 @@ import type { LimitedContext } from '../../../src/client/recipes/recipe-limiter.
 import { type Registration, register } from '../../../src/client/recipes/registration.ts';
 import { runOnce } from '../../../src/client/recipes/run-once.ts';
 import { pause } from '../../../src/runtime/backoff.ts';
-import { MemoryKeys } from '../../support/memory-keys.ts';
+import { MemoryKeys } from '../../support/client/memory-keys.ts';
 
 /** A store that takes 250 writes a second, so that 500 concurrent writes begin to time out. */
 function start() {

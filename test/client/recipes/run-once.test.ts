@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { runOnce } from '../../../src/client/recipes/run-once.ts';
-import { MemoryKeys } from '../../support/memory-keys.ts';
+import { MemoryKeys } from '../../support/client/memory-keys.ts';
 
 describe('runOnce', () => {
   it('runs the job in exactly one process and returns its result there', async () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
-import { FakeCluster, FakeNode } from '../../support/fake-cluster.ts';
+import { FakeCluster, FakeNode } from '../../support/client/fake-cluster.ts';
 
 const overloaded = () => new QuorateError('OVERLOADED', { mayHaveApplied: false });
 const notReady = () => new QuorateError('NODE_NOT_READY', { mayHaveApplied: false });

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { Calls } from '../../../src/client/routing/calls.ts';
 import type { DescribedCluster } from '../../../src/client/transport/responses.ts';
-import { FakeCluster } from '../../support/fake-cluster.ts';
+import { FakeCluster } from '../../support/client/fake-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
 describe('a client whose node is replaced', () => {

@@ -5,7 +5,7 @@ import type { WriteRecovery } from '../../../src/client/routing/call.ts';
 import type { Calls } from '../../../src/client/routing/calls.ts';
 import { withCreateFailover } from '../../../src/client/routing/create-failover.ts';
 import { OpenWork } from '../../../src/runtime/open-work.ts';
-import { outgoingRequest } from '../../../src/wire/outgoing-request.ts';
+import { outgoingRequest } from '../../../src/wire/codecs/outgoing-request.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 
 interface Copy {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { Calls } from '../../../src/client/routing/calls.ts';
-import { FakeCluster, type FakeNode } from '../../support/fake-cluster.ts';
+import { FakeCluster, type FakeNode } from '../../support/client/fake-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
 /** Two nodes, of which the client prefers `a`. */

@@ -1,7 +1,7 @@
 /** Bursts of calls, in virtual time. `keys/overload.slow.test.ts` covers those that cannot finish. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { FakeCluster } from '../../support/fake-cluster.ts';
+import { FakeCluster } from '../../support/client/fake-cluster.ts';
 
 const times = <T>(length: number, make: (index: number) => T) =>
   Array.from({ length }, (_, index) => make(index));

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClientKeyView } from '../../../src/client/keys/client-key-view.ts';
 import { anyKind } from '../../../src/client/keys/codec.ts';
-import { encodedJsonBytesMax } from '../../../src/wire/value-size.ts';
-import { FakeCluster } from '../../support/fake-cluster.ts';
+import { encodedJsonBytesMax } from '../../../src/wire/json/value-size.ts';
+import { FakeCluster } from '../../support/client/fake-cluster.ts';
 
 const large = 'x'.repeat(64 * 1024);
 const times = <T>(count: number, make: (index: number) => T): T[] =>

@@ -14,8 +14,8 @@ import { StalledNodes } from '../../../src/client/routing/stalled-nodes.ts';
 import { parseAttempt } from '../../../src/model/attempt.ts';
 import { formatVersion } from '../../../src/model/version.ts';
 import { Deadlines } from '../../../src/runtime/deadlines.ts';
-import { outgoingRequest } from '../../../src/wire/outgoing-request.ts';
-import { FakeCluster, type FakeNode } from '../../support/fake-cluster.ts';
+import { outgoingRequest } from '../../../src/wire/codecs/outgoing-request.ts';
+import { FakeCluster, type FakeNode } from '../../support/client/fake-cluster.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 /** A key in the first quarter of the ring, replicated on a, b and c. */

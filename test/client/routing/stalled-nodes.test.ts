@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
-import { FakeCluster } from '../../support/fake-cluster.ts';
+import { FakeCluster } from '../../support/client/fake-cluster.ts';
 
 /** Lets each node hold a read and then fail it. @returns how many later reads these nodes get. */
 async function readsAfterStall(names: readonly string[]): Promise<number> {

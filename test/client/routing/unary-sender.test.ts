@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import type { CallAttempt } from '../../../src/client/routing/call-attempt.ts';
 import { UnarySender } from '../../../src/client/routing/unary-sender.ts';
 import type { KeyCallResult } from '../../../src/client/transport/responses.ts';
-import { outgoingRequest } from '../../../src/wire/outgoing-request.ts';
+import { outgoingRequest } from '../../../src/wire/codecs/outgoing-request.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 describe('UnarySender', () => {

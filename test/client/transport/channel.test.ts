@@ -5,7 +5,7 @@ import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { Channel } from '../../../src/client/transport/channel.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
-import { methods } from '../../../src/wire/methods.ts';
+import { methods } from '../../../src/wire/schema/methods.ts';
 
 describe('a stream refused by a draining node', () => {
   it('counts as unprocessed, so its calls can be rerouted', async () => {

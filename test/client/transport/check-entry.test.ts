@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { keyBytesMax, valueBytesMax } from '../../../src/base/limits.ts';
 import { checkEntry } from '../../../src/client/transport/check-entry.ts';
 import { type ImportedEntry, importedEntry } from '../../../src/client/transport/responses.ts';
-import { entryFromWire } from '../../../src/wire/entry-proto.ts';
+import { entryFromWire } from '../../../src/wire/codecs/entry-proto.ts';
 
 function problemAtNode(entry: ImportedEntry): string | undefined {
   try {

@@ -3,9 +3,9 @@ import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { PipelineEvents } from '../../../src/client/transport/pipeline-stream.ts';
 import { RotatingPipeline } from '../../../src/client/transport/rotating-pipeline.ts';
-import { outgoingRequest } from '../../../src/wire/outgoing-request.ts';
-import { PipelineMessageWriter } from '../../../src/wire/pipeline-call-codec.ts';
-import { encodeResponses } from '../../../src/wire/pipeline-response-codec.ts';
+import { outgoingRequest } from '../../../src/wire/codecs/outgoing-request.ts';
+import { PipelineMessageWriter } from '../../../src/wire/codecs/pipeline-call-codec.ts';
+import { encodeResponses } from '../../../src/wire/codecs/pipeline-response-codec.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const lost = new QuorateError('CONNECTION_FAILED');

@@ -20,8 +20,8 @@ import { RequestQuota, type Upload } from '../../../src/server/api/request/reque
 import { ResponseQuota } from '../../../src/server/api/request/response-quota.ts';
 import { TunnelPort } from '../../../src/server/api/workers/tunnel-port.ts';
 import { Tunnels } from '../../../src/server/api/workers/tunnels.ts';
-import { HttpTestServer } from '../../support/http-test-server.ts';
-import { frame, http2Beginning } from '../../support/http2-frames.ts';
+import { HttpTestServer } from '../../support/network/http-test-server.ts';
+import { frame, http2Beginning } from '../../support/network/http2-frames.ts';
 import { until } from '../../support/processes.ts';
 
 /** Reports when the engine has received part of a body, and when it has stopped reading it. */

@@ -12,7 +12,7 @@ import { createServer } from '../../../src/server/api/grpc/create-server.ts';
 import { Http2Keepalive } from '../../../src/server/api/http2-keepalive.ts';
 import { readIdentity } from '../../../src/tls/identity-files.ts';
 import { tlsOptions } from '../../../src/tls/tls-identity.ts';
-import { ClusterCertificates } from '../../support/cluster-certificates.ts';
+import { ClusterCertificates } from '../../support/security/cluster-certificates.ts';
 import { temporaryFolder, until } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 

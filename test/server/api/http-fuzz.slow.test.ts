@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { fc } from '../../support/fast-check.ts';
-import { HttpTestServer } from '../../support/http-test-server.ts';
+import { HttpTestServer } from '../../support/network/http-test-server.ts';
 
 const api = new HttpTestServer();
 before(() => api.start());

@@ -7,7 +7,7 @@ import { setImmediate } from 'node:timers/promises';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { ClientListener } from '../../../src/server/api/client-listener.ts';
 import { createServer } from '../../../src/server/api/grpc/create-server.ts';
-import { frame, headersFrame, http2Beginning } from '../../support/http2-frames.ts';
+import { frame, headersFrame, http2Beginning } from '../../support/network/http2-frames.ts';
 import { until } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 

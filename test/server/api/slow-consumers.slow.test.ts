@@ -19,9 +19,9 @@ import { envelope } from '../../../src/server/api/request/envelopes.ts';
 import { rangeHandlers } from '../../../src/server/handlers/range-handlers.ts';
 import { RecordScans, scansMax } from '../../../src/server/handlers/record-scans.ts';
 import { TrafficSampler } from '../../../src/server/traffic/traffic-sampler.ts';
-import { methods } from '../../../src/wire/methods.ts';
+import { methods } from '../../../src/wire/schema/methods.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
-import { SingleReplicaEngine } from '../../support/http-test-server.ts';
+import { SingleReplicaEngine } from '../../support/network/http-test-server.ts';
 import { until } from '../../support/processes.ts';
 import { SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 

@@ -11,8 +11,8 @@ import type {
   ReplicaReply,
   ReplicaRequest,
 } from '../../../src/server/protocol/replica-messages.ts';
-import { neverFailing } from '../../support/never-failing.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { neverFailing } from '../../support/cluster/never-failing.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 /** A request that waits for the test to answer it. */

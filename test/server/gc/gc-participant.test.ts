@@ -11,8 +11,8 @@ import type { ReplicaReply } from '../../../src/server/protocol/replica-messages
 import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
 import { GcVotes } from '../../../src/server/storage/state/gc-votes.ts';
 import { versionAt } from '../../model/samples.ts';
-import { contextOf, noBootstrap, ringOf } from '../../support/node-context.ts';
-import { PowerCutTables } from '../../support/power-cut-tables.ts';
+import { contextOf, noBootstrap, ringOf } from '../../support/cluster/node-context.ts';
+import { PowerCutTables } from '../../support/disk/power-cut-tables.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const none = new Uint8Array();

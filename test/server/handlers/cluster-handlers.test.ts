@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import { summarizeHealth } from '../../../src/server/status/health-summary.ts';
 import { clusterFromWire } from '../../../src/wire/cluster-proto.ts';
-import { handlersOf } from '../../support/cluster-handlers.ts';
+import { handlersOf } from '../../support/cluster/cluster-handlers.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 /** Calls DescribeCluster on a node of a simulated cluster. */

@@ -5,7 +5,7 @@ import { clockAtMs } from '../../../src/model/version.ts';
 import type { Value } from '../../../src/model/versioned-value.ts';
 import type { Coordinator } from '../../../src/server/coordinator/coordinator.ts';
 import { importEntries } from '../../../src/server/handlers/import-handler.ts';
-import { entryToWire } from '../../../src/wire/entry-proto.ts';
+import { entryToWire } from '../../../src/wire/codecs/entry-proto.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 describe('an import as new', () => {

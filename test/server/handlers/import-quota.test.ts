@@ -5,9 +5,9 @@ import { requestsInFlightMax } from '../../../src/base/limits.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { clockAtMs } from '../../../src/model/version.ts';
 import { noResult } from '../../../src/server/coordinator/batch/batch-writer.ts';
-import { entryToWire } from '../../../src/wire/entry-proto.ts';
+import { entryToWire } from '../../../src/wire/codecs/entry-proto.ts';
 import { textRecord } from '../../model/samples.ts';
-import { handlersOf } from '../../support/cluster-handlers.ts';
+import { handlersOf } from '../../support/cluster/cluster-handlers.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 async function prepare() {

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test';
 import type { Entry } from '../../../generated/quorate/v1/cluster.ts';
 import type { StreamContext } from '../../../src/server/api/request/engine.ts';
 import { scansMax } from '../../../src/server/handlers/record-scans.ts';
-import { handlersOf } from '../../support/cluster-handlers.ts';
-import { heapGrowth } from '../../support/heap-growth.ts';
+import { handlersOf } from '../../support/cluster/cluster-handlers.ts';
+import { heapGrowth } from '../../support/runtime/heap-growth.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 for (const method of ['exportEntries', 'listEntries'] as const) {

@@ -27,9 +27,9 @@ import {
   versionAt,
 } from '../../model/samples.ts';
 import { fc } from '../../support/fast-check.ts';
-import { heapGrowth } from '../../support/heap-growth.ts';
-import { contextOf, ringOf } from '../../support/node-context.ts';
-import { PowerCutTables } from '../../support/power-cut-tables.ts';
+import { heapGrowth } from '../../support/runtime/heap-growth.ts';
+import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
+import { PowerCutTables } from '../../support/disk/power-cut-tables.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 

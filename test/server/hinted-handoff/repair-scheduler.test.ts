@@ -24,7 +24,7 @@ import { initialNodeState } from '../../../src/server/storage/state/node-state.t
 import { MemoryStateFile } from '../../../src/server/storage/state/state-file.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { textRecord, versionAt } from '../../model/samples.ts';
-import { contextOf, ringOf } from '../../support/node-context.ts';
+import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 
 const [v1, v2] = [versionAt(1), versionAt(2)];

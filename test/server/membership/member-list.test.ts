@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { MemberList } from '../../../src/server/membership/member-list.ts';
-import { ringOf } from '../../support/node-context.ts';
+import { ringOf } from '../../support/cluster/node-context.ts';
 
 const names = ['a', 'b', 'c', 'd'];
 const member = (node: string, czxid: bigint) => ({ node, czxid, incarnation: czxid });

@@ -6,7 +6,7 @@ import { silentLogger } from '../../../src/runtime/logger.ts';
 import { ZookeeperMembership } from '../../../src/server/membership/zookeeper-membership.ts';
 import { encodeMember } from '../../../src/zookeeper/znode-data.ts';
 import { membershipConformance } from '../../conformance/membership.ts';
-import { contextOf, ringOf } from '../../support/node-context.ts';
+import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost } from '../../support/simulated-time.ts';
 import { bytes, sessionTimeoutMs, ZookeeperFixture } from '../../zookeeper/zookeeper-fixture.ts';
 

@@ -7,7 +7,7 @@ import { ClusterWarnings } from '../../../src/server/node/cluster-warnings.ts';
 import { OlderPeerAccess } from '../../../src/server/node/older-peer-access.ts';
 import type { OperatorReport } from '../../../src/server/protocol/heartbeat-stats.ts';
 import { distinctWarnings } from '../../../src/server/status/warning.ts';
-import { keeperOf, ringOf } from '../../support/node-context.ts';
+import { keeperOf, ringOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const usersOf = (text: string): Users =>

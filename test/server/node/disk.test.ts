@@ -6,7 +6,7 @@ import { defaultHintLimits } from '../../../src/server/hinted-handoff/hint-store
 import { openDisk } from '../../../src/server/node/disk.ts';
 import { MemoryDirectory } from '../../../src/server/node/memory-directory.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
-import { contextOf, ringOf } from '../../support/node-context.ts';
+import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
 
 const clusterId = 'c1'.repeat(16);
 const clock = new SystemClock();

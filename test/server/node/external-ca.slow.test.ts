@@ -17,7 +17,7 @@ import { loadClientIdentity } from '../../../src/tls/client-identity.ts';
 import { expiryWarning } from '../../../src/tls/expiry.ts';
 import { type IdentityFiles, readIdentity } from '../../../src/tls/identity-files.ts';
 import { tlsOptions } from '../../../src/tls/tls-identity.ts';
-import { ExternalCa, skipWithoutOpenssl } from '../../support/external-ca.ts';
+import { ExternalCa, skipWithoutOpenssl } from '../../support/security/external-ca.ts';
 import { freePorts, temporaryFolder } from '../../support/processes.ts';
 
 const uri = (path: string) => `URI:quorate://${path}`;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { AddressBook } from '../../../src/server/handlers/address-book.ts';
 import { FollowingDialer } from '../../../src/server/node/following-dialer.ts';
-import { ringOf } from '../../support/node-context.ts';
+import { ringOf } from '../../support/cluster/node-context.ts';
 import { FakeDialer, helloOf, welcomeOf } from '../peers/fake-streams.ts';
 
 it('uses an edited address of the replicas file only once the peer responds there', () => {

@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { JoinParams } from '../../../src/server/node/joining.ts';
 import { openNodeStorage } from '../../../src/server/node/open-node-storage.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 it('announces the local address if a seed refuses the host in the replicas file', async () => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterJoining } from '../../../src/server/peers/cluster-joining.ts';
 import type { ClusterIdentity } from '../../../src/server/protocol/ports.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import { dataOf } from './fake-streams.ts';
 

@@ -10,7 +10,7 @@ import { ownRelease } from '../../../src/server/peers/handshake.ts';
 import { LinkSet } from '../../../src/server/peers/link-set.ts';
 import { ClockMonitor } from '../../../src/server/protocol/clock-monitor.ts';
 import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
-import { contextOf, ringOf } from '../../support/node-context.ts';
+import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import {
   dataOf,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { PeerLink } from '../../../src/server/peers/peer-link.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import { FakeDialer, helloOf, quietLink, welcomeOf } from './fake-streams.ts';
 

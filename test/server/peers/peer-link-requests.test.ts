@@ -8,7 +8,7 @@ import type {
   ReplicaRequest,
 } from '../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import { FakeDialer, helloOf, quietLink, welcomeOf } from './fake-streams.ts';
 

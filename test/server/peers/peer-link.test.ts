@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { PeerLink } from '../../../src/server/peers/peer-link.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import { FakeDialer, healthyStatus, helloOf, sampleStats, welcomeOf } from './fake-streams.ts';
 

@@ -7,7 +7,7 @@ import type {
   ReplicaRequest,
 } from '../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
-import { keeperOf, ringOf } from '../../support/node-context.ts';
+import { keeperOf, ringOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import { FakeChannel, healthyStatus, helloOf, sampleStats, welcomeOf } from './fake-streams.ts';
 

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import type { Ring } from '../../../src/model/ring.ts';
 import { RingGate } from '../../../src/server/peers/ring-gate.ts';
 import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
-import { ringOf } from '../../support/node-context.ts';
+import { ringOf } from '../../support/cluster/node-context.ts';
 import { settlePromises } from '../../support/simulated-time.ts';
 
 describe('RingGate', () => {

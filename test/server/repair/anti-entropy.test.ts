@@ -6,7 +6,7 @@ import { AntiEntropy } from '../../../src/server/repair/anti-entropy.ts';
 import type { CopyProgress } from '../../../src/server/repair/range-streamer.ts';
 import { StoredTimestamps } from '../../../src/server/storage/state/stored-timestamps.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 
 const hourMs = 60 * 60 * 1_000;

@@ -13,7 +13,7 @@ import { SharedDigests } from '../../../src/server/storage/records/shared-digest
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { textRecord, versionAt } from '../../model/samples.ts';
 import { fc } from '../../support/fast-check.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const keyCount = 6_000;

@@ -14,7 +14,7 @@ import { RangeDigests } from '../../../src/server/storage/records/range-digests.
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { textRecord, versionAt } from '../../model/samples.ts';
 import { fc } from '../../support/fast-check.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const keyCount = 9_000;

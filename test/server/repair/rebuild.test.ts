@@ -11,7 +11,7 @@ import { RebuildProgress } from '../../../src/server/repair/rebuild-progress.ts'
 import { metaKeys } from '../../../src/server/storage/directory/directory-identity.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 type CopyFrom = RangeStreamer['copyFrom'];

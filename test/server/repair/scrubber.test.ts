@@ -5,7 +5,7 @@ import { Scrubber } from '../../../src/server/repair/scrubber.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
 import { ScrubProgress } from '../../../src/server/storage/state/scrub-progress.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const passMs = 600_000;

@@ -9,7 +9,7 @@ import { ReplicaSlices } from '../../../src/server/replica/replica-slices.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
 import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 class CountedStorage extends DurableStorage {

@@ -28,8 +28,8 @@ import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
 import { numberKey, textRecord } from '../../model/samples.ts';
-import { neverFailing } from '../../support/never-failing.ts';
-import { contextOf, noBootstrap, ringOf } from '../../support/node-context.ts';
+import { neverFailing } from '../../support/cluster/never-failing.ts';
+import { contextOf, noBootstrap, ringOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 
 const dayMs = 24 * 60 * 60 * 1_000;

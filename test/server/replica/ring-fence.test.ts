@@ -5,7 +5,7 @@ import { allTokens, TokenSet } from '../../../src/model/token-set.ts';
 import { isFencedOff } from '../../../src/server/replica/ring-fence.ts';
 import { advanceChange, beginChange, withBaseline } from '../../../src/server/ring/ring-change.ts';
 import { numberKey } from '../../model/samples.ts';
-import { ringOf } from '../../support/node-context.ts';
+import { ringOf } from '../../support/cluster/node-context.ts';
 
 describe('a replica whose ring has changed', () => {
   const owners = evenOwners(['b', 'c', 'd', 'a']);

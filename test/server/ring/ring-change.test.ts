@@ -11,7 +11,7 @@ import {
 } from '../../../src/server/ring/ring-change.ts';
 import { formatRing, parseRing } from '../../../src/server/ring/ring-text.ts';
 import { fc } from '../../support/fast-check.ts';
-import { ringOf } from '../../support/node-context.ts';
+import { ringOf } from '../../support/cluster/node-context.ts';
 
 const names = ['a', 'b', 'c', 'd', 'e'];
 

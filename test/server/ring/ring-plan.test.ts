@@ -13,7 +13,7 @@ import {
   planReplace,
 } from '../../../src/server/ring/ring-plan.ts';
 import { fc } from '../../support/fast-check.ts';
-import { ringOf } from '../../support/node-context.ts';
+import { ringOf } from '../../support/cluster/node-context.ts';
 
 const ring = ringOf('a', 'b', 'c', 'd');
 

@@ -8,7 +8,7 @@ import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { Bootstrap } from '../../../src/server/topology/bootstrap.ts';
 import { BootstrapStates } from '../../../src/server/topology/bootstrap-states.ts';
-import { contextOf, ringOf } from '../../support/node-context.ts';
+import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const slices = 50;

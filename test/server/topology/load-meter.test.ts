@@ -6,7 +6,7 @@ import { DurableStorage } from '../../../src/server/storage/records/durable-stor
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { LoadMeter } from '../../../src/server/topology/load-meter.ts';
 import { textRecord, versionAt } from '../../model/samples.ts';
-import { contextOf } from '../../support/node-context.ts';
+import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 it('LoadMeter counts keys per token and decays requests with a ten-minute half-life', async () => {

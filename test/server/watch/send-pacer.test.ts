@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { SendPacer } from '../../../src/server/watch/send-pacer.ts';
-import { FrozenClock } from '../../support/frozen-clock.ts';
+import { FrozenClock } from '../../support/runtime/frozen-clock.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const mebibyte = 1024 * 1024;

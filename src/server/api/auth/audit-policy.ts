@@ -9,7 +9,7 @@ import { type KeySpelling, keyBytes } from '../../../model/key-bytes.ts';
 import type { LogData } from '../../../runtime/logger.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
 import { plainKeyFromWire } from '../../../wire/key-proto.ts';
-import { methods } from '../../../wire/methods.ts';
+import { methods } from '../../../wire/schema/methods.ts';
 import { formatKey } from '../../config/key-spelling.ts';
 import type { Handlers } from '../request/engine.ts';
 

@@ -6,7 +6,7 @@ import type { AcquireResult } from '../../../model/lock-request.ts';
 import type { CallContext } from '../../../model/request.ts';
 import { type Clock, sleep, type Timer } from '../../../runtime/clock.ts';
 import { hasExpired, type Proof } from '../../../tls/proof.ts';
-import { methods } from '../../../wire/methods.ts';
+import { methods } from '../../../wire/schema/methods.ts';
 import type { User } from '../../config/users-file.ts';
 import type { Handlers, StreamContext } from '../request/engine.ts';
 import type { Audit } from './audit.ts';

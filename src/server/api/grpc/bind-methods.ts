@@ -8,7 +8,7 @@ import type {
 import { Execution } from '../../../base/execution.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { methods } from '../../../wire/methods.ts';
+import { methods } from '../../../wire/schema/methods.ts';
 import {
   callerOf,
   contextOf,

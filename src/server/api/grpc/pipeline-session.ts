@@ -6,14 +6,14 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import type { CallContext, KeyRequest } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import { methods } from '../../../wire/methods.ts';
-import { type PipelineCall, PipelineCallReader } from '../../../wire/pipeline-call-codec.ts';
+import { methods } from '../../../wire/schema/methods.ts';
+import { type PipelineCall, PipelineCallReader } from '../../../wire/codecs/pipeline-call-codec.ts';
 import {
   type CallResponse,
   encodeResponses,
   estimateResponseBytes,
   responseOf,
-} from '../../../wire/pipeline-response-codec.ts';
+} from '../../../wire/codecs/pipeline-response-codec.ts';
 import { handlerTimeoutMs, toHandlerError } from '../request/call-context.ts';
 import type { Handlers } from '../request/engine.ts';
 import { type Client, Delivery, type ResponseQuota } from '../request/response-quota.ts';

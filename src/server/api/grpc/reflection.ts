@@ -7,8 +7,8 @@ import type {
 } from '@grpc/grpc-js';
 import type { ReflectionService } from '@grpc/reflection';
 import { assert } from '../../../base/assert.ts';
-import { fileDescriptors } from '../../../wire/descriptors.ts';
-import { serviceNames } from '../../../wire/methods.ts';
+import { fileDescriptors } from '../../../wire/schema/descriptors.ts';
+import { serviceNames } from '../../../wire/schema/methods.ts';
 
 /** The only method of each version of the service. */
 const methodName = 'ServerReflectionInfo';

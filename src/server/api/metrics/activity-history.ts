@@ -1,6 +1,6 @@
 import { addCounts, bucketCount, percentileMs, sum } from '../../../base/latencies.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
-import { methods } from '../../../wire/methods.ts';
+import { methods } from '../../../wire/schema/methods.ts';
 import type { Activity } from '../../protocol/activity.ts';
 import type { EngineService } from '../request/engine.ts';
 import type { CallCounts } from './call-counts.ts';

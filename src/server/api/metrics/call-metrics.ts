@@ -1,6 +1,6 @@
 import { Latencies, sum } from '../../../base/latencies.ts';
 import { statusName } from '../../../wire/error-status.ts';
-import { methods } from '../../../wire/methods.ts';
+import { methods } from '../../../wire/schema/methods.ts';
 import type { CallCounts, MethodCalls } from './call-counts.ts';
 import type { Labels, PrometheusText, Sample } from './prometheus-text.ts';
 

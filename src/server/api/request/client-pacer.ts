@@ -2,7 +2,7 @@ import { requestBytesInFlightMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Pacer, workOfBytes } from '../../../runtime/pacer.ts';
-import type { KeyResult } from '../../../wire/result-codec.ts';
+import type { KeyResult } from '../../../wire/codecs/result-codec.ts';
 import type { OverloadListener } from '../../status/recent-refusals.ts';
 import type { Handlers, HandlersWith, StreamHandler, UnaryHandler } from './engine.ts';
 

@@ -1,7 +1,7 @@
 import type { QuorateError } from '../../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../../model/consistency-level.ts';
 import type { CallContext } from '../../../model/request.ts';
-import { methods } from '../../../wire/methods.ts';
+import { methods } from '../../../wire/schema/methods.ts';
 import type { Activity } from '../../protocol/activity.ts';
 import type { DiskStats } from '../../protocol/disk-stats.ts';
 import type { Retained } from './response-quota.ts';

@@ -4,7 +4,7 @@ import { coveringPrefix, isOneKey } from '../../../model/key-range.ts';
 import type { CallContext } from '../../../model/request.ts';
 import type { Access } from '../../../model/traffic.ts';
 import { plainKeyFromWire } from '../../../wire/key-proto.ts';
-import type { methods } from '../../../wire/methods.ts';
+import type { methods } from '../../../wire/schema/methods.ts';
 import { type Handlers, wrapHandlers } from './engine.ts';
 
 /** Receives this node's client requests while a traffic sample runs. */

@@ -13,7 +13,7 @@ import { keyBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { WatchQuery } from '../../../model/range-request.ts';
 import { keyFromWire } from '../../../wire/key-proto.ts';
-import { methods } from '../../../wire/methods.ts';
+import { methods } from '../../../wire/schema/methods.ts';
 import type { Handlers } from './engine.ts';
 
 /** Exceeds the position of a ring with 256 nodes and the longest names. */

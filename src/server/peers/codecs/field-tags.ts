@@ -1,6 +1,6 @@
 /** The tags (field number and wire type) of the peer.proto fields that are encoded by hand. */
 
-import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
+import { bytes, fixed64, varint } from '../../../wire/protobuf/protobuf.ts';
 
 /** PeerRequest. */
 export const requestTags = {

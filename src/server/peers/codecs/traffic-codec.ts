@@ -4,7 +4,7 @@ import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { TrafficSample } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { perList } from '../../../model/traffic.ts';
-import { countsFromWire, countsToWire } from '../../../wire/traffic-proto.ts';
+import { countsFromWire, countsToWire } from '../../../wire/codecs/traffic-proto.ts';
 import type { SampleReply } from '../../protocol/traffic-messages.ts';
 import { check, type PeerReader } from './peer-record-codec.ts';
 

@@ -7,7 +7,7 @@ import { exportLines } from '../../../../src/cli/backup/formats/export-format.ts
 import type { EntryResult } from '../../../../src/client/transport/responses.ts';
 import { fc } from '../../../support/fast-check.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
-import { readImport } from '../../../support/read-import.ts';
+import { readImport } from '../../../support/cli/read-import.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());

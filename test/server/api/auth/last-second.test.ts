@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { NodeClient } from '../../../../src/client/transport/node-client.ts';
-import { startSecureApi } from '../../../support/secure-api.ts';
+import { startSecureApi } from '../../../support/security/secure-api.ts';
 
 it('serves only an open connection, and only until that second ends', async (context) => {
   const { address, certificate, expire } = await startSecureApi(context, 0);

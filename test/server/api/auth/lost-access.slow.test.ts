@@ -7,15 +7,15 @@ import { QuorateError, type QuorateErrorCode } from '../../../../src/base/quorat
 import { GuardedStreams } from '../../../../src/server/api/auth/guarded-streams.ts';
 import { readIdentity } from '../../../../src/tls/identity-files.ts';
 import { tlsOptions } from '../../../../src/tls/tls-identity.ts';
-import { methods } from '../../../../src/wire/methods.ts';
-import { PipelineMessageWriter } from '../../../../src/wire/pipeline-call-codec.ts';
-import { PipelineResponseReader } from '../../../../src/wire/pipeline-response-codec.ts';
+import { methods } from '../../../../src/wire/schema/methods.ts';
+import { PipelineMessageWriter } from '../../../../src/wire/codecs/pipeline-call-codec.ts';
+import { PipelineResponseReader } from '../../../../src/wire/codecs/pipeline-response-codec.ts';
 import { until } from '../../../support/processes.ts';
 import {
   type SecureApi,
   startSecureApi,
   streamRequests as streams,
-} from '../../../support/secure-api.ts';
+} from '../../../support/security/secure-api.ts';
 
 const revocation = 'user tester admin\n#!revoke user tester 2999-01-01T00:00:00Z';
 const losses: readonly (readonly [string, (api: SecureApi) => void, QuorateErrorCode])[] = [

@@ -17,7 +17,7 @@ import { ClientPacer } from '../../../../src/server/api/request/client-pacer.ts'
 import { envelope } from '../../../../src/server/api/request/envelopes.ts';
 import { ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
 import { WorkerPool } from '../../../../src/server/api/workers/worker-pool.ts';
-import { SingleReplicaEngine } from '../../../support/http-test-server.ts';
+import { SingleReplicaEngine } from '../../../support/network/http-test-server.ts';
 import { until } from '../../../support/processes.ts';
 
 const clock = new SystemClock();

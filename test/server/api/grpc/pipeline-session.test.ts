@@ -25,7 +25,7 @@ import {
   encodeResponses,
   estimateResponseBytes,
   responseOf,
-} from '../../../../src/wire/pipeline-response-codec.ts';
+} from '../../../../src/wire/codecs/pipeline-response-codec.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
 
 type Call = PipelineRequest['calls'][number];

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test';
 import type { ApiStats } from '../../../../src/server/api/metrics/api-metrics.ts';
 import { Metrics } from '../../../../src/server/api/metrics/metrics.ts';
 import type { EngineService } from '../../../../src/server/api/request/engine.ts';
-import { handlersOf } from '../../../support/cluster-handlers.ts';
-import { HttpTestServer } from '../../../support/http-test-server.ts';
+import { handlersOf } from '../../../support/cluster/cluster-handlers.ts';
+import { HttpTestServer } from '../../../support/network/http-test-server.ts';
 import { SimulatedCluster } from '../../../support/simulated-cluster.ts';
 
 describe('Metrics', () => {

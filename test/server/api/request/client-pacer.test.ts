@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { ClientPacer } from '../../../../src/server/api/request/client-pacer.ts';
 import type { Handlers } from '../../../../src/server/api/request/engine.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
-import { FrozenClock } from '../../../support/frozen-clock.ts';
+import { FrozenClock } from '../../../support/runtime/frozen-clock.ts';
 
 const mebibyte = 1024 * 1024;
 

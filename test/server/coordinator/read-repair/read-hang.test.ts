@@ -11,8 +11,8 @@ import type {
   ReplicaRequest,
 } from '../../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
-import { neverFailing } from '../../../support/never-failing.ts';
-import { contextOf } from '../../../support/node-context.ts';
+import { neverFailing } from '../../../support/cluster/never-failing.ts';
+import { contextOf } from '../../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
 
 /** Replica a is local and replies synchronously, as in a real node; b and c are scripted. */

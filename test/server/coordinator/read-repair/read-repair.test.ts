@@ -12,7 +12,7 @@ import type { ReplicaDirectory } from '../../../../src/server/protocol/ports.ts'
 import type { VersionDifference } from '../../../../src/server/protocol/repair-messages.ts';
 import { type ReplicaReply, refused } from '../../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
-import { contextOf } from '../../../support/node-context.ts';
+import { contextOf } from '../../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 import type { Asked } from '../scripted-replicas.ts';
 

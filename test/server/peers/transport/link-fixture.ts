@@ -29,7 +29,7 @@ import { SocketDialer } from '../../../../src/server/peers/transport/socket-dial
 import { ProxiedLink } from '../../../../src/testing/proxied-link.ts';
 import { CertificateFolder } from '../../../../src/tls/certificate-folder.ts';
 import { parseIdentity } from '../../../../src/tls/tls-identity.ts';
-import { keeperOf, ringOf } from '../../../support/node-context.ts';
+import { keeperOf, ringOf } from '../../../support/cluster/node-context.ts';
 import { temporaryFolder, until } from '../../../support/processes.ts';
 import { SimulatedTime } from '../../../support/simulated-time.ts';
 import { healthyStatus, helloOf, sampleStats } from '../fake-streams.ts';

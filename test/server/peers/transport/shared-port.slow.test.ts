@@ -7,8 +7,8 @@ import { Channel } from '../../../../src/client/transport/channel.ts';
 import { channelCredentials } from '../../../../src/client/transport/credentials.ts';
 import { parseReplicas } from '../../../../src/server/config/replicas-file.ts';
 import { GrpcDialer, requestJoin } from '../../../../src/server/peers/transport/peer-stream.ts';
-import { methods } from '../../../../src/wire/methods.ts';
-import { SecureCluster } from '../../../support/secure-cluster.ts';
+import { methods } from '../../../../src/wire/schema/methods.ts';
+import { SecureCluster } from '../../../support/security/secure-cluster.ts';
 
 describe('nodes whose peer port is their client port', () => {
   let cluster: SecureCluster;

@@ -4,7 +4,7 @@ import { createServer as createHttp2Server } from 'node:http2';
 import { createServer } from 'node:net';
 import { describe, it } from 'node:test';
 import { systemResolver } from '../../../../src/runtime/host-resolver.ts';
-import { skipWithoutNginx, startNginx } from '../../../support/nginx.ts';
+import { skipWithoutNginx, startNginx } from '../../../support/network/nginx.ts';
 import { freePorts, until } from '../../../support/processes.ts';
 import { skipWithoutLinux } from '../../../support/requirements.ts';
 import { host, identityOf, LinkFixture } from './link-fixture.ts';

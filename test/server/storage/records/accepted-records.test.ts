@@ -11,7 +11,7 @@ import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { DurableStorage } from '../../../../src/server/storage/records/durable-storage.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
 import { fc } from '../../../support/fast-check.ts';
-import { PowerCutTables } from '../../../support/power-cut-tables.ts';
+import { PowerCutTables } from '../../../support/disk/power-cut-tables.ts';
 import {
   SeededRandom,
   SimulatedHost,

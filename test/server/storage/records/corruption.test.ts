@@ -4,7 +4,7 @@ import { formatHex } from '../../../../src/base/bytes.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { DurableStorage } from '../../../../src/server/storage/records/durable-storage.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
-import { PowerCutTables } from '../../../support/power-cut-tables.ts';
+import { PowerCutTables } from '../../../support/disk/power-cut-tables.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];

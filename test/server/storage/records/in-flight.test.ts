@@ -8,7 +8,7 @@ import { MemoryTables } from '../../../../src/server/storage/tables/memory-table
 import type { TableChange } from '../../../../src/server/storage/tables/tables.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
 import { fc } from '../../../support/fast-check.ts';
-import { PowerCutTables } from '../../../support/power-cut-tables.ts';
+import { PowerCutTables } from '../../../support/disk/power-cut-tables.ts';
 import {
   SeededRandom,
   SimulatedHost,

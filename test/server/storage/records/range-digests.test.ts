@@ -9,7 +9,7 @@ import { DurableStorage } from '../../../../src/server/storage/records/durable-s
 import { RangeDigests } from '../../../../src/server/storage/records/range-digests.ts';
 import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
-import { contextOf, ringOf } from '../../../support/node-context.ts';
+import { contextOf, ringOf } from '../../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 const [v1, v2] = [versionAt(1), versionAt(2)];

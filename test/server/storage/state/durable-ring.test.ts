@@ -3,8 +3,8 @@ import { describe, it } from 'node:test';
 import { nextEpoch } from '../../../../src/server/ring/ring-change.ts';
 import { DurableRing } from '../../../../src/server/storage/state/durable-ring.ts';
 import { noStoredRing, ringFormat } from '../../../../src/server/storage/state/stored-ring.ts';
-import { ringOf } from '../../../support/node-context.ts';
-import { PowerCutStateFile } from '../../../support/power-cut-state-file.ts';
+import { ringOf } from '../../../support/cluster/node-context.ts';
+import { PowerCutStateFile } from '../../../support/disk/power-cut-state-file.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 const first = ringOf('a', 'b', 'c', 'd');

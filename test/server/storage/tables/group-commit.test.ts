@@ -3,7 +3,7 @@ import { beforeEach, describe, it } from 'node:test';
 import { encodeText } from '../../../../src/base/bytes.ts';
 import type { StorageError } from '../../../../src/server/storage/tables/storage-error.ts';
 import type { TableChange } from '../../../../src/server/storage/tables/tables.ts';
-import { PowerCutTables } from '../../../support/power-cut-tables.ts';
+import { PowerCutTables } from '../../../support/disk/power-cut-tables.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
 
 function change(key: string): TableChange {

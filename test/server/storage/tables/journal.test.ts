@@ -3,7 +3,7 @@ import { beforeEach, describe, it } from 'node:test';
 import { encodeText } from '../../../../src/base/bytes.ts';
 import { Journal } from '../../../../src/server/storage/tables/journal.ts';
 import type { TableChange } from '../../../../src/server/storage/tables/tables.ts';
-import { PowerCutJournalFile } from '../../../support/power-cut-journal-file.ts';
+import { PowerCutJournalFile } from '../../../support/disk/power-cut-journal-file.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 const owner = new Uint8Array(16).fill(1);

@@ -15,8 +15,8 @@ import { systemFileAccess as files } from '../../../../src/server/storage/tables
 import type { Tables } from '../../../../src/server/storage/tables/tables.ts';
 import { tablesConformance } from '../../../conformance/tables.ts';
 import { fc } from '../../../support/fast-check.ts';
-import { PowerCutJournalFile } from '../../../support/power-cut-journal-file.ts';
-import { PowerCutTables } from '../../../support/power-cut-tables.ts';
+import { PowerCutJournalFile } from '../../../support/disk/power-cut-journal-file.ts';
+import { PowerCutTables } from '../../../support/disk/power-cut-tables.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 

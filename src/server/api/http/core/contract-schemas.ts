@@ -5,8 +5,8 @@ import {
   type DescOneof,
   ScalarType,
 } from '@bufbuild/protobuf';
-import { type Contracts, contracts } from '../../../../wire/contract-registry.ts';
-import { methods } from '../../../../wire/methods.ts';
+import { type Contracts, contracts } from '../../../../wire/schema/contract-registry.ts';
+import { methods } from '../../../../wire/schema/methods.ts';
 
 /**
  * JSON Schemas of the unary methods in the ProtoJSON mapping. Comments in the .proto files become

@@ -2,7 +2,7 @@ import { requestBytesMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { CallContext } from '../../../../model/request.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
-import { serviceNames } from '../../../../wire/methods.ts';
+import { serviceNames } from '../../../../wire/schema/methods.ts';
 import { toHandlerError } from '../../request/call-context.ts';
 import type { Handlers } from '../../request/engine.ts';
 import { endOfStream, envelope, messageIn } from '../../request/envelopes.ts';

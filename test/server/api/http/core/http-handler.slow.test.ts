@@ -6,7 +6,7 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { responseQuotaBytesMax } from '../../../../../src/base/limits.ts';
 import { QuorateError } from '../../../../../src/base/quorate-error.ts';
 import { Delivery } from '../../../../../src/server/api/request/response-quota.ts';
-import { HttpTestServer } from '../../../../support/http-test-server.ts';
+import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
 
 const api = new HttpTestServer();
 before(() =>

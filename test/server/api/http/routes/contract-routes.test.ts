@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib';
 import { ErrorInfo } from '../../../../../generated/google/rpc/error_details.ts';
 import { GetResponse, PutRequest } from '../../../../../generated/quorate/v1/key_value.ts';
 import { requestBytesMax } from '../../../../../src/base/limits.ts';
-import { HttpTestServer } from '../../../../support/http-test-server.ts';
+import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
 
 const api = new HttpTestServer();
 before(() => api.start());

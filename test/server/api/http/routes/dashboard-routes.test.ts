@@ -3,8 +3,8 @@ import { after, before, describe, it } from 'node:test';
 import { dashboardRoutes } from '../../../../../src/server/api/http/routes/dashboard-routes.ts';
 import type { DashboardState } from '../../../../../src/server/api/http/routes/dashboard-state.ts';
 import type { EngineService } from '../../../../../src/server/api/request/engine.ts';
-import { handlersOf } from '../../../../support/cluster-handlers.ts';
-import { HttpTestServer } from '../../../../support/http-test-server.ts';
+import { handlersOf } from '../../../../support/cluster/cluster-handlers.ts';
+import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
 import { SimulatedCluster } from '../../../../support/simulated-cluster.ts';
 
 const samples = [1_000, 2_000, 3_000].map((timeMs) => ({

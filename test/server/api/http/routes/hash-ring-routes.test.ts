@@ -1,7 +1,7 @@
 /** Tests the minimal JSON interface: `/put`, `/get` and `/delete`. */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
-import { HttpTestServer } from '../../../../support/http-test-server.ts';
+import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
 
 const api = new HttpTestServer();
 before(() => api.start());

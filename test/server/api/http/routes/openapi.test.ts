@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { Validator } from '@seriousme/openapi-schema-validator';
-import { methods } from '../../../../../src/wire/methods.ts';
-import { HttpTestServer } from '../../../../support/http-test-server.ts';
+import { methods } from '../../../../../src/wire/schema/methods.ts';
+import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
 
 const api = new HttpTestServer();
 before(() => api.start());

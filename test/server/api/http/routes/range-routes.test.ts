@@ -1,7 +1,7 @@
 /** Tests paging in `/v1/keys` and server-sent events in `/v1/watch`. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { HttpTestServer } from '../../../../support/http-test-server.ts';
+import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
 
 const api = new HttpTestServer();
 before(async () => {

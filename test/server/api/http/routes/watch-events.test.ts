@@ -10,7 +10,7 @@ import { envelope } from '../../../../../src/server/api/request/envelopes.ts';
 import { rangeHandlers } from '../../../../../src/server/handlers/range-handlers.ts';
 import { encodePosition } from '../../../../../src/server/watch/watch-position.ts';
 import type { Watches } from '../../../../../src/server/watch/watches.ts';
-import { HttpTestServer } from '../../../../support/http-test-server.ts';
+import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
 
 const positionAt = (timeMs: number) =>
   Buffer.from(encodePosition(rangeOfPrefix(Buffer.of()), { places: new Map(), timeMs }));

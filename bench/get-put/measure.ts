@@ -1,0 +1,183 @@
+import { loadStatsOf } from '../../src/cli/bench/cluster-bench.ts';
+import { LatencyHistogram } from '../../src/cli/bench/latency-histogram.ts';
+import { formatCount } from '../../src/cli/framework/progress-line.ts';
+import { type KillFigures, medianKill } from './kill-figures.ts';
+import type { ThreadOutcome } from '../load/load-spec.ts';
+import { median, medianOf } from '../framework/median.ts';
+import { mainThreadCpuMsOf, usageOf } from '../servers/node-usage.ts';
+
+/**
+ * Measures all phases in rounds. Machine speed drifts, so each round runs the phases back to back
+ * and ratios are only computed within a round.
+ */
+export async function measure<Phase>(
+  phases: readonly Phase[],
+  {
+    rounds,
+    signal,
+    say,
+    describe,
+    pidsOf,
+    mainPidsOf,
+    load,
+    reversesEvenRounds,
+  }: MeasureOptions<Phase>,
+): Promise<readonly Row<Phase>[]> {
+  const rows = phases.map((phase) => ({ phase, samples: [] as Sample[] }));
+  for (let round = 1; round <= rounds; round++) {
+    const roundSamples = new Map<Phase, Sample>();
+    const ordered = reversesEvenRounds && round % 2 === 0 ? [...rows].reverse() : rows;
+    for (const [index, row] of ordered.entries()) {
+      const pids = pidsOf(row.phase);
+      const mainPids = mainPidsOf?.(row.phase) ?? [];
+      const mainBeforeMs = mainThreadCpuMsOf(mainPids);
+      const [clientBefore, serversBefore] = [process.cpuUsage(), usageOf(pids)];
+      const figures = await load(row.phase, roundSamples);
+      const [client, servers] = [process.cpuUsage(clientBefore), usageOf(pids)];
+      const mainMs = mainThreadCpuMsOf(mainPids);
+      if (signal.aborted) return rows;
+      const progress = `${(round - 1) * phases.length + index + 1}/${rounds * phases.length}`;
+      const sample = {
+        ...figures,
+        clientCpuMs: (client.user + client.system) / 1_000,
+        serverCpuMs: servers && serversBefore && servers.cpuMs - serversBefore.cpuMs,
+        mainThreadCpuMs: mainMs && mainBeforeMs && mainMs - mainBeforeMs,
+        bytesMax: servers?.bytesMax,
+        privateBytes: servers?.privateBytes,
+        privateBytesTotal: servers?.privateBytesTotal,
+      };
+      row.samples.push(sample);
+      roundSamples.set(row.phase, sample);
+      say(
+        `bench: ${progress} ${describe(row.phase)}: ${formatCount(sample.callsPerSecond)} calls/s`,
+      );
+    }
+  }
+  return rows;
+}
+
+interface MeasureOptions<Phase> {
+  readonly rounds: number;
+  /** Alternates the order, so that one cluster's background work does not always slow the same row. */
+  readonly reversesEvenRounds?: boolean;
+  readonly signal: AbortSignal;
+  readonly say: (sentence: string) => void;
+  readonly describe: (phase: Phase) => string;
+  /** The process ids of the servers. */
+  readonly pidsOf: (phase: Phase) => readonly number[];
+  /** The processes whose main threads are also measured separately. */
+  readonly mainPidsOf?: (phase: Phase) => readonly number[];
+  /** Runs one phase. @param roundSamples the earlier samples of the same round. */
+  readonly load: (phase: Phase, roundSamples: ReadonlyMap<Phase, Sample>) => Promise<Figures>;
+}
+
+/** Statistics of one load. Percentiles are NaN if there were no calls. */
+export interface Figures {
+  /** The number of successful calls. */
+  readonly answers: number;
+  readonly callsPerSecond: number;
+  readonly p50Ms?: number;
+  readonly p99Ms?: number;
+  readonly p999Ms?: number;
+  /** Failed calls, by error code. */
+  readonly errors: Readonly<Record<string, number>>;
+  readonly wrong: number;
+  readonly unsent?: number;
+  /** p99 latency of calls rejected with OVERLOADED. */
+  readonly refusalP99Ms?: number;
+  /** The offered rate of an open loop. */
+  readonly perSecondAsked?: number | undefined;
+  readonly kill?: KillFigures | undefined;
+}
+
+/** Load statistics with resource usage. */
+export interface Sample extends Figures {
+  /** CPU time of the load generator, and of all server processes. */
+  readonly clientCpuMs: number;
+  readonly serverCpuMs: number | undefined;
+  /** The part of `serverCpuMs` that the nodes' main threads used. */
+  readonly mainThreadCpuMs?: number | undefined;
+  /** Memory of the largest server process; see `NodeUsage`. */
+  readonly bytesMax: number | undefined;
+  readonly privateBytes: number | undefined;
+  /** Private memory of all server processes together. */
+  readonly privateBytesTotal?: number | undefined;
+}
+
+/** A phase with its samples, one from each round that reached it. */
+export interface Row<Phase> {
+  readonly phase: Phase;
+  readonly samples: readonly Sample[];
+}
+
+/** Converts the load threads' result to statistics. */
+export function figuresOfThreads(outcome: ThreadOutcome): Figures {
+  return {
+    ...loadStatsOf(outcome),
+    unsent: outcome.unsent,
+    refusalP99Ms: LatencyHistogram.sum([outcome.refusals]).percentileMs(0.99),
+  };
+}
+
+/** Summarizes a row: rates and latencies are medians over the rounds, and counts are totals. */
+export function summarize({ samples }: Row<unknown>) {
+  const medianBy = (figure: (sample: Sample) => number | undefined) =>
+    medianOf(samples.map(figure));
+  const sum = (figure: (sample: Sample) => number) =>
+    samples.reduce((total, sample) => total + figure(sample), 0);
+  const errorsByCode = sumByCode(samples);
+  return {
+    perSecondAsked: medianBy(({ perSecondAsked }) => perSecondAsked),
+    callsPerSecond: median(samples.map(callsPerSecond)),
+    p50Ms: medianBy(({ p50Ms }) => p50Ms),
+    p99Ms: medianBy(({ p99Ms }) => p99Ms),
+    p999Ms: medianBy(({ p999Ms }) => p999Ms),
+    clientCpuMicros: medianBy(({ clientCpuMs, answers }) => (clientCpuMs * 1_000) / answers),
+    nodeCpuMicros: medianBy(
+      ({ serverCpuMs, answers }) => serverCpuMs && (serverCpuMs * 1_000) / answers,
+    ),
+    mainThreadCpuMicros: medianBy(
+      ({ mainThreadCpuMs, answers }) => mainThreadCpuMs && (mainThreadCpuMs * 1_000) / answers,
+    ),
+    nodeMebibytesMax: medianBy(({ bytesMax }) => bytesMax && bytesMax / 2 ** 20),
+    nodeOwnMebibytes: medianBy(({ privateBytes }) => privateBytes && privateBytes / 2 ** 20),
+    clusterOwnMebibytes: medianBy(
+      ({ privateBytesTotal }) => privateBytesTotal && privateBytesTotal / 2 ** 20,
+    ),
+    errors: Object.values(errorsByCode).reduce((total, count) => total + count, 0),
+    errorsByCode,
+    refusalP99Ms: medianBy(({ refusalP99Ms }) => refusalP99Ms),
+    wrong: sum(({ wrong }) => wrong),
+    unsent: sum(({ unsent }) => unsent ?? 0),
+    kill: medianKill(samples.flatMap(({ kill }) => kill ?? [])),
+    /** Throughput in each round. */
+    runs: samples.map((sample) => Math.round(sample.callsPerSecond)),
+  };
+}
+
+export type Summary = ReturnType<typeof summarize>;
+
+/** Divides a figure by the baseline's figure in each round, and returns the median ratio. */
+export function ratioTo(
+  row: Row<unknown>,
+  baseline: Row<unknown> | undefined,
+  figure: (sample: Sample) => number | undefined = callsPerSecond,
+): number | undefined {
+  const ratios = row.samples.map((sample, round) => {
+    const other = baseline?.samples[round];
+    return other && (figure(sample) ?? Number.NaN) / (figure(other) ?? Number.NaN);
+  });
+  return medianOf(ratios);
+}
+
+export function callsPerSecond(sample: Sample): number {
+  return sample.callsPerSecond;
+}
+
+function sumByCode(samples: readonly Sample[]): Readonly<Record<string, number>> {
+  const sums: Record<string, number> = {};
+  for (const [code, count] of samples.flatMap(({ errors }) => Object.entries(errors))) {
+    sums[code] = (sums[code] ?? 0) + count;
+  }
+  return sums;
+}

@@ -1,0 +1,116 @@
+import {
+  type KeyRange as KeyRangeForm,
+  ListRequest,
+  WatchRequest,
+  WatchResponse,
+} from '../../../generated/quorate/v1/key_value.ts';
+import { asBuffer } from '../../base/bytes.ts';
+import { keyBytesMax } from '../../base/limits.ts';
+import { Memo } from '../../base/memo.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import { keyBytes } from '../../model/key-bytes.ts';
+import {
+  everything,
+  type KeyRange,
+  rangeBehind,
+  rangeOfKey,
+  rangeOfPrefix,
+} from '../../model/key-range.ts';
+import type { KeyedResult, ListQuery, WatchEvents, WatchQuery } from '../../model/range-request.ts';
+import { encodeChanged } from './changed-codec.ts';
+import { keyFromWire } from '../key-proto.ts';
+import { levelFromWire } from '../level-proto.ts';
+import { requestShapes } from '../protobuf/message-shapes.ts';
+import { decodeStrictly } from '../protobuf/protobuf.ts';
+
+/** Decodes List and Watch requests, and encodes Watch responses. */
+
+/** @throws QuorateError INVALID_ARGUMENT, INVALID_KEY or INVALID_CONSISTENCY naming the field. */
+export function decodeList(bytes: Buffer): ListQuery {
+  const request = decodeStrictly(ListRequest.decode, bytes, requestShapes.list);
+  const { startAfterForm, limit, reverse } = request;
+  const range = listedRange(request.keys);
+  const after = startAfterForm && boundFromWire(startAfterForm);
+  return {
+    range: after === undefined ? range : rangeBehind(range, after, reverse),
+    limit: limit === 0 ? undefined : limit,
+    isKeysOnly: request.keysOnly,
+    isReverse: reverse,
+    level: levelFromWire(request.consistency),
+  };
+}
+
+/** @throws QuorateError INVALID_KEY or INVALID_ARGUMENT naming the field. */
+export function decodeWatch(bytes: Buffer): WatchQuery {
+  const { keys, includeCurrent, position } = decodeStrictly(WatchRequest.decode, bytes);
+  return {
+    range: watchedRange(keys),
+    includesCurrent: includeCurrent,
+    position: position.length === 0 ? undefined : position,
+  };
+}
+
+/** Memoized, because watchers share batches of events. */
+export function encodeWatchEvents(events: WatchEvents): Buffer {
+  return encodedBatches.of(events, () => encodeBatch(events));
+}
+
+const encodedBatches = new Memo<WatchEvents, Buffer>();
+
+/** Relies on protobuf merging concatenated messages into one. */
+function encodeBatch({ changes, position, isCurrent, isRestart }: WatchEvents): Buffer {
+  const trailer = { changes: [], position: asBuffer(position), isCurrent, restart: isRestart };
+  return Buffer.concat([...changes.map(encodeChange), WatchResponse.encode(trailer).finish()]);
+}
+
+/** Memoized per change too, because slow watchers receive it in different batches. */
+function encodeChange(change: KeyedResult): Uint8Array {
+  return encodedChanges.of(change, () => encodeChanged(change));
+}
+
+const encodedChanges = new Memo<KeyedResult, Uint8Array>();
+
+function listedRange(keys: ListRequest['keys']): KeyRange {
+  if (keys === undefined) return everything;
+  return keys.$case === 'range' ? rangeFromWire(keys.value) : prefixFromWire(keys);
+}
+
+function watchedRange(keys: WatchRequest['keys']): KeyRange {
+  if (keys === undefined) return everything;
+  if (keys.$case === 'prefix' || keys.$case === 'rawPrefix') return prefixFromWire(keys);
+  return rangeOfKey(keyFromWire(keys));
+}
+
+type BoundForm =
+  | Exclude<ListRequest['startAfterForm'], undefined>
+  | Exclude<KeyRangeForm['startForm' | 'endForm'], undefined>
+  | { readonly $case: 'prefix'; readonly value: string }
+  | { readonly $case: 'rawPrefix'; readonly value: Buffer };
+
+function prefixFromWire(form: Extract<BoundForm, { $case: 'prefix' | 'rawPrefix' }>): KeyRange {
+  return rangeOfPrefix(boundFromWire(form));
+}
+
+function rangeFromWire({ startForm, endForm }: KeyRangeForm): KeyRange {
+  const start = startForm === undefined ? everything.start : boundFromWire(startForm);
+  return { start, end: endForm && boundFromWire(endForm) };
+}
+
+function boundFromWire({ $case, value }: BoundForm): Uint8Array {
+  const bound = keyBytes(value);
+  if (bound.length <= keyBytesMax) return bound;
+  const field = fieldNames[$case];
+  const message = `${field} has ${bound.length} bytes, but keys are limited to ${keyBytesMax}`;
+  throw QuorateError.invalid(field, message, 'INVALID_KEY');
+}
+
+const fieldNames: Readonly<Record<BoundForm['$case'], string>> = {
+  prefix: 'prefix',
+  rawPrefix: 'raw_prefix',
+  start: 'start',
+  rawStart: 'raw_start',
+  end: 'end',
+  rawEnd: 'raw_end',
+  startAfter: 'start_after',
+  rawStartAfter: 'raw_start_after',
+};

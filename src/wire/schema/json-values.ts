@@ -1,0 +1,84 @@
+/**
+ * Converts messages between ProtoJSON and protobuf while keeping stored JSON values away from the
+ * reflection library. The library allocates about a kilobyte for each element of a value, so one
+ * valid value could exhaust the heap. It sees an index instead, and the generated codec handles
+ * the value.
+ */
+import type { DescMessage } from '@bufbuild/protobuf';
+import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
+import { Value } from '../../../generated/google/protobuf/struct.ts';
+import { valueFromWire } from '../value-proto.ts';
+
+const valueType = 'google.protobuf.Value';
+
+/**
+ * Encodes a ProtoJSON message with `convert`.
+ *
+ * @throws QuorateError INVALID_VALUE before any conversion if the message has an invalid value.
+ */
+export function encodeAroundValues(
+  type: DescMessage,
+  json: unknown,
+  convert: (json: unknown) => Uint8Array,
+): Uint8Array {
+  const values: unknown[] = [];
+  const indexed = replaceInJson(type, json, (value) => {
+    valueFromWire({ $case: 'json', value });
+    return values.push(value) - 1;
+  });
+  const bytes = convert(indexed);
+  return values.length === 0
+    ? bytes
+    : replaceInBytes(type, bytes, (index) => values[Number(index)]);
+}
+
+/** Decodes a protobuf message to ProtoJSON with `convert`. */
+export function decodeAroundValues(
+  type: DescMessage,
+  bytes: Uint8Array,
+  convert: (bytes: Uint8Array) => unknown,
+): unknown {
+  const values: unknown[] = [];
+  const json = convert(replaceInBytes(type, bytes, (value) => values.push(value) - 1));
+  return values.length === 0 ? json : replaceInJson(type, json, (index) => values[Number(index)]);
+}
+
+type Replace = (value: unknown) => unknown;
+
+function replaceInJson(type: DescMessage, json: unknown, replace: Replace): unknown {
+  if (type.typeName === valueType) return replace(json);
+  if (typeof json !== 'object' || json === null || Array.isArray(json)) return json;
+  const members = Object.entries(json).map(([name, member]: [string, unknown]) => {
+    const field = type.fields.find((each) => each.jsonName === name || each.name === name);
+    if (field?.fieldKind === 'message')
+      return [name, replaceInJson(field.message, member, replace)];
+    const itemType = field?.message;
+    if (itemType === undefined || !Array.isArray(member)) return [name, member];
+    return [name, member.map((item) => replaceInJson(itemType, item, replace))];
+  });
+  return Object.fromEntries(members);
+}
+
+function replaceInBytes(type: DescMessage, bytes: Uint8Array, replace: Replace): Uint8Array {
+  if (type.typeName === valueType) {
+    return Value.encode(Value.wrap(replace(Value.unwrap(Value.decode(bytes))))).finish();
+  }
+  const reader = new BinaryReader(bytes);
+  const parts: Uint8Array[] = [];
+  let copiedTo = 0;
+  while (reader.pos < reader.len) {
+    const [number, wireType] = reader.tag();
+    const field = type.fields.find((each) => each.number === number);
+    if (!field?.message || field.fieldKind === 'map' || wireType !== WireType.LengthDelimited) {
+      reader.skip(wireType, number);
+      continue;
+    }
+    const start = reader.pos;
+    const original = reader.bytes();
+    const replaced = replaceInBytes(field.message, original, replace);
+    if (replaced === original) continue;
+    parts.push(bytes.subarray(copiedTo, start), new BinaryWriter().bytes(replaced).finish());
+    copiedTo = reader.pos;
+  }
+  return parts.length === 0 ? bytes : Buffer.concat([...parts, bytes.subarray(copiedTo)]);
+}

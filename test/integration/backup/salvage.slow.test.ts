@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { it } from 'node:test';
+import { allCommands } from '../../../src/cli/all-commands.ts';
+import { TestCluster } from '../../../src/testing/index.ts';
+import { startCluster, until } from '../../support/processes.ts';
+import { runLine } from '../../support/cli/run-line.ts';
+
+it('quorate salvage reads a lone survivor or its snapshot into an importable export', async (t) => {
+  const cluster = await startCluster({ nodes: 3, isDurable: true });
+  t.after(() => cluster.stop());
+  const path = (name: string) => join(cluster.folder.path, name);
+  const read = (name: string) => readFileSync(path(name), 'utf8');
+  const run = (line: string, address = cluster.address('replica1')) =>
+    runLine(allCommands, `${line} -s ${address}`);
+  const salvage = (file: string, from = 'nightly') =>
+    run(`salvage ${path(file)} -o json --export ${path(from)}`);
+  const client = cluster.client('replica0', { consistency: 'ALL', timeoutMs: 20_000 });
+  const value = { kind: 'text', text: 'x' } as const;
+  await Promise.all(Array.from({ length: 300 }, (_, index) => client.put(`key:${index}`, value)));
+  await run(`export ${path('nightly')}`);
+  await client.delete('key:0');
+  await client.put('added', value);
+  await run(`snapshot ${path('snapshot')}`);
+  await Promise.all(cluster.names.map((name) => cluster.kill(name)));
+  await assert.rejects(salvage('out'), /cannot read survivor/);
+
+  await cluster.restart('replica1');
+  const { stdout, stderr } = await salvage('out');
+  assert.equal(stderr, '');
+  assert.deepEqual(JSON.parse(stdout), {
+    fromSurvivors: 301,
+    fromExport: 0,
+    dropped: 0,
+    tokensWithoutSurvivor: [],
+  });
+  const clustersIn = (name: string) =>
+    new Set(
+      read(name)
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line).cluster),
+    );
+  assert.deepEqual(clustersIn('out'), clustersIn('nightly'));
+
+  writeFileSync(path('torn'), read('nightly').slice(0, 5_000));
+  await assert.rejects(salvage('partly', 'torn'), /--allow-incomplete/);
+  assert.ok(!existsSync(path('partly')) && !existsSync(path('partly.partial')));
+  assert.equal((await salvage('partly', 'torn --allow-incomplete')).code, 0);
+
+  await cluster.kill('replica1');
+  rmSync(cluster.directory('replica1'), { recursive: true });
+  renameSync(path('snapshot'), cluster.directory('replica1'));
+  // The node never becomes ready without its peers.
+  cluster.restart('replica1', '--restore').catch(() => undefined);
+  await until(
+    'the snapshot is salvaged',
+    () => salvage('restored').then(Boolean, () => false),
+    30_000,
+  );
+  assert.equal(read('restored'), read('out'));
+
+  const successor = await TestCluster.start({ nodes: 1 });
+  t.after(() => successor.stop());
+  assert.equal((await run(`import ${path('out')}`, successor.address('replica0'))).code, 0);
+  const reader = await successor.connect();
+  assert.deepEqual(await Promise.all(['key:0', 'key:1', 'added'].map((key) => reader.get(key))), [
+    undefined,
+    'x',
+    'x',
+  ]);
+});

@@ -1,0 +1,131 @@
+/** The console with piped input against real nodes: output, exit codes and error handling. */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { CliProcess, type ProcessCluster, runCli, startCluster } from '../../support/processes.ts';
+
+let cluster: ProcessCluster;
+
+before(async () => {
+  cluster = await startCluster();
+});
+
+after(() => cluster?.stop());
+
+/** Runs the console to completion with this input. */
+function runConsole(lines: readonly string[] | Uint8Array, ...args: readonly string[]) {
+  const input = lines instanceof Uint8Array ? lines : lines.map((line) => `${line}\n`).join('');
+  return runCli(['console', cluster.address('replica0'), ...args], { input });
+}
+
+describe('the console in a pipe', () => {
+  it('puts, gets and deletes, with data on stdout and no prompt', async () => {
+    const { code, stdout, stderr } = await runConsole([
+      'put 7 "hello world"',
+      'get 7',
+      'put user:42 --json {"name": "it\'s"}',
+      'get user:42 ONE',
+      'put 8 --hex 00ff',
+      'get 8',
+      'delete 7',
+      'get 7',
+      'locate 63',
+    ]);
+    const data = stdout.split('\n').filter((line) => !/^(stored|deleted) at |^token /.test(line));
+    assert.deepEqual(data, [
+      'hello world',
+      '{"name":"it\'s"}',
+      'hex:00ff',
+      '63     replica0, replica1, replica2  1',
+      '',
+    ]);
+    assert.match(stderr, /^Key does not exist \(deleted at /);
+    assert.equal(code, 0);
+  });
+
+  it('accepts host and port as separate arguments', async () => {
+    const [host = '', port = ''] = cluster.address('replica1').split(':');
+    const { code, stderr } = await runCli(['console', host, port], { input: 'status' });
+    assert.equal(code, 0);
+    assert.match(stderr, /^seen by node 2 of 4 \(replica1\) of quorate/m);
+  });
+
+  it('exits with 1 if the last command was a get of an absent key', async () => {
+    assert.equal((await runConsole(['get never-written'])).code, 1);
+  });
+
+  it('stops at the first error, with its exit code', async () => {
+    const { code, stdout, stderr } = await runConsole(['putt 1 2', 'put 1 2']);
+    assert.deepEqual({ code, stdout }, { code: 2, stdout: '' });
+    assert.match(stderr, /Did you mean put\?/);
+  });
+
+  it('continues after an error when configured to', async () => {
+    const { code, stdout } = await runConsole(['put 300 --json {', 'level'], '--keep-going');
+    assert.deepEqual({ code, stdout }, { code: 2, stdout: 'QUORUM\n' });
+  });
+
+  it('never consumes its command input as a value', async () => {
+    const { code, stdout } = await runConsole(['put 301 -', 'get 301']);
+    assert.equal(code, 0);
+    assert.match(stdout, /^stored at .*\n-\n$/);
+  });
+
+  it('reads JSON and quoted text of several lines', async () => {
+    const json = ['put 302 {\r', '', '  "a": ["}"]\r', '} --json', 'get 302'];
+    const text = ["put 303 'a\u2028b", 'delete 302', "'", 'get 303', 'exists 302'];
+    const { code, stdout } = await runConsole([...json, ...text]);
+    assert.equal(code, 0);
+    assert.match(stdout, /\{\s*"a": ?\[\s*"\}"\s*\]\s*\}\n.*\na\u2028b\ndelete 302\n+true\n$/);
+  });
+
+  it('runs the commands after a lone bracket or an unclosed quote, but stores no part of JSON', async () => {
+    const lines = ['put 304 {', '', '# note', 'put 304 "open', 'put 304 [', '1,', 'get 304'];
+    const { code, stdout, stderr } = await runConsole(lines, '--keep-going');
+    assert.equal(code, 2);
+    assert.match(stdout, /^stored at .*\n\{\n$/);
+    assert.match(stderr, /a quote is not closed.*\nthe value is not JSON/);
+  });
+
+  it('survives arbitrary binary input', async () => {
+    const bytes = Buffer.alloc(64 * 1024);
+    let state = 1;
+    for (let index = 0; index < bytes.length; index++) {
+      state = (state * 48_271) % 2_147_483_647;
+      bytes[index] = state % 256;
+    }
+    const input = Buffer.concat([bytes, Buffer.from('\nput 9 "\u0000"\nput 9 end\nget 9\n')]);
+    const { code, signal, stdout } = await runConsole(input, '--keep-going');
+    assert.deepEqual({ code, signal }, { code: 2, signal: null });
+    assert.match(stdout, /\nend\n$/);
+  });
+
+  it('displays the entries of each node and reports an unreachable node', async () => {
+    await runConsole(['put 200 here']);
+    await cluster.kill('replica3');
+    const { code, stdout, stderr } = await runConsole(['display']);
+    await cluster.restart('replica3');
+    assert.equal(code, 0);
+    assert.match(stdout, /replica0 at \S+ holds[\s\S]*200 .* here\n/);
+    assert.match(stderr, /^replica3 at \S+ cannot be reached/);
+  });
+
+  it('reports the loss of its coordinator and reconnects when it returns', async () => {
+    const name = 'replica2';
+    const console = new CliProcess(['console', cluster.address(name), '--keep-going']);
+    console.type('put 130 before');
+    await console.until('the put is done', () => console.stdout.includes('stored at'));
+    await cluster.kill(name);
+    console.type('get 130');
+    await console.until('it says so', () => console.stderr.includes('is not responding'));
+    await cluster.restart(name);
+    await cluster.untilMet();
+    const answered = () => console.stdout.includes('\nbefore\n');
+    // Until gRPC's own back-off is over, the console says that the node does not answer.
+    await console.until('it is answered', () => {
+      if (!answered()) console.type('get 130');
+      return answered();
+    });
+    console.closeInput();
+    assert.deepEqual(await console.exited, { code: 3, signal: null });
+  });
+});

@@ -1,0 +1,153 @@
+/** ACLs on a real ZooKeeper: other clients can read the cluster's znodes but not modify them. */
+
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { after, before, describe, it } from 'node:test';
+import { CliProcess, freePorts, startNode, until } from '../../support/processes.ts';
+import { skipWithoutZookeeper } from '../../support/zookeeper/zookeeper.ts';
+import { createSession, ZookeeperCluster } from '../../support/zookeeper/zookeeper-cluster.ts';
+import { codeOf } from '../../zookeeper/zookeeper-fixture.ts';
+
+const skip = skipWithoutZookeeper();
+const auth = 'quorate:secret';
+const bytes = new Uint8Array();
+
+// The project's declarations cover only the part of the library that nodes use.
+const { ACL, Id, Permission, createClient } = createRequire(import.meta.url)(
+  'node-zookeeper-client',
+);
+
+describe('znodes of a cluster with ZooKeeper credentials', { skip }, () => {
+  let cluster: ZookeeperCluster;
+
+  before(async () => {
+    const env = { QUORATE_ZOOKEEPER_AUTH: auth };
+    cluster = await ZookeeperCluster.start({ nodes: 3, env });
+  });
+
+  after(() => cluster?.stop());
+
+  const openSession = async (own: string | undefined) => {
+    const session = createSession(cluster.zookeeper, own === undefined ? {} : { auth: own });
+    session.start();
+    await until('connected', () => session.state === 'connected');
+    return session;
+  };
+
+  for (const [who, own] of [
+    ['nobody', undefined],
+    ['somebody with another password', 'quorate:guess'],
+  ] as const) {
+    it(`are read-only for ${who}`, async () => {
+      const session = await openSession(own);
+      try {
+        for (const path of ['/status', '/ring', '/members/replica1']) {
+          assert.ok((await session.get(path)) !== undefined, path);
+          assert.equal(await codeOf(session.set(path, bytes)), 'NO_AUTH', path);
+          assert.equal(await codeOf(session.delete(path)), 'NO_AUTH', path);
+        }
+        const [candidate] = (await session.children('/election')) ?? [];
+        assert.equal(await codeOf(session.delete(`/election/${candidate}`)), 'NO_AUTH');
+        assert.equal(await codeOf(session.createEphemeral('/members/x', bytes)), 'NO_AUTH');
+        assert.equal(await codeOf(session.createSequential('/election/', bytes)), 'NO_AUTH');
+        const replace = session.multi([
+          { kind: 'delete', path: '/members/replica1' },
+          { kind: 'create', path: '/members/replica1', data: bytes, mode: 'ephemeral' },
+        ]);
+        assert.equal(await codeOf(replace), 'NO_AUTH');
+      } finally {
+        await session.stop();
+      }
+    });
+  }
+
+  it('are protected when a restarted node creates them in a transaction', async () => {
+    await cluster.nodes.restart('replica1');
+    await cluster.untilWhole();
+    const session = await openSession(undefined);
+    const path = '/members/replica1';
+    assert.equal(await codeOf(session.set(path, bytes)), 'NO_AUTH');
+    assert.equal(await codeOf(session.delete(path)), 'NO_AUTH');
+    await session.stop();
+  });
+
+  it('are writable with the same credentials', async () => {
+    const session = await openSession(auth);
+    const { data, stat } = (await session.get('/status')) ?? assert.fail();
+    assert.equal(await codeOf(session.set('/status', data, stat.version)), 'OK');
+    await session.stop();
+  });
+
+  it('reject a node without the password, and the node reports it', async () => {
+    await cluster.nodes.kill('replica2');
+    const port = cluster.nodes.address('replica2').split(':')[1] ?? '';
+    const words = ['replica', 'replica2', port, cluster.nodes.replicasFile, 'BOTH'];
+    const stranger = new CliProcess([
+      ...words,
+      '--zookeeper',
+      `${cluster.zookeeper.address}/quorate`,
+    ]);
+    await stranger.until('it says so', () => stranger.stderr.includes('access list'));
+    await stranger.kill();
+  });
+
+  it('are open to all in a cluster without a password', async () => {
+    const session = createSession(cluster.zookeeper, { root: '/open' });
+    const other = createSession(cluster.zookeeper, { root: '/open' });
+    for (const each of [session, other]) each.start();
+    await until('connected', () => [session, other].every(({ state }) => state === 'connected'));
+    await session.ensure('/');
+    await session.createPersistent('/status', bytes);
+    assert.equal(await codeOf(other.set('/status', bytes)), 'OK');
+    assert.equal(await codeOf(other.delete('/status')), 'OK');
+    await Promise.all([session.stop(), other.stop()]);
+  });
+
+  it('hold the --host of a node that is listed with a wildcard', async (context) => {
+    const [port = 0] = await freePorts(1);
+    const replicasFile = `${cluster.nodes.replicasFile}.wildcard`;
+    writeFileSync(replicasFile, `n0 0.0.0.0 ${port}\n`);
+    const args = ['--host=127.0.0.1', `--zookeeper=${cluster.zookeeper.address}/wildcard`];
+    const node = await startNode({ name: 'n0', port, replicasFile, args });
+    const session = createSession(cluster.zookeeper, { root: '/wildcard' });
+    context.after(() => Promise.all([node.kill(), session.stop()]));
+    session.start();
+    await until('connected', () => session.state === 'connected');
+    await until('the usable host is registered', async () =>
+      Buffer.from((await session.get('/members/n0'))?.data ?? bytes).includes('127.0.0.1'),
+    );
+  });
+
+  it('can live below a parent that the node may not read', async () => {
+    const admin = createClient(cluster.zookeeper.address);
+    admin.connect();
+    const createOnly = [new ACL(Permission.CREATE, new Id('world', 'anyone'))];
+    const session = createSession(cluster.zookeeper, { root: '/apps/quorate' });
+    try {
+      for (const [path, acl] of [
+        ['/apps', createOnly],
+        ['/apps/quorate', ACL.OPEN_ACL_UNSAFE],
+      ] as const) {
+        assert.ifError(await new Promise((resolve) => admin.create(path, bytes, acl, resolve)));
+      }
+      session.start();
+      await until('connected', () => session.state === 'connected');
+      await session.ensure('/members/deep');
+      assert.ok(await session.get('/members/deep'));
+    } finally {
+      admin.close();
+      await session.stop();
+    }
+  });
+
+  it('require a user name and password, which errors never echo', async () => {
+    const words = ['replica', 'replica0', '9', cluster.nodes.replicasFile, 'BOTH'];
+    const refused = new CliProcess([...words, '--zookeeper', '127.0.0.1:9'], {
+      env: { QUORATE_ZOOKEEPER_AUTH: 'only-a-secret' },
+    });
+    assert.equal((await refused.exited).code, 2);
+    assert.match(refused.stderr, /ZooKeeper as user:password/);
+    assert.doesNotMatch(refused.stderr, /only-a-secret/);
+  });
+});

@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { compareVersions } from '../../../src/model/version.ts';
+import { takeSnapshots } from '../../simulation/backups.ts';
+import { OperatedCluster } from '../../simulation/operated-cluster.ts';
+
+const key = 7;
+
+async function increment(cluster: OperatedCluster, node: string) {
+  const result = await cluster.writeIf(node, key, { kind: 'add', by: 1n });
+  assert.ok(result.isApplied);
+  return result.record.version;
+}
+
+/** Restores a counter at 1, which had since reached 3. The snapshot of replica2 is missing. */
+async function restore() {
+  const cluster = new OperatedCluster({ nodes: 3, mode: 'NONE' });
+  const { names, time } = cluster;
+  const bootAll = () => time.settle(Promise.all(names.map((node) => cluster.boot(node))));
+  await bootAll();
+  await cluster.put('replica0', key, '1', 'ALL');
+  // The token of a recent write would be repaired after the restore, even without a rebuild.
+  await time.advance(60_000);
+  const snapshots = (await time.settle(takeSnapshots(cluster))) ?? assert.fail('no snapshots');
+  await increment(cluster, 'replica0');
+  const discardedVersion = await increment(cluster, 'replica0');
+  for (const node of names) {
+    cluster.kill(node);
+    cluster.restore(node, node === 'replica2' ? undefined : snapshots.get(node));
+  }
+  await bootAll();
+  return { cluster, discardedVersion };
+}
+
+describe('a node that is restored without a snapshot', () => {
+  it('serves no read from its empty directory, and copies the data of its peers', async () => {
+    const { cluster } = await restore();
+    for (let count = 0; count < 100; count++) {
+      assert.equal(await cluster.get('replica2', key, 'ONE'), '1');
+      await cluster.time.advance(50);
+    }
+    assert.equal(cluster.held('replica2', key), '1');
+  });
+
+  it('issues versions above those that the restore discarded', async () => {
+    const { cluster, discardedVersion } = await restore();
+    const version = await increment(cluster, 'replica2');
+    assert.ok(compareVersions(version, discardedVersion) > 0, 'a version was issued again');
+  });
+});

@@ -1,0 +1,169 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { QuorateError } from '../../../src/base/quorate-error.ts';
+import { type Attempt, parseAttempt } from '../../../src/model/attempt.ts';
+import type { ConditionalRequest } from '../../../src/model/request.ts';
+import { formatVersion, parseExpectedVersion } from '../../../src/model/version.ts';
+import { ownRelease } from '../../../src/server/peers/handshake.ts';
+import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
+import { SeededRandom } from '../../support/simulated-time.ts';
+
+const key = 7;
+const nodes = ['replica0', 'replica1', 'replica2'];
+
+async function add(
+  cluster: SimulatedCluster,
+  by: bigint,
+  options: Partial<ConditionalRequest> = {},
+  node = 'replica0',
+) {
+  const result = await cluster.startWriteIf(node, key, { kind: 'add', by }, options);
+  assert.ok(result.isApplied && result.record.value);
+  const { value, version } = result.record;
+  return { sum: BigInt(textOf(value)), version: formatVersion(version), rounds: version.number };
+}
+
+describe('queued increments', () => {
+  it('share a round, and each gets its own sum and version', async () => {
+    const cluster = await SimulatedCluster.start();
+    const results = await cluster.time.settle(
+      Promise.all([1n, 10n, -3n, 0n, 100n].map((by) => add(cluster, by))),
+    );
+    assert.deepEqual(
+      results.map(({ sum }) => sum),
+      [1n, 11n, 8n, 8n, 108n],
+    );
+    assert.equal(results.at(-1)?.rounds, 2);
+    const versions = results.map(({ version }) => version);
+    assert.deepEqual([...new Set(versions)].sort(), versions);
+    for (const text of versions) {
+      const version = parseExpectedVersion(text);
+      assert.ok(version);
+      const change = {
+        kind: 'write',
+        condition: { kind: 'version', version },
+        value: textValue('0'),
+      } as const;
+      assert.equal(
+        (await cluster.writeIf('replica1', key, change)).isApplied,
+        text === versions.at(-1),
+      );
+    }
+  });
+
+  for (const [outcome, capabilities, rounds] of [
+    ['still share a round', ownRelease.capabilities, 2],
+    ['share no round if it had rolled back', [], 5],
+  ] as const) {
+    it(`after a restart while a node is dead, ${outcome}`, async () => {
+      let release = ownRelease;
+      const releaseOf = (node: string) => (node === 'replica2' ? release : undefined);
+      const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, releaseOf });
+      const restart = async (node: string) => {
+        cluster.kill(node);
+        await Promise.all([cluster.boot(node), cluster.time.advance(3_000)]);
+      };
+      release = { ...ownRelease, capabilities };
+      await restart('replica2');
+      cluster.kill('replica2');
+      await restart('replica0');
+      const adds = Array.from({ length: 5 }, () => add(cluster, 1n));
+      const results = await cluster.time.settle(Promise.all(adds));
+      assert.equal(results.at(-1)?.rounds, rounds);
+    });
+  }
+
+  it('fail individually where a partial sum overflows', async () => {
+    const cluster = await SimulatedCluster.start();
+    const max = 2n ** 63n - 1n;
+    await cluster.put('replica0', key, String(max - 3n));
+    const calls = [1n, 1n, 5n, -5n].map((by) =>
+      add(cluster, by).then(
+        ({ sum }) => max - sum,
+        ({ code }) => code,
+      ),
+    );
+    assert.deepEqual(await cluster.time.settle(Promise.all(calls)), [2n, 1n, 'NOT_A_NUMBER', 6n]);
+  });
+
+  it('do not overtake another conditional write', async () => {
+    const cluster = await SimulatedCluster.start();
+    const reset = {
+      kind: 'write',
+      condition: { kind: 'present' },
+      value: textValue('100'),
+    } as const;
+    const calls = [
+      add(cluster, 1n),
+      add(cluster, 1n),
+      cluster.startWriteIf('replica0', key, reset),
+      add(cluster, 1n),
+    ];
+    await cluster.time.settle(Promise.all(calls));
+    assert.equal(await cluster.get('replica1', key), '101');
+  });
+
+  it('are applied exactly once when retried with their attempts under partitions', async () => {
+    let batchRetries = 0;
+    for (let seed = 0; seed < 12; seed++) {
+      const cluster = await SimulatedCluster.start({ nodes: 3, seed });
+      const random = new SeededRandom(seed);
+      const sums: bigint[] = [];
+      let unknown = 0;
+      let isRunning = true;
+      const callers = Array.from({ length: 24 }, async () => {
+        let attempt: Attempt | undefined;
+        while (isRunning || attempt !== undefined) {
+          if (attempt?.share) batchRetries++;
+          try {
+            sums.push(
+              (await add(cluster, 1n, { attempt, timeoutMs: 150 }, random.pick(nodes))).sum,
+            );
+            attempt = undefined;
+          } catch (error) {
+            assert.ok(error instanceof QuorateError, String(error));
+            attempt = parseAttempt(String(error.details['attempt']));
+            if (error.mayHaveApplied && attempt === undefined) unknown++;
+          }
+          await new Promise<void>((resolve) =>
+            cluster.time.at(cluster.time.nowMs + 1 + random.below(5), resolve),
+          );
+        }
+      });
+      for (let fault = 0; fault < 5; fault++) {
+        await cluster.time.advance(100 + random.below(50));
+        cluster.network.isolate(random.pick(nodes));
+        await cluster.time.advance(200);
+        cluster.network.heal();
+      }
+      isRunning = false;
+      await cluster.time.settle(Promise.all(callers));
+      const total = Number((await cluster.time.settle(add(cluster, 0n))).sum);
+      assert.equal(new Set(sums).size, sums.length, `seed ${seed}: a sum was returned twice`);
+      assert.ok(
+        total >= sums.length && total <= sums.length + unknown,
+        `seed ${seed}: ${total} after ${sums.length}`,
+      );
+    }
+    assert.ok(batchRetries > 20, `only ${batchRetries} retries of batch members`);
+  });
+});
+
+describe('an overloaded key', () => {
+  it('sheds writes that cannot meet their deadline instead of leaving them uncertain', async () => {
+    const cluster = await SimulatedCluster.start();
+    const calls: Promise<string>[] = [];
+    for (let sent = 0; sent < 2_000; sent++) {
+      const call = add(cluster, 1n, { requestId: `r${sent}`, timeoutMs: 100 });
+      calls.push(
+        call.then(
+          () => 'applied',
+          ({ mayHaveApplied }) => (mayHaveApplied ? 'uncertain' : 'shed'),
+        ),
+      );
+      await cluster.time.advance(0.25);
+    }
+    const outcomes = await cluster.time.settle(Promise.all(calls));
+    assert.deepEqual(new Set(outcomes.slice(1_000, 1_900)), new Set(['applied', 'shed']));
+  });
+});

@@ -1,0 +1,79 @@
+/** One counter whose callers use different options, so that they cannot all share a batch. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { QuorateError } from '../../../src/base/quorate-error.ts';
+import type { ConditionalRequest } from '../../../src/model/request.ts';
+import { SimulatedCluster, textOf } from '../../support/simulated-cluster.ts';
+import { SeededRandom } from '../../support/simulated-time.ts';
+
+type OptionsOf = (call: number) => Partial<ConditionalRequest>;
+
+const key = 7;
+const change = { kind: 'add', by: 1n } as const;
+const defaults: OptionsOf = () => ({});
+/** A round takes over 100 ms, so most calls with a timeout of 300 ms or less cannot succeed. */
+const otherCallers: Readonly<Record<string, OptionsOf>> = {
+  'a timeout of 50 ms': () => ({ timeoutMs: 50 }),
+  'a timeout of 300 ms': () => ({ timeoutMs: 300 }),
+  'a timeout of 10 s': () => ({ timeoutMs: 10_000 }),
+  'a TTL': () => ({ change: { ...change, ttlMs: 3_600_000 } }),
+  'the level ALL': () => ({ level: 'ALL' }),
+  'request ids and a timeout of 50 ms': (call) => ({ requestId: `${call}`, timeoutMs: 50 }),
+};
+
+/** Runs nine callers with the default options, and six others if given. Counts the calls of the nine. */
+async function run(coordinators: number, other?: OptionsOf) {
+  const random = new SeededRandom(1);
+  let flushMs = () => 1;
+  const cluster = await SimulatedCluster.start({
+    nodes: 3,
+    isDurable: true,
+    flushMs: () => flushMs(),
+  });
+  flushMs = () => 100 + 10 * random.fraction();
+  const { names, time } = cluster;
+  const endMs = time.nowMs + 8_000;
+  const sums: string[] = [];
+  const counts = { succeeded: 0, failed: 0 };
+  let calls = 0;
+  let uncertain = 0;
+  const loop = async (optionsOf: OptionsOf) => {
+    while (time.nowMs < endMs) {
+      await time.sleep(200 * random.fraction());
+      const node = random.pick(names.slice(0, coordinators));
+      const result = await cluster
+        .startWriteIf(node, key, change, optionsOf(calls++))
+        .catch(QuorateError.from);
+      const isError = result instanceof QuorateError;
+      if (optionsOf === defaults) counts[isError ? 'failed' : 'succeeded']++;
+      if (isError) {
+        if (result.mayHaveApplied) uncertain++;
+        continue;
+      }
+      assert.ok(result.isApplied && result.record.value);
+      sums.push(textOf(result.record.value));
+    }
+  };
+  const callers = [...Array(9).fill(defaults), ...Array(other ? 6 : 0).fill(other)];
+  await time.settle(Promise.all(callers.map(loop)));
+  assert.equal(new Set(sums).size, sums.length, 'no sum is returned twice');
+  const excess = Number(await cluster.get('replica1', key)) - sums.length;
+  assert.ok(excess >= 0 && excess <= uncertain, `${excess} unacknowledged increments counted`);
+  return counts;
+}
+
+for (const [through, coordinators] of Object.entries({ 'one node': 1, 'every node': 3 })) {
+  describe(`increments through ${through}, while each fsync takes 100 ms`, () => {
+    let alone: ReturnType<typeof run> | undefined;
+    for (const [name, other] of Object.entries(otherCallers)) {
+      it(`succeed and keep their batches beside callers with ${name}`, async () => {
+        alone ??= run(coordinators);
+        const expected = (await alone).succeeded;
+        const { succeeded, failed } = await run(coordinators, other);
+        assert.equal(failed, 0);
+        // The other callers need rounds of their own.
+        assert.ok(succeeded >= 0.55 * expected, `${succeeded} succeeded, and ${expected} alone`);
+      });
+    }
+  });
+}

@@ -1,0 +1,50 @@
+import { fail } from 'node:assert/strict';
+import { byteOrderedPartitioner } from '../../../src/model/partitioner.ts';
+import { evenOwners, Ring } from '../../../src/model/ring.ts';
+import { allTokens } from '../../../src/model/token-set.ts';
+import type { Clock } from '../../../src/runtime/clock.ts';
+import { silentLogger } from '../../../src/runtime/logger.ts';
+import type { NodeContext } from '../../../src/server/protocol/node-context.ts';
+import type { BootstrapProgress } from '../../../src/server/replica/replica-context.ts';
+import { DurableRing } from '../../../src/server/storage/state/durable-ring.ts';
+import { MemoryStateFile } from '../../../src/server/storage/state/state-file.ts';
+import { noStoredRing } from '../../../src/server/storage/state/stored-ring.ts';
+import { SeededRandom } from '../simulated-time.ts';
+
+/** Builds a balanced ring with replication factor 3, in which a key's first byte is its token. */
+export function ringOf(...nodes: readonly string[]): Ring {
+  return new Ring({
+    epoch: 1,
+    partitioner: byteOrderedPartitioner,
+    replicationFactor: 3,
+    owners: evenOwners(nodes),
+  });
+}
+
+/** Creates a ring store backed by memory. */
+export function keeperOf(ring: Ring): DurableRing {
+  return new DurableRing(new MemoryStateFile(noStoredRing), ring, fail);
+}
+
+/** Builds the component context for the first node of a ring. */
+export function contextOf(
+  clock: Clock,
+  ring = ringOf('a', 'b', 'c'),
+): NodeContext & { readonly ring: DurableRing } {
+  const random = new SeededRandom(1);
+  return {
+    node: ring.ownerOf(0),
+    clock,
+    random,
+    logger: silentLogger,
+    ring: keeperOf(ring),
+  };
+}
+
+/** The progress of a replica with no tokens left to bootstrap. */
+export const noBootstrap: BootstrapProgress = {
+  hasBlockedTokens: false,
+  opening: () => undefined,
+  isBootstrapped: () => true,
+  bootstrappedTokens: () => allTokens,
+};

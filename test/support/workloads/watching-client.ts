@@ -1,0 +1,185 @@
+import { formatHex } from '../../../src/base/bytes.ts';
+import { QuorateError } from '../../../src/base/quorate-error.ts';
+import { isWithin, type KeyRange } from '../../../src/model/key-range.ts';
+import type { KeyedResult, WatchEvents } from '../../../src/model/range-request.ts';
+import { formatVersion } from '../../../src/model/version.ts';
+import type { Call } from '../../checkers/history.ts';
+import { type SimulatedCluster, textOf } from '../simulated-cluster.ts';
+import type { SeededRandom } from '../simulated-time.ts';
+
+/**
+ * Options for a client that mirrors a key range through a watch and records violations of the watch
+ * guarantees. If its node dies or closes the watch, it resumes from its last position on another
+ * node.
+ */
+export interface WatchingClientOptions {
+  readonly range: KeyRange;
+  /** The call history, which determines the events that the watch must deliver. */
+  readonly calls?: readonly Call[];
+  /** The maximum pause between two watch responses. */
+  readonly restMsMax?: number;
+  /** The probability of switching nodes after a response. */
+  readonly moves?: number;
+}
+
+/** The last observed state of a key: its text, or a deletion. */
+interface Seen {
+  readonly version: string;
+  readonly text: string | undefined;
+}
+
+/** The client fails over after this long without a response. */
+const silenceMsMax = 3_000;
+const lookEveryMs = 50;
+
+export class WatchingClient {
+  readonly #problems: string[] = [];
+  /** Missing events, which are violations unless the key may have been deleted or expired. */
+  readonly #untold: { readonly key: string; readonly problem: string }[] = [];
+  readonly seen = new Map<string, Seen>();
+  /** Every change received, as `key=text`. */
+  readonly told: string[] = [];
+  restarts = 0;
+  isCurrent = false;
+  /** The node on which to resume; any node by default. */
+  next: string | undefined;
+  readonly #cluster: SimulatedCluster;
+  readonly #random: SeededRandom;
+  readonly #options: WatchingClientOptions;
+  #position: Uint8Array | undefined;
+  #beganMs = 0;
+  #isStopped = false;
+
+  constructor(cluster: SimulatedCluster, random: SeededRandom, options: WatchingClientOptions) {
+    this.#cluster = cluster;
+    this.#random = random;
+    this.#options = options;
+  }
+
+  /** Watches through one node after the other until it is stopped. */
+  async run(): Promise<void> {
+    while (!this.#isStopped) {
+      const up = this.#cluster.names.filter((name) => this.#cluster.isUp(name));
+      const by = this.next ?? (up.length === 0 ? undefined : this.#random.pick(up));
+      this.next = undefined;
+      if (by !== undefined) await this.#watch(by);
+      await this.#rest(this.#random.below(100));
+    }
+  }
+
+  /**
+   * Wrong or missing events. Read this after all calls have completed, because a slow delete may
+   * explain a missing event.
+   */
+  get problems(): readonly string[] {
+    const missed = this.#untold.filter(({ key }) => !this.#mayBeGone(key));
+    return [...this.#problems, ...missed.map(({ problem }) => problem)];
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async #watch(by: string): Promise<void> {
+    const { range, moves = 0, restMsMax = 0 } = this.#options;
+    const host = this.#cluster.host(by);
+    const query = { range, includesCurrent: true, position: this.#position };
+    let cancel: () => void = () => undefined;
+    this.isCurrent = false;
+    // Without a position, the watch sends a full snapshot that omits deleted keys.
+    if (this.#position === undefined) this.seen.clear();
+    this.#beganMs = this.#cluster.time.nowMs;
+    const watch = this.#cluster.engine(by).parts.watches.watch(query, (callback) => {
+      cancel = callback;
+    });
+    const batches = watch[Symbol.asyncIterator]();
+    try {
+      while (!this.#isStopped && !host.isDead) {
+        const next = batches.next();
+        const result = await this.#orSilence(next, host);
+        if (result === undefined || result.done) break;
+        this.#hear(result.value);
+        if (this.#random.fraction() < moves) break;
+        if (restMsMax > 0) await this.#rest(this.#random.below(restMsMax));
+      }
+    } catch (thrown: unknown) {
+      const { code, retryable, message } = QuorateError.from(thrown);
+      if (!retryable) this.#problems.push(`a watch ended with ${code}: ${message}`);
+    }
+    if (!host.isDead) host.run(cancel);
+  }
+
+  /** What a promise settles with, or `undefined` if the node is gone or silent for too long. */
+  #orSilence<Result>(
+    promise: Promise<Result>,
+    host: { readonly isDead: boolean; readonly isPaused: boolean },
+  ): Promise<Result | undefined> {
+    const { time } = this.#cluster;
+    return new Promise((resolve, reject) => {
+      let isOver = false;
+      let pausedMs = 0;
+      const look = () => {
+        if (isOver) return;
+        pausedMs = host.isPaused ? pausedMs + lookEveryMs : 0;
+        if (host.isDead || this.#isStopped || pausedMs > silenceMsMax) resolve(undefined);
+        else time.at(time.nowMs + lookEveryMs, look);
+      };
+      look();
+      const end = () => {
+        isOver = true;
+      };
+      promise.then(end, end);
+      promise.then(resolve, reject);
+    });
+  }
+
+  #hear({ changes, position, isCurrent, isRestart }: WatchEvents): void {
+    if (isRestart) {
+      this.restarts++;
+      this.seen.clear();
+    }
+    for (const change of changes) this.#change(change);
+    this.#position = position.length === 0 ? undefined : position;
+    if (!isCurrent) return;
+    this.isCurrent = true;
+    for (const call of this.#options.calls ?? []) this.#checkTold(call);
+  }
+
+  #change({ key, record, expireTimeMs }: KeyedResult): void {
+    const name = formatHex(key);
+    const version = formatVersion(record?.version);
+    const text = record?.value && textOf(record.value);
+    const known = this.seen.get(name);
+    this.told.push(`${name}=${text ?? 'gone'}`);
+    const isBack = known !== undefined && version < known.version;
+    const isAgain = known?.version === version && known.text === undefined && text !== undefined;
+    // Nodes may disagree about an expiry within 500 ms of its time.
+    if (isBack || (isAgain && expireTimeMs === undefined)) {
+      this.#problems.push(`key ${name} went back from ${known.version} to ${version}`);
+    }
+    this.seen.set(name, { version, text });
+  }
+
+  /** A caught-up watch must have delivered every write acknowledged before it started. */
+  #checkTold({ key, kind, level, outcome, endMs, version }: Call): void {
+    const isCounted = kind !== 'get' && (level === 'QUORUM' || level === 'ALL');
+    const isAcknowledged = outcome === 'ok' && endMs !== undefined && endMs < this.#beganMs;
+    const isWatched = isWithin(Buffer.from(key, 'hex'), this.#options.range);
+    const seen = this.seen.get(key);
+    if (!(isCounted && isAcknowledged && isWatched) || (seen?.version ?? '') >= version) return;
+    const problem = `key ${key} is missing ${version}, acknowledged at ${endMs} ms`;
+    if (seen?.text !== undefined) this.#problems.push(problem);
+    else this.#untold.push({ key, problem });
+  }
+
+  /** A watch may omit a deleted or expired key, and repeated deletions of it. */
+  #mayBeGone(key: string): boolean {
+    const calls = this.#options.calls?.filter((call) => call.key === key) ?? [];
+    return calls.some(({ kind, expireTimeMs }) => kind === 'delete' || expireTimeMs !== undefined);
+  }
+
+  #rest(durationMs: number): Promise<void> {
+    const { time } = this.#cluster;
+    return new Promise((resolve) => time.at(time.nowMs + durationMs, () => resolve()));
+  }
+}
