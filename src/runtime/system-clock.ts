@@ -5,9 +5,11 @@ import { runFakedTicks, scheduleInRealTime } from './real-timers.ts';
 export class SystemClock implements Clock {
   readonly #offsetMs: () => number;
 
-  /** @param offsetMs added to the real time of day; 0 by default. */
+  /** @param offsetMs returns the offset to add to the wall clock; 0 by default. */
   constructor(offsetMs: () => number = () => 0) {
     this.#offsetMs = offsetMs;
+    // An application's tests may fake `process.nextTick` with Jest or Sinon, which stalls grpc-js.
+    // Patch the fake clock, if one is installed, so that it runs queued ticks automatically.
     runFakedTicks();
   }
 

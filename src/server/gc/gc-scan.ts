@@ -1,3 +1,11 @@
+/**
+ * The local scan of tombstone garbage collection (GC).
+ *
+ * Each token has a GC threshold. A replica may remove a record that became absent, by deletion or
+ * expiry, before that threshold. The scan removes such records and reports the tokens that need a
+ * higher threshold. Raising a threshold takes a GC round among the token's replicas, which this
+ * module does not run.
+ */
 import { keyAfter } from '../../base/bytes.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
@@ -34,8 +42,9 @@ export interface GcScanContext extends NodeContext {
 }
 
 export interface GcScanResult {
+  /** Number of records removed. */
   readonly removed: number;
-  /** How many values were dropped. */
+  /** Number of expired records whose value bytes were dropped. */
   readonly dropped: number;
   /** Tokens with records that are old enough to collect once the GC threshold is raised. */
   readonly due: TokenSet;
@@ -50,7 +59,10 @@ const skipBatchSize = 2_048;
 const throttleFactor = 9;
 /** Dropping a smaller value is not worth the write. */
 const droppedBytesMin = 64;
-/** A smaller excess of tombstones over live keys costs a list less than a millisecond. */
+/**
+ * A key range is dense if it has at least this many more tombstones than live keys. A smaller
+ * excess slows a list request by less than a millisecond.
+ */
 const excessTombstonesMin = 256;
 
 /**
@@ -72,40 +84,45 @@ export async function gcScan(context: GcScanContext, pause: Pause): Promise<GcSc
   let dropped = 0;
   for (let start: Uint8Array | undefined = new Uint8Array(); start && !pause.isStopped; ) {
     const beganMs = clock.monotonicMs();
-    const { next, isCandidate, passed } = skipPermanent(storage, start);
-    due.addLive(passed);
+    const { next, isCandidate, skipped } = skipPermanent(storage, start);
+    due.addLive(skipped);
     const limits = { limit: sliceRecords, bytesMax: sliceBytesMax };
     const slice = isCandidate && next ? storage.range({ start: next, ...limits }) : [];
-    const last = slice.at(-1)?.key;
+    const lastKey = slice.at(-1)?.key;
     const { collectable, expired } = classify(context, slice, due);
     const tookMs = clock.monotonicMs() - beganMs;
     await Promise.all([storage.remove(collectable), storage.dropValues(expired)]);
     removed += collectable.length;
     dropped += expired.length;
-    start = isCandidate ? last && keyAfter(last) : next;
+    // Resume after the slice if one was read, and otherwise where skipping stopped. Either position
+    // is `undefined` at the end of the table.
+    const afterSlice = lastKey && keyAfter(lastKey);
+    start = isCandidate ? afterSlice : next;
     await pause.sleep(Math.max(1, throttleFactor * tookMs));
   }
   return { removed, dropped, due: TokenSet.of(due.all), dueSoon: TokenSet.of(due.soon) };
 }
 
 /**
- * Skips values without a TTL. They are the majority, are never collected, and would cost ten times
- * as much to decode.
+ * Skips up to `skipBatchSize` values without a TTL. They are the majority, are never collected, and
+ * would cost ten times as much to decode.
  *
- * @returns the key at which to resume, if any, whether it has a tombstone or an expiring value, and
- * the number of values skipped.
+ * @returns
+ * - `next`: the key at which to resume; `undefined` at the end of the table.
+ * - `isCandidate`: whether skipping stopped because `next` holds a tombstone or a value with a TTL.
+ * - `skipped`: the number of values skipped.
  */
 function skipPermanent(storage: Pick<RecordStore, 'skim'>, start: Uint8Array) {
   let next: Uint8Array | undefined;
   let isCandidate = false;
-  let passed = 0;
+  let skipped = 0;
   storage.skim({ start, end: undefined }, (key, record) => {
     isCandidate = !isLasting(record);
-    if (!isCandidate && ++passed < skipBatchSize) return true;
+    if (!isCandidate && ++skipped < skipBatchSize) return true;
     next = isCandidate ? Uint8Array.from(key) : keyAfter(key);
     return false;
   });
-  return { next, isCandidate, passed };
+  return { next, isCandidate, skipped };
 }
 
 /** Finds the records to delete and the records whose values can be dropped. */
@@ -170,6 +187,7 @@ class DueTokens {
     else if (this.#collectsDense) this.#addTombstone(token);
   }
 
+  /** Counts live keys, each of which offsets one tombstone of the excess. */
   addLive(count: number): void {
     this.#excess = Math.max(0, this.#excess - count);
     if (this.#excess === 0 && this.#excessTokens.size > 0) this.#excessTokens.clear();
@@ -179,9 +197,11 @@ class DueTokens {
     this.#excessTokens.add(token);
     if (++this.#excess < excessTombstonesMin) return;
     reached('gc: tombstones outnumber live keys');
-    for (const one of this.#excessTokens) this.soon.add(one);
+    for (const denseToken of this.#excessTokens) this.soon.add(denseToken);
     this.#excessTokens.clear();
-    // Otherwise a dense range would extend over as many live keys behind it.
+    // Cap the excess, so that a dense range ends where live keys resume. Without the cap, a run of
+    // a million tombstones would make isolated tombstones among the next million live keys look
+    // dense.
     this.#excess = excessTombstonesMin;
   }
 }

@@ -1,9 +1,18 @@
 /**
- * The cluster's identity in ZooKeeper; see `cluster-founding.ts` for the rules that use it.
+ * Stores the cluster's identity under its ZooKeeper root. An identity is the cluster ID and the
+ * version baseline, the hybrid clock at which the cluster was created or restored.
  *
- * `/founding` holds the ID of a cluster that was founded at this root, and has a child with the data
- * ID of each node's first directory. A running cluster recreates `/cluster` and `/baseline` in an
- * empty ZooKeeper, but never `/founding`. The list of directories is therefore complete whenever
+ * A node without a cluster ID calls `agree` and `replace`, following the rules in
+ * `cluster-founding.ts`. Both return `undefined` if a ZooKeeper call fails. They are built on three
+ * operations that throw `ZookeeperError` instead, and that a node with an ID calls directly:
+ *
+ * - `ensure` writes an identity only if the root has none.
+ * - `overwrite` replaces the identity.
+ * - `takeOver` replaces the identity and records the former ID in `/replaced`.
+ *
+ * `/founding` holds the ID of a cluster that was founded at this root. Each child is a node's
+ * claim: the data ID of its first data directory. A running cluster recreates `/cluster` and
+ * `/baseline` in an empty ZooKeeper, but never `/founding`. No claim has therefore been lost if
  * `/founding` names the cluster.
  */
 
@@ -30,8 +39,10 @@ export interface ZookeeperRegisterContext {
   readonly node: string;
   readonly ring: RingView;
   readonly session: ZookeeperSession;
+  /** Persists the ZooKeeper addresses at which this node found another cluster running. */
   readonly refusedRoot?: OptionalRow;
   readonly isStartupWindowOver: () => boolean;
+  /** Checks whether processes of another cluster are registered, given the unconnected peers. */
   readonly foreignPresence: (absent: readonly string[]) => Promise<ForeignPresence>;
 }
 
@@ -39,7 +50,7 @@ const clusterPath = '/cluster';
 /** The version baseline of the initial ring, in decimal. Missing below the root of an older release. */
 const baselinePath = '/baseline';
 const foundingPath = '/founding';
-/** The IDs of the latest clusters that had this root, separated by spaces. */
+/** The IDs of the clusters that lost this root in a takeover, newest first, space-separated. */
 const replacedPath = '/replaced';
 const replacedMax = 16;
 
@@ -54,6 +65,7 @@ export class ZookeeperRegister implements ClusterRegister {
     return this.#context.isStartupWindowOver();
   }
 
+  /** Whether {@link recordRefusal} has recorded that this root belongs to another cluster. */
   get isRefused(): boolean {
     const { refusedRoot, session } = this.#context;
     const refused = refusedRoot?.read() ?? [];
@@ -69,6 +81,14 @@ export class ZookeeperRegister implements ClusterRegister {
     return ifReachable(() => this.#context.foreignPresence(absent));
   }
 
+  /**
+   * Returns the stored identity, first storing `proposed` if the root has none. With `restore`,
+   * `proposed` replaces the stored identity but keeps its lineage, the half of the ID by which
+   * clients recognize a restored cluster.
+   *
+   * @returns `undefined` if a ZooKeeper call fails, or if the snapshot's lineage differs from the
+   * stored one. In both cases the root supplies no identity to join with.
+   */
   agree(
     proposed: ClusterIdentity,
     restore?: RestoredCluster,
@@ -76,7 +96,7 @@ export class ZookeeperRegister implements ClusterRegister {
     return ifReachable(async () => {
       await this.#context.session.ensure(membersPath);
       if (restore === undefined) {
-        const clusterId = (await this.#read(clusterPath)) ?? (await this.#found(proposed));
+        const clusterId = (await this.#read(clusterPath)) ?? (await this.#foundCluster(proposed));
         return { clusterId, versionBaseline: await this.baseline() };
       }
       const lineage = lineageOf(await this.ensure(proposed));
@@ -86,26 +106,36 @@ export class ZookeeperRegister implements ClusterRegister {
     });
   }
 
+  /**
+   * Takes over the root after every node has lost its data. If the stored cluster's claimed
+   * directories all still exist, that cluster is still being founded, and its identity is kept.
+   *
+   * @param dataIds the current data ID of every node.
+   * @returns the identity that is stored afterwards; `undefined` if a ZooKeeper call fails.
+   */
   replace(
     identity: ClusterIdentity,
     dataIds: readonly string[],
   ): Promise<ClusterIdentity | undefined> {
     return ifReachable(async () => {
       const clusterId = await this.ensure(identity);
-      if (await this.#isIntact(clusterId, dataIds))
+      if (await this.#hasAllClaimedDirectories(clusterId, dataIds))
         return { clusterId, versionBaseline: await this.baseline() };
       return this.takeOver(clusterId, identity);
     });
   }
 
-  /** Replaces the stored identity, but lets the former cluster take the root back. */
+  /**
+   * Replaces the stored identity, and records `formerId` so that its cluster can reclaim the root.
+   */
   async takeOver(formerId: string, identity: ClusterIdentity): Promise<ClusterIdentity> {
     const { session } = this.#context;
     const { text } = await readOrPut(session, replacedPath, formerId);
     const ids = [...new Set([formerId, ...text.split(' ')])].slice(0, replacedMax);
     await session.set(replacedPath, encodeText(ids.join(' ')));
     await this.overwrite(identity);
-    // Until now, an interrupted attempt had to be repeatable.
+    // Remove the new owner from `/replaced` last. A cluster that is reclaiming the root needs its
+    // entry in order to retry if the overwrite is interrupted.
     const others = ids.filter((id) => id !== identity.clusterId);
     await session.set(replacedPath, encodeText(others.join(' ')));
     return identity;
@@ -116,6 +146,13 @@ export class ZookeeperRegister implements ClusterRegister {
     return (await this.#read(replacedPath))?.split(' ').includes(clusterId) === true;
   }
 
+  /**
+   * Records `dataId` as this node's first data directory, unless one is already recorded. The empty
+   * ID of an in-memory node is checked but not recorded.
+   *
+   * @returns `denied` if another directory is recorded, `unrecorded` if `/founding` does not name
+   * the cluster, and otherwise `granted`; `undefined` if a ZooKeeper call fails.
+   */
   claim(clusterId: string, dataId: string): Promise<DirectoryClaim | undefined> {
     const { node, session } = this.#context;
     const path = `${foundingPath}/${node}`;
@@ -127,6 +164,7 @@ export class ZookeeperRegister implements ClusterRegister {
     });
   }
 
+  /** Whether this is the only node without a claim; `undefined` if a ZooKeeper call fails. */
   isLastToClaim(): Promise<boolean | undefined> {
     const { node, ring, session } = this.#context;
     return ifReachable(async () => {
@@ -153,8 +191,9 @@ export class ZookeeperRegister implements ClusterRegister {
       { kind: 'create', path, data: encodeText(text), mode: 'persistent' },
     ];
     await readOrPut(session, baselinePath, '0');
-    // One transaction, because a new baseline beside the old ID would hide the restore from a retry.
-    // The creation time of its znode limits the baseline.
+    // Use one transaction: a retry detects a restore by a baseline newer than the stored one, so
+    // the new baseline must never appear beside the old ID. Recreate the znodes instead of setting
+    // them, because `baseline()` validates the value against the creation time of its znode.
     await session.multi([
       ...recreate(baselinePath, String(identity.versionBaseline)),
       ...recreate(clusterPath, identity.clusterId),
@@ -163,8 +202,9 @@ export class ZookeeperRegister implements ClusterRegister {
   }
 
   /**
-   * The stored baseline; 0 if it is missing. The first node to start proposes it from its own clock
-   * alone, so the server's clock limits it. Every reader derives the same value.
+   * Returns the stored baseline, or 0 if it is missing or malformed. The proposing node's clock may
+   * be wrong, so a baseline that is too far ahead of its znode's creation time is read as that
+   * time. ZooKeeper assigns the creation time, so every reader derives the same value.
    */
   async baseline(): Promise<bigint> {
     const znode = await this.#context.session.get(baselinePath);
@@ -174,15 +214,16 @@ export class ZookeeperRegister implements ClusterRegister {
     return isTooFarAhead(BigInt(digits), createdMs) ? clockAtMs(createdMs) : BigInt(digits);
   }
 
-  /** Whether directories have claimed a place in a cluster, and all of them are still present. */
-  async #isIntact(clusterId: string, dataIds: readonly string[]): Promise<boolean> {
+  /** Whether the cluster has at least one claim, and every claimed directory is in `dataIds`. */
+  async #hasAllClaimedDirectories(clusterId: string, dataIds: readonly string[]): Promise<boolean> {
     if ((await this.#read(foundingPath)) !== clusterId) return false;
     const nodes = (await this.#context.session.children(foundingPath)) ?? [];
     const claimed = await Promise.all(nodes.map((node) => this.#read(`${foundingPath}/${node}`)));
     return claimed.length > 0 && claimed.every((id) => id !== undefined && dataIds.includes(id));
   }
 
-  async #found(proposed: ClusterIdentity): Promise<string> {
+  /** Returns the stored ID. Concurrent founders all use the first ID written to `/founding`. */
+  async #foundCluster(proposed: ClusterIdentity): Promise<string> {
     const { text } = await readOrPut(this.#context.session, foundingPath, proposed.clusterId);
     return this.ensure({ ...proposed, clusterId: text });
   }

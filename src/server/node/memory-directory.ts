@@ -22,8 +22,10 @@ export class MemoryDirectory {
   constructor(clusterId = '', dataId = '') {
     this.#dataId = dataId;
     const provenance = { ...noProvenance, clusterId };
-    // Data that survives restarts has no unknown earlier run, so startup need not wait out clock
-    // drift.
+    // The ceiling is an upper bound on the clocks of all versions that the node has issued, and
+    // startup waits for the wall clock to pass it. If a restart loses the data, the bound is
+    // unknown (0), and startup waits for the maximum clock drift. Otherwise this is the first run,
+    // and the lowest known bound (1) avoids the wait.
     const ceiling = dataId === '' ? 0n : 1n;
     this.#stateFile = new MemoryStateFile({ ...initialNodeState, ceiling, provenance });
   }

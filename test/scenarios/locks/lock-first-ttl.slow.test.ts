@@ -1,4 +1,10 @@
-/** Callers of LockService that set `first_ttl`. */
+/**
+ * Tests `first_ttl` in LockService: a short TTL that applies until the first renewal, so that a
+ * grant that never reaches its caller blocks the lock only briefly.
+ *
+ * `first`, `second` and `third` are the lock's replicas. Time is simulated, and
+ * `time.settle(promise, limitMs)` fails if the promise takes longer than the limit.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { decodeText } from '../../../src/base/bytes.ts';
@@ -28,7 +34,10 @@ describe('a grant with a first TTL', () => {
         const [grant] = await time.settle(Promise.all([waiting, at(first).release(lease)]));
         const validUntilMs = sentMs + (durationToMs(grant?.validFor) ?? 0);
         const grantedMs = time.nowMs;
+        // `validFor` includes 90% of the wait, so about 2,200 ms less 10% of the wait remain: 1,800
+        // ms after a wait of 4 s, but only 700 ms after 15 s.
         if (waitMs < 10_000) assert.ok(validUntilMs > grantedMs + 1_500, `after ${waitMs} ms`);
+        // The lock is free after the first TTL of 3 s, but not within the 500 ms skew margin.
         await time.settle(acquire(third), 3_500);
         assert.ok(time.nowMs > validUntilMs + 500, `after ${waitMs} ms`);
       }
@@ -40,6 +49,7 @@ describe('a grant with a first TTL', () => {
     await time.settle(acquire(first, { name: 'warm-up' }));
     for (const node of cluster.names) cluster.disk(node).fileSystem.slownessMs = 300;
     const { validFor } = await time.settle(acquire(first, request));
+    // Rounding to 100 ms ignores the time before the write, but would not hide the disk delay.
     assert.equal(Math.round((durationToMs(validFor) ?? 0) / 100) * 100, validMsOf(3_000));
   });
 
@@ -73,6 +83,7 @@ describe('a grant with a first TTL', () => {
         await time.settle(acquire(second), 4_000);
         pauseMsMax = Math.max(pauseMsMax, time.nowMs - failedMs);
       }
+      // At least one fault must leave a lease behind, which blocks the lock for about 3 s.
       assert.ok(pauseMsMax > 2_500, 'no fault came after the write of the lease');
     });
   }
@@ -86,6 +97,7 @@ describe('a grant with a first TTL', () => {
       await time.advance(250);
     }
     const writes = mock.calls.filter(({ arguments: [{ key }] }) => decodeText(key) === 'lock:a');
+    // The waiters arrive over 10 s, and a node attempts a takeover at most once every 4 s.
     assert.ok(writes.length > 0 && writes.length <= 3, `${writes.length} writes`);
   });
 
@@ -93,6 +105,7 @@ describe('a grant with a first TTL', () => {
     const { cluster, rateThrough } = await start();
     const few = await rateThrough(cluster.names, 30, 3_000, request);
     const many = await rateThrough(cluster.names, 300, 3_000, request);
+    // By Little's law, 300 callers wait over 500 ms on average at under 300 / 500 grants per ms.
     assert.ok(many / 3_000 < 300 / 500, 'the waits are too short');
     assert.ok(many >= 0.85 * few, `${many} against ${few} grants`);
     assert.ok(takeReachedPaths().has(forwarded));

@@ -60,6 +60,7 @@ export async function legacyMapperFor(
   };
 }
 
+/** Whether the start of the input looks like an export without checksums. */
 function mayBeLegacy(head: string): boolean {
   const first = firstRecordOf(head);
   return head.includes('"token"') && (typeof first === 'string' || !hasChecksum(first));
@@ -77,15 +78,25 @@ async function surveyKeys(input: ImportInput, prefixes: readonly Uint8Array[]): 
   return survey;
 }
 
+/** Reads a key as format 1 stored it: the spellings 0 to 255 stand for a single byte. */
 function legacyKeyOf({ key }: Fields, entry: ImportedEntry): Uint8Array {
   const isNumber = /^(0|[1-9]\d{0,2})$/.test(String(key)) && Number(key) <= 255;
   return isNumber ? Uint8Array.of(Number(key)) : keyBytes(entry.key);
 }
 
+/**
+ * Matches the keys, without their prefix, that can collide when numbers become decimal text: a
+ * single byte (a format 1 number), two or three digits (text that a number may map to), and such
+ * digits after `text:` prefixes (the names to which `mapLegacyKey` moves displaced text keys).
+ */
+const collisionCandidate = /^(.|(text:)*\d{2,3})$/s;
+
+/** The first pass: collects evidence of the data format, and the keys that may collide. */
 class KeySurvey {
   /** The live keys that can take part in a collision: a few hundred for each prefix. */
   readonly liveKeys = new Set<string>();
   readonly #prefixes: readonly string[];
+  /** In format 1, a token is the key's first byte or the top byte of its hash. */
   readonly #legacy = new Hypothesis([(key) => key[0] ?? 0, (key) => murmur3(key) >>> 24]);
   readonly #current = new Hypothesis([byteOrderedPartitioner.tokenOf, hashPartitioner.tokenOf]);
   #hasLegacySpelling = false;
@@ -108,12 +119,16 @@ class KeySurvey {
     const spelling = String(fields['key']);
     this.#legacy.add(legacyKey, fields['token']);
     this.#current.add(keyBytes(entry.key), fields['token']);
+    // Only format 1 exports escape ambiguous text keys with `text:`.
     this.#hasLegacySpelling ||= formerTextPrefix.test(spelling);
+    // Format 1 exports spell every one-byte key as a number: 97, never "a".
     const isByteAsText = legacyKey.length === 1 && /\D/.test(spelling);
-    this.#hasLaterFeature ||= isByteAsText || entry.version.includes('!') || hasChecksum(fields);
+    // `!` precedes the sequence number of a conditional write, which format 1 versions lack.
+    const hasSequenceNumber = entry.version.includes('!');
+    this.#hasLaterFeature ||= isByteAsText || hasSequenceNumber || hasChecksum(fields);
     const id = bytesToMapKey(legacyKey);
     const mayCollide = this.#prefixes.some(
-      (prefix) => id.startsWith(prefix) && /^(.|(text:)*\d{2,3})$/s.test(id.slice(prefix.length)),
+      (prefix) => id.startsWith(prefix) && collisionCandidate.test(id.slice(prefix.length)),
     );
     if (mayCollide && entry.value !== undefined) this.liveKeys.add(id);
   }
@@ -121,7 +136,10 @@ class KeySurvey {
 
 type TokenFunction = (key: Uint8Array) => number;
 
-/** Whether one reading of the keys agrees with their order and with one partitioner's tokens. */
+/**
+ * Tests one interpretation of the keys, legacy or current. An unedited export is sorted under the
+ * right interpretation, and a single partitioner yields the `token` field of all its records.
+ */
 class Hypothesis {
   isSorted = true;
   #partitioners: readonly TokenFunction[];
