@@ -20,6 +20,7 @@ import {
 } from '../../model/versioned-value.ts';
 import { readClock } from '../../runtime/clock.ts';
 import type { Pause } from '../process/background-task.ts';
+import { throttleFactor } from '../process/throttle.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
@@ -55,8 +56,6 @@ export interface GcScanResult {
 const sliceRecords = 256;
 const sliceBytesMax = 256 * 1024;
 const skipBatchSize = 2_048;
-/** The scan sleeps this many times as long as it works, to favour client requests. */
-const throttleFactor = 9;
 /** Dropping a smaller value is not worth the write. */
 const droppedBytesMin = 64;
 /**

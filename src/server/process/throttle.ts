@@ -1,5 +1,8 @@
 import { type Clock, sleep } from '../../runtime/clock.ts';
 
+/** Background scans sleep this many times as long as they work, to favour client requests. */
+export const throttleFactor = 9;
+
 const stepMsMax = 50;
 /** Normal timer jitter. Any further delay indicates CPU contention. */
 const timerJitterMs = 2;

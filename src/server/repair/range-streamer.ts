@@ -9,7 +9,7 @@ import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
 import type { KeyedRecord } from '../../model/versioned-value.ts';
 import { isSucceededBy } from '../paxos/acceptor.ts';
-import { throttleAfter } from '../process/throttle.ts';
+import { throttleAfter, throttleFactor } from '../process/throttle.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -95,7 +95,6 @@ const fetchConcurrency = 32;
 const bulkBytesPerRecord = 256;
 /** Bulk reads continue while at least this share of a slice is missing locally. */
 const bulkMissingShareMin = 1 / 8;
-const throttleFactor = 9;
 /** Page size of the list of keys tracked in a GC round. A shorter page is the last. */
 export const trackedKeysPageSize = 512;
 

@@ -1,5 +1,6 @@
 import { keyAfter } from '../../base/bytes.ts';
 import { BackgroundTask } from '../process/background-task.ts';
+import { throttleFactor } from '../process/throttle.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
 import type { ScrubPosition, ScrubProgress } from '../storage/state/scrub-progress.ts';
@@ -18,7 +19,6 @@ const passMsDefault = 24 * 60 * 60 * 1_000;
 const initialDelayMs = 60_000;
 const retryMs = 60_000;
 const saveEveryMs = 10_000;
-const throttleFactor = 9;
 
 /**
  * Continuously scans all records to detect corruption in data that is never read. `Storage.range`

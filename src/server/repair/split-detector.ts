@@ -5,7 +5,7 @@ import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, formatVersion, type Version } from '../../model/version.ts';
 import type { KeyedRecord, VersionedValue } from '../../model/versioned-value.ts';
 import { formatKey } from '../config/key-spelling.ts';
-import { throttleAfter } from '../process/throttle.ts';
+import { throttleAfter, throttleFactor } from '../process/throttle.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import { isSameValue } from '../protocol/import-decision.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
@@ -24,8 +24,6 @@ interface Scan {
 
 const trackedMax = 1_000;
 const namedMax = 3;
-/** The scan pauses this many times as long as it works. */
-const throttleFactor = 9;
 const sliceShape = { isReverse: false, isOutline: false, limit: 256, bytesMax: 256 * 1024 };
 
 /**

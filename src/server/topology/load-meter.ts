@@ -1,7 +1,7 @@
 import { keyAfter } from '../../base/bytes.ts';
 import { tokenCount } from '../../model/partitioner.ts';
 import { BackgroundTask } from '../process/background-task.ts';
-import { throttleAfter } from '../process/throttle.ts';
+import { throttleAfter, throttleFactor } from '../process/throttle.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { packLoads, type TokenLoad } from '../ring/token-loads.ts';
 import type { Storage } from '../storage/records/storage.ts';
@@ -18,7 +18,6 @@ const decayFactor = 0.5 ** (sampleIntervalMs / halfLifeMs);
 const countEveryMs = 60 * 60 * 1_000;
 const changeMax = 0.25;
 const sliceKeys = 2_048;
-const throttleFactor = 9;
 
 /**
  * Measures local keys, bytes and recent client requests per token, for `quorate ring balance`.

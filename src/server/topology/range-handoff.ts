@@ -7,7 +7,7 @@ import type { Ring } from '../../model/ring.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
 import type { Pause } from '../process/background-task.ts';
-import { throttleAfter } from '../process/throttle.ts';
+import { throttleAfter, throttleFactor } from '../process/throttle.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -30,8 +30,6 @@ export interface RangeHandoffContext extends NodeContext {
 
 const sliceKeys = 512;
 const compareBatchSize = 256;
-/** Handoff is throttled unless a decommission is waiting for it. */
-const throttleFactor = 9;
 
 /**
  * Transfers and then deletes the data of tokens that this node no longer replicates.
@@ -77,6 +75,7 @@ export class RangeHandoff {
     await abandonCorruptKeys(storage, isReleased);
     const comparisons = this.#comparisons(ring, released);
     let deleted = 0;
+    // Handoff is urgent if a decommission is waiting for it.
     const times = isDeparting(ring, node) ? 1 : throttleFactor;
     for await (const { keys, range } of keySlices(this.#context, times)) {
       const found = keys.filter(isReleased);
