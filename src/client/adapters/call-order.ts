@@ -5,11 +5,12 @@
 import type { Clock } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { acceptedWrites, knownClients } from '../accepted-writes.ts';
-import { enclose, isNested } from './nested-calls.ts';
+import { enclose, enclosingSequence, nextSequence } from './nested-calls.ts';
 import {
   addFailure,
   admit,
   type Failures,
+  limitWait,
   type ProbedClient,
   type QueuedCall,
 } from './queue-failures.ts';
@@ -23,12 +24,20 @@ type Settled = Promise<Failures | undefined>;
 /** A write that has not settled. */
 interface Write {
   readonly call: QueuedCall;
+  readonly sequence: number;
   readonly group: string | undefined;
   /** The writes that this one waits for; `undefined` once they have settled. */
   earlier: Settled | undefined;
   /** Covers this write and all earlier ones. */
   readonly settled: Settled;
   batch?: { readonly kind: string; readonly items: unknown[]; readonly result: Promise<unknown> };
+}
+
+/** The writes that a new write waits for or runs beside, and the group that later writes may join. */
+interface Place {
+  readonly earlier?: Settled | undefined;
+  readonly concurrent?: Settled | undefined;
+  readonly ownGroup?: string | undefined;
 }
 
 /** The queues of one store object. */
@@ -51,15 +60,15 @@ export class CallOrder {
   /** Runs a call that no later call waits for. */
   async read<Result>(keys: Keys, run: () => Promise<Result>): Promise<Result> {
     const earlier = this.#writesOf(keys);
-    if (earlier === undefined || isNested(this)) return run();
+    if (earlier === undefined || this.#mayDeadlock(keys)) return run();
     const call = { key: firstOf(keys), atMs: this.#context.clock.monotonicMs(), isWrite: false };
-    await admit(this.#context, call, await earlier);
+    await admit(this.#context, call, await this.#waitFor(earlier));
     return run();
   }
 
   /** @param group adjacent writes of a single key with the same group run concurrently. */
   write<Result>(keys: Keys, run: () => Promise<Result>, group?: string): Promise<Result> {
-    return isNested(this) ? run() : this.#enqueue(keys, run, group).result;
+    return this.#enqueue(keys, run, group).result;
   }
 
   /**
@@ -74,7 +83,6 @@ export class CallOrder {
     item: Item,
     run: (last: Item, all: readonly Item[]) => Promise<Result>,
   ): Promise<Result> {
-    if (isNested(this)) return run(item, [item]);
     const last = this.#lastWrites.get(key);
     if (last?.batch !== undefined && this.canMerge(key, kind)) {
       last.batch.items.push(item);
@@ -90,7 +98,7 @@ export class CallOrder {
   /** Whether {@link merge} would add to a waiting write. */
   canMerge(key: string, kind: string): boolean {
     const last = this.#lastWrites.get(key);
-    return last?.earlier !== undefined && last.batch?.kind === kind;
+    return last?.earlier !== undefined && last.batch?.kind === kind && !this.#mayDeadlock([key]);
   }
 
   #enqueue<Result>(
@@ -100,28 +108,42 @@ export class CallOrder {
   ): { readonly write: Write; readonly result: Promise<Result> } {
     const { clock } = this.#context;
     const call = { key: firstOf(keys), atMs: clock.monotonicMs(), isWrite: true };
-    const last = group === undefined ? undefined : this.#lastWrites.get(call.key ?? '');
-    const peer = last?.group === group ? last : undefined;
-    const earlier = peer === undefined ? this.#writesOf(keys) : peer.earlier;
+    const { earlier, concurrent, ownGroup } = this.#place(keys, group);
     let failures: Failures | undefined;
     let startMs = call.atMs;
     const start = async (): Promise<Result> => {
       if (earlier === undefined) return run();
-      failures = await earlier;
+      failures = await this.#waitFor(earlier);
       write.earlier = undefined;
       startMs = clock.monotonicMs();
       await admit(this.#context, call, failures);
       return run();
     };
-    const result = this.isWrapped ? enclose(this, start) : start();
+    const sequence = nextSequence();
+    const result = this.isWrapped ? enclose(sequence, start) : start();
     const own = result.then(
       () => undefined,
-      (error: unknown) => addFailure(failures, error, call.key, clock.monotonicMs() - startMs),
+      (error: unknown) => {
+        delete write.batch;
+        // A write that gave up waiting keeps its place, so that no later one overtakes the earlier writes.
+        return (
+          write.earlier ?? addFailure(failures, error, call.key, clock.monotonicMs() - startMs)
+        );
+      },
     );
-    const write: Write = { call, group, earlier, settled: peer ? allOf([own, peer.settled]) : own };
+    const settled = concurrent ? allOf([own, concurrent]) : own;
+    const write: Write = { call, sequence, group: ownGroup, earlier, settled };
     this.#track(keys, write);
     // A new promise, because the handler above would hide an unhandled rejection from Node.js.
     return { write, result: result.then() };
+  }
+
+  #place(keys: Keys, group: string | undefined): Place {
+    if (this.#mayDeadlock(keys)) return { concurrent: this.#writesOf(keys) };
+    const last = group === undefined ? undefined : this.#lastWrites.get(firstOf(keys) ?? '');
+    return last !== undefined && last.group === group
+      ? { earlier: last.earlier, concurrent: last.settled, ownGroup: group }
+      : { earlier: this.#writesOf(keys), ownGroup: group };
   }
 
   #track(keys: Keys, write: Write): void {
@@ -138,13 +160,29 @@ export class CallOrder {
     });
   }
 
-  /** `undefined` if the keys have no unsettled write. */
-  #writesOf(keys: Keys): Settled | undefined {
+  /** A wrapper can hide its calls from {@link #mayDeadlock}, for example behind a work queue. */
+  #waitFor(earlier: Settled): Settled {
+    return this.isWrapped ? limitWait(this.#context.clock, earlier) : earlier;
+  }
+
+  /** Whether a call would queue behind a write that may be waiting for it. */
+  #mayDeadlock(keys: Keys): boolean {
+    if (!this.isWrapped) return false;
+    const enclosing = enclosingSequence();
+    return this.#lastWritesOf(keys).some(({ sequence }) => sequence >= enclosing);
+  }
+
+  #lastWritesOf(keys: Keys): Write[] {
     const writes =
       keys === 'all'
         ? [...this.#lastWrites.values(), this.#lastWriteOfAll]
         : keys.map((key) => this.#lastWrites.get(key) ?? this.#lastWriteOfAll);
-    const settled = writes.filter((write) => write !== undefined).map((write) => write.settled);
+    return writes.filter((write) => write !== undefined);
+  }
+
+  /** `undefined` if the keys have no unsettled write. */
+  #writesOf(keys: Keys): Settled | undefined {
+    const settled = this.#lastWritesOf(keys).map((write) => write.settled);
     return settled.length > 1 ? allOf(new Set(settled)) : settled[0];
   }
 }

@@ -1,30 +1,30 @@
 /**
- * Detects a call that a client wrapper makes on a store while it handles a write of that store. Queued
- * behind that write, the call would deadlock.
+ * Detects a call that a client wrapper makes on a store while it handles a write. The write may await that
+ * call, so the call must wait neither for this write nor for a later one. Writes are numbered across all
+ * stores, because a wrapper may serve several.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 
-interface EnclosingWrite {
-  readonly queue: object;
-  /** A timer or socket that the write has created keeps the async context afterwards. */
-  isRunning: boolean;
+const enclosing = new AsyncLocalStorage<{ sequence: number }>();
+let lastSequence = 0;
+
+/** The sequence number of a new write. */
+export function nextSequence(): number {
+  return ++lastSequence;
 }
 
-const enclosingWrites = new AsyncLocalStorage<readonly EnclosingWrite[]>();
+/** The sequence number of the oldest running write that has caused the current call; otherwise infinite. */
+export function enclosingSequence(): number {
+  return enclosing.getStore()?.sequence ?? Number.POSITIVE_INFINITY;
+}
 
-/** Runs a write so that {@link isNested} holds for the calls that it causes, until it settles. */
-export async function enclose<Result>(queue: object, run: () => Promise<Result>): Promise<Result> {
-  const write = { queue, isRunning: true };
-  const outer = enclosingWrites.getStore()?.filter(({ isRunning }) => isRunning) ?? [];
+/** Runs a write, which encloses the calls that it causes until it settles. */
+export async function enclose<T>(sequence: number, run: () => Promise<T>): Promise<T> {
+  const write = { sequence: Math.min(sequence, enclosingSequence()) };
   try {
-    return await enclosingWrites.run([...outer, write], run);
+    return await enclosing.run(write, run);
   } finally {
-    write.isRunning = false;
+    // A timer or socket that the write has created keeps the async context.
+    write.sequence = Number.POSITIVE_INFINITY;
   }
-}
-
-/** Whether the current call was caused by a running write of this queue. */
-export function isNested(queue: object): boolean {
-  const writes = enclosingWrites.getStore();
-  return writes?.some((write) => write.isRunning && write.queue === queue) ?? false;
 }

@@ -1,10 +1,11 @@
 import { AsyncResource } from 'node:async_hooks';
 import { types } from 'node:util';
 import { afterEffect } from '../../base/execution.ts';
+import { valueBytesMax } from '../../base/limits.ts';
 import { outgoingValue } from '../../wire/value-proto.ts';
 import { type AnyValue, anyKind } from '../keys/codec.ts';
 import type { CallOrder } from './call-order.ts';
-import { enclose } from './nested-calls.ts';
+import { enclose, enclosingSequence } from './nested-calls.ts';
 
 /**
  * Queues a write that replaces a key's value. Of adjacent waiting sets of one kind, only the last is sent,
@@ -34,13 +35,15 @@ type Send = () => Promise<unknown>;
 /** Sends the waiting sets concurrently, so that a burst stays fast, except that the last follows the others. */
 async function sendEach(order: CallOrder, key: string, kind: string, send: Send): Promise<void> {
   let own: Promise<unknown> | undefined;
-  const sendOwn: Send = AsyncResource.bind(() => {
-    own = enclose(order, send);
+  const sendOwn = AsyncResource.bind((sequence: number) => {
+    own = enclose(sequence, send);
     return own;
   });
   const last = order.merge(key, kind, sendOwn, async (sendLast, all) => {
-    if (all.length > 1) await Promise.allSettled(all.slice(0, -1).map((sendOne) => sendOne()));
-    return sendLast();
+    const sequence = enclosingSequence();
+    if (all.length > 1)
+      await Promise.allSettled(all.slice(0, -1).map((sendOne) => sendOne(sequence)));
+    return sendLast(sequence);
   });
   await Promise.allSettled([last]);
   await (own ?? last);
@@ -50,6 +53,9 @@ async function sendEach(order: CallOrder, key: string, kind: string, send: Send)
 
 /** `undefined` if the client would reject the value. */
 function validCopy(value: AnyValue): unknown {
+  // Spares most sets a second encoding. A code unit takes at most three bytes.
+  if (typeof value === 'string' && 3 * value.length <= valueBytesMax)
+    return value.isWellFormed() ? value : undefined;
   try {
     const stored = anyKind.encode(value);
     outgoingValue(stored);

@@ -65,10 +65,7 @@ export async function admit(
   const nowMs = clock.monotonicMs();
   if (failures === undefined || failures.totalMs < waitMsMin) {
     if (nowMs - mergedAtMs < timeoutMsMax) return;
-    throw QuorateError.overloaded(
-      {},
-      `the call waited ${timeoutMsMax} ms for this store's earlier writes`,
-    );
+    throw waitedTooLong();
   }
   const { count, lastError, longestMs } = failures;
   const leftMs = Math.max(longestMs, waitMsMin) - (nowMs - atMs);
@@ -86,6 +83,19 @@ export async function admit(
   } finally {
     timer.cancel();
   }
+}
+
+/** Waits for earlier writes that might never settle. @throws QuorateError OVERLOADED */
+export function limitWait<T>(clock: Clock, earlier: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.schedule(timeoutMsMax, () => reject(waitedTooLong()));
+    earlier.then(resolve, reject).finally(() => timer.cancel());
+  });
+}
+
+function waitedTooLong(): QuorateError {
+  const message = `the call waited ${timeoutMsMax} ms for this store's earlier writes`;
+  return QuorateError.overloaded({}, message);
 }
 
 function isOutage(error: unknown): error is QuorateError {

@@ -49,13 +49,14 @@ it('sends a burst of 1,000 sets as two puts', async (test) => {
 
 it('fails an invalid set alone', async (test) => {
   const { driver, outcomes } = await start(test);
-  const sets = [1, new Map(), 2, 'x'.repeat(valueBytesMax + 1)].map((value) =>
+  const sets = [1, new Map(), 2, '\ud800', 'x'.repeat(valueBytesMax + 1)].map((value) =>
     driver.setItem('a', value),
   );
   assert.deepEqual(await outcomes(...sets, driver.getItem('a')), [
     undefined,
     'INVALID_VALUE',
     undefined,
+    'INVALID_VALUE',
     'INVALID_VALUE',
     2,
   ]);
@@ -206,6 +207,41 @@ it('lets a wrapper await calls of its own store during a write', async (test) =>
   const results = await outcomes(...times(3, (n) => driver.setItem('k', n)), driver.getItem('k'));
   assert.deepEqual(results, [undefined, undefined, undefined, 2]);
   assert.deepEqual(seen, [null, 0, 1]);
+});
+
+it('orders the calls of a wrapper after older writes, also across stores', async (test) => {
+  const { time, outcomes } = await start(test);
+  const [one, other] = times(2, () => new CallOrder({}, new SimulatedHost(time)));
+  assert.ok(one && other);
+  const done: number[] = [];
+  const work = (ms: number) => () => time.sleep(ms).then(() => done.push(ms));
+  await outcomes(
+    one.write(['a'], () => time.sleep(1).then(() => other.write(['b'], work(20)))),
+    other.write(['b'], () => time.sleep(1).then(() => one.write(['a'], work(10)))),
+  );
+  assert.deepEqual(done, [20, 10]);
+});
+
+it('makes later calls wait for a write that a wrapper did not await', async (test) => {
+  const { time, outcomes } = await start(test);
+  const order = new CallOrder({}, new SimulatedHost(time));
+  const done: string[] = [];
+  const nested = () => void order.write(['a'], () => time.sleep(9).then(() => done.push('nested')));
+  await outcomes(order.write(['a'], () => time.sleep(1).then(nested)));
+  assert.deepEqual(await outcomes(order.read(['a'], async () => done.join())), ['nested']);
+});
+
+it('ends the wait behind a stuck wrapper after 30 s, and lets no write overtake it', async (test) => {
+  const { time, outcomes } = await start(test);
+  const order = new CallOrder({}, new SimulatedHost(time));
+  const done: number[] = [];
+  const write = (ms: number) =>
+    order.merge('a', 'set', ms, () => time.sleep(ms).then(() => done.push(ms)));
+  const stuck = write(40_000);
+  const waiting = [write(1), order.read(['a'], async () => 0)];
+  assert.deepEqual(await outcomes(...waiting), ['OVERLOADED', 'OVERLOADED']);
+  await outcomes(stuck, write(2));
+  assert.deepEqual(done, [40_000, 2]);
 });
 
 it('orders the calls that a wrapper makes after its write has settled', async (test) => {
