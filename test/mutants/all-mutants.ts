@@ -1,28 +1,31 @@
 import { clientMutants, clientScenarioMutants } from './client-mutants.ts';
+import { durabilityMutants, durabilityScenarioMutants } from './durability-mutants.ts';
+import { gcMutants, gcScenarioMutants } from './gc-mutants.ts';
+import { identityScenarioMutants } from './identity-mutants.ts';
 import { incidentMutants } from './incident-mutants.ts';
-import { listMutants, listScenarioPlants } from './list-mutants.ts';
+import { listMutants, listScenarioMutants } from './list-mutants.ts';
 import { livenessMutants, livenessScenarioMutants } from './liveness-mutants.ts';
 import { membershipMutants } from './membership-mutants.ts';
-import {
-  type Mutant,
-  mutants,
-  paxosMutants,
-  type ScenarioPlant,
-  scenarioPlants,
-} from './mutants.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
+import { paxosMutants, paxosScenarioMutants } from './paxos-mutants.ts';
 import { importMutants, procedureMutants } from './procedure-mutants.ts';
 import { proofMutants, proofScenarioMutants } from './proof-mutants.ts';
+import { quorumMutants, quorumScenarioMutants } from './quorum-mutants.ts';
 import { rareMutants } from './rare-mutants.ts';
 import { rebuildMutants } from './rebuild-mutants.ts';
 import { regressionMutants } from './regression-mutants.ts';
+import { repairMutants, repairScenarioMutants } from './repair-mutants.ts';
 import { ringMutants } from './ring-mutants.ts';
 import { storageMutants, storageScenarioMutants } from './storage-mutants.ts';
-import { watchMutants, watchScenarioPlants } from './watch-mutants.ts';
+import { watchMutants, watchScenarioMutants } from './watch-mutants.ts';
 import { workloadMutants, workloadScenarioMutants } from './workload-mutants.ts';
 
 /** Mutants that the simulator must detect. */
 export const simulatorMutants: readonly Mutant[] = [
-  ...mutants,
+  ...quorumMutants,
+  ...durabilityMutants,
+  ...gcMutants,
+  ...repairMutants,
   ...paxosMutants,
   ...watchMutants,
   ...listMutants,
@@ -37,13 +40,18 @@ export const simulatorMutants: readonly Mutant[] = [
 ];
 
 /** Mutants that a named test must detect. */
-export const scenarioMutants: readonly ScenarioPlant[] = [
-  ...scenarioPlants,
-  ...watchScenarioPlants,
+export const scenarioMutants: readonly ScenarioMutant[] = [
+  ...quorumScenarioMutants,
+  ...durabilityScenarioMutants,
+  ...gcScenarioMutants,
+  ...repairScenarioMutants,
+  ...paxosScenarioMutants,
+  ...identityScenarioMutants,
+  ...watchScenarioMutants,
   ...ringMutants,
   ...importMutants,
   ...proofScenarioMutants,
-  ...listScenarioPlants,
+  ...listScenarioMutants,
   ...livenessScenarioMutants,
   ...storageScenarioMutants,
   ...workloadScenarioMutants,

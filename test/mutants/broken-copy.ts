@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Edit } from './mutants.ts';
+import type { Edit } from './mutant.ts';
 
 const compiled = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 /** Inside the checkout, so that the copies resolve its node_modules. */

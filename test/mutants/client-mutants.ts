@@ -1,6 +1,6 @@
 /** Bugs in what the typed client retries, and in what it then tells its caller. */
 import type { Profile } from '../simulation/profile.ts';
-import type { Edit, Mutant, ScenarioPlant } from './mutants.ts';
+import type { Edit, Mutant, ScenarioMutant } from './mutant.ts';
 
 const retryPolicy = 'src/client/routing/retry-policy.js';
 const call = 'src/client/routing/call.js';
@@ -141,7 +141,7 @@ const repeatedWrites = 'test/client/routing/repeated-writes.test.js';
 const failoverTest = 'test/client/routing/create-failover.test.js';
 
 /** These need two unlikely failures within one call, or a backlog of thousands of calls. */
-export const clientScenarioMutants: readonly ScenarioPlant[] = [
+export const clientScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'has a client that reuses an outdated attempt after a lost retry',
     edits: [

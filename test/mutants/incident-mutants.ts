@@ -1,5 +1,5 @@
 import type { Profile } from '../simulation/profile.ts';
-import type { Edit, Mutant } from './mutants.ts';
+import type { Edit, Mutant } from './mutant.ts';
 
 function mutant(name: string, profile: Partial<Profile>, ...edits: readonly Edit[]): Mutant {
   return { name, mode: 'incidents', edits, profile };

@@ -1,5 +1,6 @@
 import type { Profile } from '../simulation/profile.ts';
-import { type Mutant, type ScenarioPlant, withCuts } from './mutants.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
+import { withCuts } from './profiles.ts';
 
 /** Mutants of the list operation; see {@link Mutant}. */
 
@@ -39,7 +40,7 @@ const everyKeyOnce = [
   'returns every key once and in order, in both directions',
 ] as const;
 
-export const listScenarioPlants: readonly ScenarioPlant[] = [
+export const listScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'coalesces a list with a read that started earlier',
     edits: [
@@ -92,6 +93,9 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (true)',
       },
     ],
-    test: ['test/scenarios/faults/silent-replicas.slow.test.js', 'turns to another replica promptly'],
+    test: [
+      'test/scenarios/faults/silent-replicas.slow.test.js',
+      'turns to another replica promptly',
+    ],
   },
 ];

@@ -1,4 +1,4 @@
-import type { Edit, Mutant, ScenarioPlant } from './mutants.ts';
+import type { Edit, Mutant, ScenarioMutant } from './mutant.ts';
 
 const acceptor = 'src/server/replica/key-acceptor.js';
 
@@ -38,7 +38,7 @@ export const livenessMutants: readonly Mutant[] = [
 
 const longLivedKeys = 'test/scenarios/gc/long-lived-keys.test.js';
 
-export const livenessScenarioMutants: readonly ScenarioPlant[] = [
+export const livenessScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'requires a bootstrapping acceptor to hold the base record',
     edits: [{ file: acceptor, find: '!bootstrap.isBootstrapped(token)', replace: 'false' }],

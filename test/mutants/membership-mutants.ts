@@ -1,4 +1,5 @@
-import { type Mutant, missedWrites } from './mutants.ts';
+import type { Mutant } from './mutant.ts';
+import { missedWrites } from './profiles.ts';
 
 /** Bugs in founding and in the triggers of repair. */
 export const membershipMutants: readonly Mutant[] = [

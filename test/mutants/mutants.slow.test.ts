@@ -3,7 +3,9 @@ import { availableParallelism } from 'node:os';
 import { describe, it } from 'node:test';
 import { isLong, skipUnlessLong } from '../support/long-suite.ts';
 import { representatives, scenarioMutants, simulatorMutants } from './all-mutants.ts';
-import { blindness, type Mutant, mutants } from './mutants.ts';
+import { blindness } from './blindness.ts';
+import type { Mutant } from './mutant.ts';
+import { quorumMutants } from './quorum-mutants.ts';
 import { runInSimulator, runScenario, type Verdict } from './run-mutant.ts';
 
 function itCatches<T extends { readonly name: string }>(
@@ -31,7 +33,7 @@ describe('a scenario finds a cluster that', { concurrency: availableParallelism(
 });
 
 describe('as a control, the simulator', () => {
-  const [{ edits, profile }] = mutants as readonly [Mutant];
+  const [{ edits, profile }] = quorumMutants as readonly [Mutant];
   const operationsMax = isLong ? 8_000 : 1_000;
 
   it('misses a quorum of one when its checkers are disabled', async () => {

@@ -1,5 +1,5 @@
 /** Wrong outcomes that only real sockets can show. A nemesis run must find each of them. */
-import type { Edit } from './mutants.ts';
+import type { Edit } from './mutant.ts';
 
 export interface NemesisMutant {
   readonly name: string;

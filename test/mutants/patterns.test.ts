@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { representatives, scenarioMutants, simulatorMutants } from './all-mutants.ts';
-import { blindness } from './mutants.ts';
+import { blindness } from './blindness.ts';
 import { nemesisMutants } from './nemesis-mutants.ts';
 
 function readCompiled(file: string): string {

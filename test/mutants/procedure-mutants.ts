@@ -1,4 +1,5 @@
-import { clientsOnly, type Mutant, type ScenarioPlant } from './mutants.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
+import { clientsOnly } from './profiles.ts';
 
 const bulkImport = 'test/scenarios/backup/bulk-import.long.test.js';
 
@@ -29,7 +30,7 @@ export const procedureMutants: readonly Mutant[] = [
 ];
 
 /** Bugs in batched imports. */
-export const importMutants: readonly ScenarioPlant[] = [
+export const importMutants: readonly ScenarioMutant[] = [
   {
     name: 'promises a batch ballot for a key that has a record',
     edits: [

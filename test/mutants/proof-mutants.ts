@@ -1,4 +1,4 @@
-import type { Mutant, ScenarioPlant } from './mutants.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
 
 const dense = { mode: 'dense', profile: {} } as const;
 const outcomeCache = 'src/server/storage/records/outcome-cache.js';
@@ -47,7 +47,7 @@ export const proofMutants: readonly Mutant[] = [
   },
 ];
 
-export const proofScenarioMutants: readonly ScenarioPlant[] = [
+export const proofScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'takes any ballot of its node for one that it has lost',
     edits: [

@@ -1,7 +1,7 @@
-import type { ScenarioPlant } from './mutants.ts';
+import type { ScenarioMutant } from './mutant.ts';
 
 /** Bugs that the simulator detects in too few seeds, or too slowly, for every release check. */
-export const rareMutants: readonly ScenarioPlant[] = [
+export const rareMutants: readonly ScenarioMutant[] = [
   {
     name: 'counts a hint as an acknowledgement',
     edits: [
@@ -32,7 +32,10 @@ export const rareMutants: readonly ScenarioPlant[] = [
           "this.#core.addStoreReply(node, reply.outcome === 'refused' ? { outcome: 'ok', version: this.#record.version } : reply);",
       },
     ],
-    test: ['test/scenarios/quorum/write-acknowledgements.test.js', 'with one copy and two refusals'],
+    test: [
+      'test/scenarios/quorum/write-acknowledgements.test.js',
+      'with one copy and two refusals',
+    ],
   },
   {
     name: 'changes a record whose transaction has begun',
@@ -54,7 +57,10 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'this.#clock = laterClock(clock, 0n);',
       },
     ],
-    test: ['test/scenarios/quorum/write-acknowledgements.test.js', 'replaces a put from a fast clock'],
+    test: [
+      'test/scenarios/quorum/write-acknowledgements.test.js',
+      'replaces a put from a fast clock',
+    ],
   },
   {
     name: 'ignores a failed flush',
@@ -86,7 +92,10 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'return decodeRecord(key, bytes);',
       },
     ],
-    test: ['test/scenarios/storage/corruption.long.test.js', 'are never served or treated as absent'],
+    test: [
+      'test/scenarios/storage/corruption.long.test.js',
+      'are never served or treated as absent',
+    ],
   },
   {
     name: 'removes hints before they are delivered',
@@ -103,7 +112,10 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'return !this.#pause.isStopped;',
       },
     ],
-    test: ['test/scenarios/repair/hint-limits.slow.test.js', 'are delivered without client traffic'],
+    test: [
+      'test/scenarios/repair/hint-limits.slow.test.js',
+      'are delivered without client traffic',
+    ],
   },
   {
     name: 'stores no hint for a replica that timed out',
@@ -139,7 +151,10 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'true',
       },
     ],
-    test: ['test/scenarios/repair/dropped-repairs.slow.test.js', 'that is replaced become dirty marks'],
+    test: [
+      'test/scenarios/repair/dropped-repairs.slow.test.js',
+      'that is replaced become dirty marks',
+    ],
   },
   {
     name: 'does not replay hints on a membership notification',
@@ -235,7 +250,10 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'const newest = undefined;',
       },
     ],
-    test: ['test/scenarios/cas/conditional-writes.slow.test.js', 'survives a crash of all replicas'],
+    test: [
+      'test/scenarios/cas/conditional-writes.slow.test.js',
+      'survives a crash of all replicas',
+    ],
   },
   {
     name: 'trusts a clock only if a majority of the other nodes agrees',
@@ -288,7 +306,10 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'undefined',
       },
     ],
-    test: ['test/scenarios/locks/leases.slow.test.js', 'if the step comes while it is being written'],
+    test: [
+      'test/scenarios/locks/leases.slow.test.js',
+      'if the step comes while it is being written',
+    ],
   },
   {
     name: 'forgets the timers of leases when it restarts',
@@ -407,7 +428,10 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'true',
       },
     ],
-    test: ['test/scenarios/backup/restores-during-gc.slow.test.js', 'keeps the order of several files'],
+    test: [
+      'test/scenarios/backup/restores-during-gc.slow.test.js',
+      'keeps the order of several files',
+    ],
   },
   {
     name: 'serves from an empty directory after a restore',
@@ -428,7 +452,10 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'progress: disk.rebuild, isRestored: disk.restoreMarker.isSet,',
       },
     ],
-    test: ['test/scenarios/backup/missing-snapshots.test.js', 'serves no read from its empty directory'],
+    test: [
+      'test/scenarios/backup/missing-snapshots.test.js',
+      'serves no read from its empty directory',
+    ],
   },
   {
     name: 'has no baseline on a node that is restored without a snapshot',
@@ -451,7 +478,10 @@ export const rareMutants: readonly ScenarioPlant[] = [
         replace: 'return lastError;',
       },
     ],
-    test: ['test/scenarios/quorum/write-acknowledgements.test.js', 'although its retries reach no node'],
+    test: [
+      'test/scenarios/quorum/write-acknowledgements.test.js',
+      'although its retries reach no node',
+    ],
   },
   {
     name: 'omits keys that the source replica missed from a list',

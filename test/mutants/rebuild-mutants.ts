@@ -1,4 +1,4 @@
-import type { ScenarioPlant } from './mutants.ts';
+import type { ScenarioMutant } from './mutant.ts';
 
 const rebuild = 'src/server/repair/rebuild.js';
 const bootstrap = 'src/server/topology/bootstrap.js';
@@ -6,7 +6,7 @@ const afterRingChanges = 'test/scenarios/storage/rebuilds-after-ring-changes.slo
 const withStalePeers = 'test/scenarios/storage/rebuilds-with-stale-peers.slow.test.js';
 
 /** Bugs in rebuilds that follow a ring change. */
-export const rebuildMutants: readonly ScenarioPlant[] = [
+export const rebuildMutants: readonly ScenarioMutant[] = [
   {
     name: 'rebuilds tokens that bootstrap has yet to clear',
     edits: [{ file: rebuild, find: 'if (bootstrap.hasBlockedTokens)', replace: 'if (false)' }],
@@ -55,5 +55,46 @@ export const rebuildMutants: readonly ScenarioPlant[] = [
       { file: bootstrap, find: 'if (this.#context.ring.isUncertain)', replace: 'if (false)' },
     ],
     test: [withStalePeers, 'does not bootstrap from old replicas'],
+  },
+  {
+    name: 'rebuilds a disk from one other replica',
+    edits: [
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'if (!this.#pendingSources().every((source) => this.#isRedundant(source)))',
+        replace: 'if (this.#pendingSources().length === this.#sources.size)',
+      },
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'for (const source of this.#pendingSources()) {',
+        replace: 'for (const source of this.#pendingSources().slice(0, 1)) {',
+      },
+    ],
+    test: [
+      'test/scenarios/storage/lost-disk.long.test.js',
+      'recovers writes that only one other replica has',
+    ],
+  },
+  {
+    name: 'starts a rebuild while requests may count lost acknowledgements',
+    edits: [
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'this.#beginMs = this.#context.clock.monotonicMs() + requestLifeMsMax;',
+        replace: '',
+      },
+    ],
+    test: ['test/scenarios/storage/lost-disk.long.test.js', 'delays the rebuild'],
+  },
+  {
+    name: 'rebuilds a disk without copying accepted proposals',
+    edits: [
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'await streamer.copyProposals(source, tokens)',
+        replace: '0n',
+      },
+    ],
+    test: ['test/server/repair/rebuild.test.js', 'copies accepted proposals before records'],
   },
 ];

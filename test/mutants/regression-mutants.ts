@@ -1,10 +1,10 @@
-import type { ScenarioPlant } from './mutants.ts';
+import type { ScenarioMutant } from './mutant.ts';
 
 const degradedReplicas = 'test/scenarios/faults/degraded-replicas.test.js';
 const faultsTest = 'test/simulation/faults.test.js';
 
 /** Each reverts the fix of a bug that a seed found, in the product or in the simulator itself. */
-export const regressionMutants: readonly ScenarioPlant[] = [
+export const regressionMutants: readonly ScenarioMutant[] = [
   {
     name: 'never replays the hints for its own full disk',
     edits: [
@@ -14,7 +14,10 @@ export const regressionMutants: readonly ScenarioPlant[] = [
         replace: 'if (target === this.context.node || this.#repairSchedulers.has(target))',
       },
     ],
-    test: ['test/scenarios/storage/failing-disks.slow.test.js', 'recovers the missed write once space'],
+    test: [
+      'test/scenarios/storage/failing-disks.slow.test.js',
+      'recovers the missed write once space',
+    ],
   },
   {
     name: 'marks only the compared replica dirty when it drops a comparison',
@@ -25,7 +28,10 @@ export const regressionMutants: readonly ScenarioPlant[] = [
         replace: '[node]',
       },
     ],
-    test: ['test/scenarios/repair/repair-triggers.test.js', 'more reads than read repair can compare'],
+    test: [
+      'test/scenarios/repair/repair-triggers.test.js',
+      'more reads than read repair can compare',
+    ],
   },
   {
     name: 'leaves a copied proposal in doubt until the next scan',

@@ -1,10 +1,10 @@
-import type { ScenarioPlant } from './mutants.ts';
+import type { ScenarioMutant } from './mutant.ts';
 
 /**
  * Mutants that matter only during a ring change. Each token moves so quickly that random histories
  * rarely trigger them, so each names a specific test.
  */
-export const ringMutants: readonly ScenarioPlant[] = [
+export const ringMutants: readonly ScenarioMutant[] = [
   {
     name: 'serves requests planned before the token moved',
     edits: [

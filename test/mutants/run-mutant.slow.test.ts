@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { skipUnlessLong } from '../support/long-suite.ts';
-import { type Edit, type Mutant, mutants } from './mutants.ts';
+import type { Edit, Mutant } from './mutant.ts';
+import { quorumMutants } from './quorum-mutants.ts';
 import { runInSimulator, runScenario } from './run-mutant.ts';
 
 /** Inserts a statement at the start of `compareBytes`. */
@@ -30,7 +31,7 @@ describe('a scenario mutant', { skip: skipUnlessLong }, () => {
 });
 
 describe('a simulator mutant that also violates a guarantee', { skip: skipUnlessLong }, () => {
-  const [mutant] = mutants as readonly [Mutant];
+  const [mutant] = quorumMutants as readonly [Mutant];
 
   for (const [name, statement, crash] of [
     ['fails to load', 'return (;', /SyntaxError/],

@@ -10,7 +10,7 @@ import type { SeedReport, SeedTask } from '../simulation/seed-worker.ts';
 import { startSeedWorker } from '../simulation/start-seed-worker.ts';
 import type { SweepSeed } from '../simulation/sweep.ts';
 import { brokenCopy, removeCopy } from './broken-copy.ts';
-import type { Mutant, ScenarioPlant } from './mutants.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
 
 export interface Verdict {
   readonly outcome: 'caught' | 'survived' | 'crashed';
@@ -31,7 +31,7 @@ export function runInSimulator(mutant: Mutant, operationsMax = 100_000): Promise
 
 /** Runs the given seeds against the mutated code until one fails. */
 export function runSeeds(
-  mutant: Mutant | ScenarioPlant,
+  mutant: Mutant | ScenarioMutant,
   seeds: Iterable<SweepSeed>,
   operationsMax = Infinity,
 ): Promise<Verdict> {
@@ -61,7 +61,7 @@ export function runSeeds(
 }
 
 /** Runs the test that the mutant names against the mutated code. */
-export function runScenario(mutant: ScenarioPlant): Promise<Verdict> {
+export function runScenario(mutant: ScenarioMutant): Promise<Verdict> {
   const [file, words] = mutant.test;
   return withCopy(mutant, async (folder, execArgv) => {
     // With this variable set, the child would report to this test runner instead of printing TAP.
@@ -77,7 +77,7 @@ export function runScenario(mutant: ScenarioPlant): Promise<Verdict> {
 }
 
 async function withCopy(
-  { name, edits }: Mutant | ScenarioPlant,
+  { name, edits }: Mutant | ScenarioMutant,
   run: (folder: string, execArgv: string[]) => Promise<Verdict>,
 ): Promise<Verdict> {
   const folder = brokenCopy(name, edits);

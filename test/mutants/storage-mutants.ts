@@ -1,5 +1,6 @@
 import type { Profile } from '../simulation/profile.ts';
-import { clientsOnly, type Mutant, type ScenarioPlant } from './mutants.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
+import { clientsOnly } from './profiles.ts';
 
 const journal = 'src/server/storage/tables/journal.js';
 const journaledTables = 'src/server/storage/tables/journaled-tables.js';
@@ -87,7 +88,7 @@ export const storageMutants: readonly Mutant[] = [
   },
 ];
 
-export const storageScenarioMutants: readonly ScenarioPlant[] = [
+export const storageScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'releases journal frames before the checkpoint commits',
     edits: [

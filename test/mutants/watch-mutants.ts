@@ -1,5 +1,6 @@
 import type { Profile } from '../simulation/profile.ts';
-import { clientsOnly, type Mutant, type ScenarioPlant } from './mutants.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
+import { clientsOnly } from './profiles.ts';
 
 /** Mutants that only watch clients can observe. */
 
@@ -47,7 +48,7 @@ export const watchMutants: readonly Mutant[] = [
 ];
 
 /** Watch mutants that random histories trigger too rarely. */
-export const watchScenarioPlants: readonly ScenarioPlant[] = [
+export const watchScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'emits stale and duplicate versions to watchers',
     edits: [
@@ -182,7 +183,10 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: ';',
       },
     ],
-    test: ['test/scenarios/gc/deleted-keys.long.test.js', 'once a list has skipped a partial delete'],
+    test: [
+      'test/scenarios/gc/deleted-keys.long.test.js',
+      'once a list has skipped a partial delete',
+    ],
   },
   {
     name: 'advances a watch position past an expiry that is being read',

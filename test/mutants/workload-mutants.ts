@@ -1,5 +1,6 @@
 import type { Profile } from '../simulation/profile.ts';
-import { brief, type Mutant, type ScenarioPlant } from './mutants.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
+import { brief } from './profiles.ts';
 
 const incrementBatch = 'src/server/coordinator/cas/increment-batch.js';
 
@@ -73,7 +74,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
 ];
 
-export const workloadScenarioMutants: readonly ScenarioPlant[] = [
+export const workloadScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'shortens a lease that was waited for',
     edits: [

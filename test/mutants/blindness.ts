@@ -1,0 +1,16 @@
+import type { Edit } from './mutant.ts';
+
+/** Edits that disable the history checkers. */
+export const blindness: readonly Edit[] = [
+  {
+    file: 'test/simulation/run-seed.js',
+    find: '...problemsOf(calls, { isDiskLost })',
+    replace: '...[]',
+  },
+  {
+    file: 'test/simulation/run-seed.js',
+    find: 'const isSound = problems.length === 0;',
+    replace: 'const isSound = false;',
+  },
+  { file: 'test/simulation/run-seed.js', find: '...cluster.audit.problems()', replace: '...[]' },
+];

@@ -1,0 +1,177 @@
+/** Mutants of deletes, expiry and tombstone GC. */
+import type { Mutant, ScenarioMutant } from './mutant.ts';
+import { busy, withCuts } from './profiles.ts';
+
+const discardedTest = 'test/scenarios/gc/discarded-writes.long.test.js';
+const prepare = 'src/server/coordinator/cas/prepare-core.js';
+
+export const gcMutants: readonly Mutant[] = [
+  {
+    name: 'deletes without a tombstone',
+    edits: [
+      {
+        file: 'src/server/storage/records/record-writer.js',
+        find: 'const value = encodeRecord(key, record);',
+        replace: 'const value = record.value && encodeRecord(key, record);',
+      },
+    ],
+    profile: withCuts,
+  },
+  {
+    name: 'serves values that have expired',
+    edits: [
+      {
+        file: 'src/server/coordinator/plan/expiry.js',
+        find: 'return expireTimeMs <= realtimeMs - ',
+        replace: 'return expireTimeMs < 0 * ',
+      },
+    ],
+    profile: { ...busy, expiring: 0.5, ttlMsMax: 300, writes: 0.1 },
+  },
+];
+
+export const gcScenarioMutants: readonly ScenarioMutant[] = [
+  {
+    name: 'acknowledges a chosen create that a GC threshold has discarded',
+    edits: [{ file: prepare, find: ' && answers.some(isInChain)', replace: '' }],
+    test: [discardedTest, 'a create, if a put follows'],
+  },
+  {
+    name: 'lets GC pass a create that a put hides from its only replica',
+    edits: [
+      {
+        file: 'src/server/replica/write-admission.js',
+        find: 'endsAbsence && !haveSameRoot',
+        replace: 'false && !haveSameRoot',
+      },
+    ],
+    test: [discardedTest, 'a create that a put hides'],
+  },
+  {
+    name: 'lets a full replica skip the put that hides its proposal',
+    edits: [
+      {
+        file: 'src/server/replica/write-admission.js',
+        find: 'return this.#mayHoldProposal(key);',
+        replace: 'return false;',
+      },
+    ],
+    test: [discardedTest, 'a create on a majority that missed'],
+  },
+  {
+    name: 'purges tombstones before all replicas are repaired',
+    edits: [
+      {
+        file: 'src/server/gc/gc-round.js',
+        find: 'if (!(await this.#copyAll()))',
+        replace: 'if (false)',
+      },
+    ],
+    test: [
+      'test/scenarios/gc/tombstones.slow.test.js',
+      'kept while a replica has a corrupt record',
+    ],
+  },
+  {
+    name: 'hides expired records based on the clock of one replica',
+    edits: [
+      {
+        file: 'src/server/replica/replica-reads.js',
+        find: 'return isAbsentBefore(record, this.#gcThresholds.gcThresholdOf(token));',
+        replace: 'return (record.value?.expireTimeMs ?? Infinity) < this.#clock.realtimeMs();',
+      },
+    ],
+    test: ['test/server/replica/replica.test.js', 'expired below the threshold as absent'],
+  },
+  {
+    name: 'raises GC thresholds before replicating all writes below the closed timestamp',
+    edits: [
+      {
+        file: 'src/server/gc/gc-round.js',
+        find: "isClosed && (await this.#step('gc-settle'))",
+        replace: 'isClosed',
+      },
+    ],
+    test: ['test/scenarios/gc/gc-rounds.slow.test.js', 'loses none of them'],
+  },
+  {
+    name: 'does not track writes during a GC round',
+    edits: [
+      {
+        file: 'src/server/gc/gc-participant.js',
+        find: 'round.trackedKeys.push(bytesToMapKey(key));',
+        replace: '',
+      },
+    ],
+    test: ['test/scenarios/gc/gc-rounds.slow.test.js', 'loses none of them'],
+  },
+  {
+    name: 'reports tracked writes before they are durable',
+    edits: [
+      {
+        file: 'src/server/gc/gc-participant.js',
+        find: 'await gcThresholds.flushBarrier();\n        const keys = [];',
+        replace: 'const keys = [];',
+      },
+    ],
+    test: ['test/server/gc/gc-participant.test.js', 'lists only durable writes'],
+  },
+  {
+    name: 'cannot resolve a create that the GC threshold has passed',
+    edits: [
+      {
+        file: 'src/server/replica/key-acceptor.js',
+        find: 'const isForgone =',
+        replace: 'const isForgone = false &&',
+      },
+    ],
+    test: ['test/scenarios/gc/gc-rounds.slow.test.js', 'no create fails'],
+  },
+  {
+    name: 'blocks creates until a crashed GC participant returns',
+    edits: [
+      {
+        file: 'src/server/gc/gc-round.js',
+        find: "const isEnded = await this.#step('gc-end');",
+        replace: 'const isEnded = false;',
+      },
+    ],
+    test: ['test/scenarios/gc/gc-rounds.slow.test.js', 'when replica1 dies'],
+  },
+  {
+    name: 'blocks creates until a crashed GC leader returns',
+    edits: [
+      {
+        file: 'src/server/gc/gc-participant.js',
+        find: 'if (reported.length === asked.length)',
+        replace: 'if (false)',
+      },
+    ],
+    test: ['test/scenarios/gc/gc-rounds.slow.test.js', 'when replica0 dies'],
+  },
+  {
+    name: 'revokes its closed timestamp after another replica raised its GC threshold',
+    edits: [
+      {
+        file: 'src/server/gc/gc-participant.js',
+        find: 'reported.some((theirs) => theirs.of(token) >= round.clock)',
+        replace: 'false',
+      },
+    ],
+    test: ['test/server/gc/gc-participant.test.js', 'raises its threshold after a leader timeout'],
+  },
+  {
+    name: 'drops values as soon as they expire',
+    edits: [
+      {
+        file: 'src/server/gc/gc-scan.js',
+        find: ' - requestLifeMsMax - clockDriftMsMax',
+        replace: '',
+      },
+    ],
+    test: [
+      'test/scenarios/clocks/expired-values.slow.test.js',
+      'while a request may still return it',
+    ],
+  },
+];

@@ -1,0 +1,62 @@
+/** Mutants that trust an unverified peer, message or disk. */
+import type { ScenarioMutant } from './mutant.ts';
+
+export const identityScenarioMutants: readonly ScenarioMutant[] = [
+  {
+    name: 'accepts a future version from one unverified message',
+    edits: [
+      {
+        file: 'src/server/replica/replica-writes.js',
+        find: 'isSuspect ? this.#fetchInstead(request) :',
+        replace: '',
+      },
+    ],
+    test: ['test/scenarios/membership/forged-messages.test.js', 'dated a year ahead'],
+  },
+  {
+    name: 'stops a node because of one unverified message',
+    edits: [
+      {
+        file: 'src/server/node/engine-parts.js',
+        find: 'compareThresholds: () => thresholdExchange.verify(),',
+        replace: 'compareThresholds: async () => onOutdated(),',
+      },
+    ],
+    test: ['test/scenarios/membership/forged-messages.test.js', 'far in the future stops no node'],
+  },
+  {
+    name: 'serves any caller that claims to be a peer',
+    edits: [
+      { file: 'src/server/peers/link-set.js', find: 'if (isOwn)', replace: 'if (isOwn || true)' },
+    ],
+    test: [
+      'test/server/peers/link-set.test.js',
+      'serves a caller only after the named node confirms',
+    ],
+  },
+  {
+    name: 'accepts a rolled-back disk after enough restarts',
+    edits: [
+      {
+        file: 'src/server/peers/data-history.js',
+        find: '!marks.includes(mark)',
+        replace: '(marks.at(-1) ?? 0n) < mark',
+      },
+    ],
+    test: ['test/server/peers/data-history.test.js', 'is stale without the latest mark'],
+  },
+  {
+    name: 'generates a cluster id while a node that may have one is down',
+    edits: [
+      {
+        file: 'src/server/peers/cluster-founding.js',
+        find: 'missing.length > 0',
+        replace: 'false',
+      },
+    ],
+    test: [
+      'test/server/peers/cluster-founding.test.js',
+      'is not regenerated while a node that may',
+    ],
+  },
+];
