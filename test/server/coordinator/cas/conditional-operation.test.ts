@@ -264,6 +264,17 @@ describe('a conditional write', () => {
       );
     });
 
+    it('counts the requests that arrive in the same message as load', async () => {
+      void replace(await written());
+      const read = { level: 'QUORUM', timeoutMs: 1_000, isExplained: false } as const;
+      for (const key of [1, 2]) void replicas.coordinator.get({ key: numberKey(key), ...read });
+      await settlePromises();
+      assert.equal(
+        replicas.take().filter(({ request }) => request.operation === 'accept').length,
+        1,
+      );
+    });
+
     it('commits to the other replicas but waits only for the local one', async () => {
       const record = await written();
       const write = replace(record);
