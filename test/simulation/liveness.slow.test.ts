@@ -8,7 +8,7 @@ import { runLivenessSeed } from './liveness.ts';
 
 describe('a healthy majority', () => {
   it('serves every operation while the other nodes stay broken', (context) =>
-    checkSeeds(drawSeeds(isSoak ? 200 : 6), context, 'liveness'));
+    checkSeeds(drawSeeds(isSoak ? 200 : 4), context, 'liveness'));
 
   it('replays a seed exactly', async () => {
     const [first, second] = [

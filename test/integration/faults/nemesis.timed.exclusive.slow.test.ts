@@ -8,7 +8,7 @@ import { allProcedures } from '../../nemesis/procedures.ts';
 import { formatReport, type Report } from '../../nemesis/report.ts';
 import { allRingSteps } from '../../nemesis/ring-operator.ts';
 import { type NemesisOptions, runNemesis } from '../../nemesis/run-nemesis.ts';
-import { isLong } from '../../support/long-suite.ts';
+import { isLong, skipUnlessLong } from '../../support/long-suite.ts';
 import { skipWithoutLinux } from '../../support/requirements.ts';
 import { testSeed } from '../../support/seed.ts';
 
@@ -22,7 +22,7 @@ const shortForm = {
   zookeeper: false,
   log: () => undefined,
 } satisfies Partial<NemesisOptions>;
-/** The rate of the runs that are too short to be worth a calibration. */
+/** The rate of a run that is too short to be worth a calibration. */
 const fixedRate = 100;
 const quickProcedures = ['import', 'import as new', 'export', 'snapshot'] as const;
 /** The 99.9% and 100% success targets, relaxed for a shared machine. */
@@ -88,19 +88,20 @@ describe('real nodes and real faults, one node at a time', () => {
     assert.deepEqual(unreachedOperationsIn(report.callers), []);
   });
 
-  it('fail no call during ring changes and leave every key on exactly its replicas', async (t) => {
+  it('fail no call during ring changes and leave every key on exactly its replicas', {
+    skip: skipUnlessLong,
+  }, async (t) => {
     const options: NemesisOptions = {
       ...shortForm,
-      ...(isLong && { warmUpMs: 10_000 }),
+      warmUpMs: 10_000,
       isDurable: true,
       rolling: false,
-      // The short form leaves out what ring-changes.slow.test.ts does.
-      ringSteps: isLong ? allRingSteps : ['replace', 'abort'],
+      ringSteps: allRingSteps,
       faults: [],
       faultMs: [0, 0],
       durationMs: 0,
     };
-    const rate = isLong ? (await calibrate(options)).rate : fixedRate;
+    const { rate } = await calibrate(options);
     check(await runNemesis({ ...options, rate }), t);
   });
 

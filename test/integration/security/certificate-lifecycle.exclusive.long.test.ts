@@ -6,9 +6,9 @@ import { after, before, describe, it } from 'node:test';
 import { userCommand } from '../../../src/cli/commands/user-command.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { callDynamically } from '../../../src/client/transport/dynamic-call.ts';
-import { describeLapsedCertificates } from '../../support/security/lapsed-certificates.ts';
-import { until } from '../../support/processes.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { until } from '../../support/processes.ts';
+import { describeLapsedCertificates } from '../../support/security/lapsed-certificates.ts';
 import { SecureCluster } from '../../support/security/secure-cluster.ts';
 
 const hourMs = 3_600_000;

@@ -13,8 +13,8 @@ import {
 } from '../../../src/server/peers/codecs/frame-codec.ts';
 import type { Hello } from '../../../src/server/peers/codecs/frames.ts';
 import { protocolVersion } from '../../../src/server/peers/handshake.ts';
-import { type ProcessCluster, startCluster, until } from '../../support/processes.ts';
 import { RawRpc } from '../../support/network/raw-rpc.ts';
+import { type ProcessCluster, startCluster, until } from '../../support/processes.ts';
 
 const text = (value: string) => ({ kind: 'text', text: value }) as const;
 const yearMs = 365 * 86_400_000;

@@ -7,8 +7,8 @@ import { pathToFileURL } from 'node:url';
 import { clientCommands } from '../../src/cli/commands/client-commands.ts';
 import { QuorateClient } from '../../src/client/index.ts';
 import type { HeldLock } from '../../src/client/recipes/lease.ts';
-import { freePorts, ProcessCluster, until } from '../support/processes.ts';
 import { runLine } from '../support/cli/run-line.ts';
+import { freePorts, ProcessCluster, until } from '../support/processes.ts';
 import { releaseProgram, skipWithoutRelease } from './release-build.ts';
 
 const oldProgram = () => releaseProgram('fbc268d');
