@@ -10,6 +10,9 @@ import { type Column, layOut } from '../src/cli/bench/columns.ts';
 import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import { say } from '../src/cli/framework/terminal.ts';
+import { readChoices, readNumbers } from './framework/flags.ts';
+import { runMain } from './framework/main.ts';
+import { type RunScope, withRunScope } from './framework/run-scope.ts';
 import {
   type StepName,
   type StepResult,
@@ -19,10 +22,7 @@ import {
   summarizeSteps,
 } from './scenarios/backup-plan.ts';
 import { type Cluster, requireBuild, startCluster, thisBuild } from './servers/cluster.ts';
-import { readChoices, readNumbers } from './framework/flags.ts';
-import { runMain } from './framework/main.ts';
 import { usageOf } from './servers/node-usage.ts';
-import { type RunScope, withRunScope } from './framework/run-scope.ts';
 
 const help = `npm run bench:backup -- [options]: measures import and export on three durable nodes
 

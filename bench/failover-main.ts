@@ -3,6 +3,10 @@
 import type { Column } from '../src/cli/bench/columns.ts';
 import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
+import { readChoices } from './framework/flags.ts';
+import { runMain } from './framework/main.ts';
+import { markdownTable } from './framework/markdown-table.ts';
+import { withRunScope } from './framework/run-scope.ts';
 import {
   type FailoverWorkload,
   type Fault,
@@ -10,11 +14,7 @@ import {
   faults,
   runFailover,
 } from './scenarios/failover-run.ts';
-import { readChoices } from './framework/flags.ts';
-import { runMain } from './framework/main.ts';
-import { markdownTable } from './framework/markdown-table.ts';
 import { type Outage, windowMs } from './scenarios/outage.ts';
-import { withRunScope } from './framework/run-scope.ts';
 import { startEtcdStore } from './stores/etcd-store.ts';
 import { startQuorateStore } from './stores/quorate-store.ts';
 

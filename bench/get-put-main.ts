@@ -6,10 +6,10 @@ import { usageError } from '../src/cli/framework/exit-code.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import { readZookeeperTarget } from '../src/cli/framework/target.ts';
 import { readChoice } from './framework/flags.ts';
+import { runMain } from './framework/main.ts';
 import type { GetPutResult } from './get-put/get-put-plan.ts';
 import { measureGetPut, startServers } from './get-put/get-put-run.ts';
 import { getPutOptions, readSettings } from './get-put/get-put-settings.ts';
-import { runMain } from './framework/main.ts';
 import { discoverNodes } from './servers/running-cluster.ts';
 
 const help = `npm run bench -- [options]: measures gets and puts on temporary clusters, and on a gRPC echo server

@@ -5,14 +5,14 @@ import { formatTable } from '../src/cli/framework/table.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { NodeClient } from '../src/client/transport/node-client.ts';
 import { sleep } from '../src/runtime/clock.ts';
-import type { Cluster } from './servers/cluster.ts';
 import { readNumbers } from './framework/flags.ts';
+import { runMain } from './framework/main.ts';
+import { type RunScope, withRunScope } from './framework/run-scope.ts';
 import type { GetPutResult } from './get-put/get-put-plan.ts';
 import { measureGetPut, startServers } from './get-put/get-put-run.ts';
 import { type GetPutSettings, getPutOptions, readSettings } from './get-put/get-put-settings.ts';
-import { runMain } from './framework/main.ts';
+import type { Cluster } from './servers/cluster.ts';
 import { usageOf } from './servers/node-usage.ts';
-import { type RunScope, withRunScope } from './framework/run-scope.ts';
 
 const help = `npm run bench:growth -- [options]: repeats npm run bench for clusters of different sizes
 

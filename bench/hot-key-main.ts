@@ -3,15 +3,15 @@ import type { Column } from '../src/cli/bench/columns.ts';
 import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import type { QuorateClient } from '../src/client/index.ts';
-import { startCluster, thisBuild } from './servers/cluster.ts';
 import { readNumbers } from './framework/flags.ts';
-import { loadHotKey } from './scenarios/hot-key-load.ts';
 import { runMain } from './framework/main.ts';
 import { markdownTable } from './framework/markdown-table.ts';
-import { measure, type Row, ratioTo, type Summary, summarize } from './get-put/measure.ts';
 import { medianOf } from './framework/median.ts';
 import type { RunScope } from './framework/run-scope.ts';
 import { summaryColumns, summaryNotes } from './framework/summary-columns.ts';
+import { measure, type Row, ratioTo, type Summary, summarize } from './get-put/measure.ts';
+import { loadHotKey } from './scenarios/hot-key-load.ts';
+import { startCluster, thisBuild } from './servers/cluster.ts';
 import { connectClient } from './stores/typed-client.ts';
 
 const help = `npm run bench:hot-key -- [options]: increments a single key on three durable nodes

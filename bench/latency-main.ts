@@ -4,6 +4,10 @@ import type { Column } from '../src/cli/bench/columns.ts';
 import { usageError } from '../src/cli/framework/exit-code.ts';
 import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
+import { runMain } from './framework/main.ts';
+import { markdownTable } from './framework/markdown-table.ts';
+import { median } from './framework/median.ts';
+import { withRunScope } from './framework/run-scope.ts';
 import {
   type Operation,
   operations,
@@ -11,11 +15,7 @@ import {
   sampleLatencies,
   warmUp,
 } from './scenarios/latency-samples.ts';
-import { runMain } from './framework/main.ts';
-import { markdownTable } from './framework/markdown-table.ts';
-import { median } from './framework/median.ts';
 import { PeerProxy } from './servers/peer-proxy.ts';
-import { withRunScope } from './framework/run-scope.ts';
 import { startEtcdStore } from './stores/etcd-store.ts';
 import { startQuorateStore } from './stores/quorate-store.ts';
 

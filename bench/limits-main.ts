@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { usageError } from '../src/cli/framework/exit-code.ts';
 import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { readChoice } from './framework/flags.ts';
+import { runMain } from './framework/main.ts';
 import { dataProbes } from './limits/data-probes.ts';
 import { loadDataset, sliceCount } from './limits/dataset.ts';
 import { lockProbes } from './limits/lock-probes.ts';
@@ -12,7 +13,6 @@ import { ObservedCluster } from './limits/observed-cluster.ts';
 import { type Probe, runProbe } from './limits/probe.ts';
 import { requestProbes } from './limits/request-probes.ts';
 import { watchProbes } from './limits/watch-probes.ts';
-import { runMain } from './framework/main.ts';
 
 const probes: readonly Probe[] = [...requestProbes, ...dataProbes, ...watchProbes, ...lockProbes];
 

@@ -2,9 +2,9 @@
 
 import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
-import { startCluster } from './servers/cluster.ts';
-import { isLockLoadSound, LockLoad } from './scenarios/lock-load.ts';
 import { runMain } from './framework/main.ts';
+import { isLockLoadSound, LockLoad } from './scenarios/lock-load.ts';
+import { startCluster } from './servers/cluster.ts';
 import { connectClient } from './stores/typed-client.ts';
 
 const help = `npm run bench:locks -- [options]: checks fairness and isolation under lock contention

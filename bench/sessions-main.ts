@@ -7,11 +7,11 @@ import { Load } from '../src/cli/bench/load.ts';
 import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { freePorts, host } from '../src/testing/free-ports.ts';
-import { startCluster } from './servers/cluster.ts';
 import { runMain } from './framework/main.ts';
 import { markdownTable } from './framework/markdown-table.ts';
-import { type Figures, measure, type Row, ratioTo, summarize } from './get-put/measure.ts';
 import type { RunScope } from './framework/run-scope.ts';
+import { type Figures, measure, type Row, ratioTo, summarize } from './get-put/measure.ts';
+import { startCluster } from './servers/cluster.ts';
 import { ServerProcess } from './servers/server-process.ts';
 import { startRedis } from './servers/sessions-redis.ts';
 

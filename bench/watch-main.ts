@@ -6,12 +6,12 @@ import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import type { QuorateClient } from '../src/client/index.ts';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
-import { type Cluster, startCluster, storages } from './servers/cluster.ts';
 import { readChoice } from './framework/flags.ts';
 import { runMain } from './framework/main.ts';
+import { WatchLoad } from './scenarios/watch-load.ts';
+import { type Cluster, startCluster, storages } from './servers/cluster.ts';
 import { usageOf } from './servers/node-usage.ts';
 import { connectClient } from './stores/typed-client.ts';
-import { WatchLoad } from './scenarios/watch-load.ts';
 
 const help = `npm run bench:watch -- [options]: measures event latency, and the effect of watchers on puts
 

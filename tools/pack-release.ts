@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { consumerPrograms } from '../test/support/client/consumer-programs.ts';
 import { checkout, launchCluster, outputOf } from '../test/support/cli/installation.ts';
+import { consumerPrograms } from '../test/support/client/consumer-programs.ts';
 import { temporaryFolder } from '../test/support/processes.ts';
 
 const destination = resolve(

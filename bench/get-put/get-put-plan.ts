@@ -1,6 +1,7 @@
 import type { ConsistencyLevel } from '../../src/model/choices.ts';
-import type { Storage } from '../servers/cluster.ts';
+import { medianOf } from '../framework/median.ts';
 import type { Intensity } from '../load/load-spec.ts';
+import type { Storage } from '../servers/cluster.ts';
 import {
   callsPerSecond,
   type Row,
@@ -9,7 +10,6 @@ import {
   type Summary,
   summarize,
 } from './measure.ts';
-import { medianOf } from '../framework/median.ts';
 
 /** An operation that `npm run bench` measures. */
 export type Operation =

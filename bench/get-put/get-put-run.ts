@@ -4,7 +4,11 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import { freePorts, host } from '../../src/testing/free-ports.ts';
+import type { RunScope } from '../framework/run-scope.ts';
+import type { LoadTarget } from '../load/load-clients.ts';
+import { Loader } from '../load/loader.ts';
 import { type Cluster, type Storage, startCluster } from '../servers/cluster.ts';
+import { ServerProcess } from '../servers/server-process.ts';
 import {
   describePhase,
   type GetPutResult,
@@ -15,11 +19,7 @@ import {
 } from './get-put-plan.ts';
 import type { GetPutSettings, LoadSettings } from './get-put-settings.ts';
 import { killFiguresOf } from './kill-figures.ts';
-import type { LoadTarget } from '../load/load-clients.ts';
-import { Loader } from '../load/loader.ts';
 import { type Figures, figuresOfThreads, measure, type Sample } from './measure.ts';
-import type { RunScope } from '../framework/run-scope.ts';
-import { ServerProcess } from '../servers/server-process.ts';
 
 interface Servers {
   readonly echo: { readonly address: string; readonly pids: readonly number[] } | undefined;

@@ -1,12 +1,12 @@
 /** The flags of the main benchmark, which `npm run bench:growth` also accepts. */
 import { readNumber, readWholeNumber } from '../../src/cli/framework/readers.ts';
 import { consistencyLevels, parseMode, type RepairMode } from '../../src/model/choices.ts';
-import { type Storage, storages } from '../servers/cluster.ts';
 import { readChoice, readChoices, readIntensities } from '../framework/flags.ts';
-import { operationsOf, type Phase, planRound } from './get-put-plan.ts';
+import type { FlagValues } from '../framework/main.ts';
 import { type Distribution, distributions } from '../load/key-choice.ts';
 import { paths } from '../load/load-clients.ts';
-import type { FlagValues } from '../framework/main.ts';
+import { type Storage, storages } from '../servers/cluster.ts';
+import { operationsOf, type Phase, planRound } from './get-put-plan.ts';
 
 export const getPutOptions = {
   storage: { type: 'string', default: 'memory,disk' },

@@ -1,6 +1,6 @@
 import { LatencyHistogram } from '../../src/cli/bench/latency-histogram.ts';
-import type { ThreadOutcome } from '../load/load-spec.ts';
 import { median } from '../framework/median.ts';
+import type { ThreadOutcome } from '../load/load-spec.ts';
 
 /** Throughput and latency around the kill of one node halfway through a phase. */
 export interface KillFigures {

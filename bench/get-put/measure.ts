@@ -1,10 +1,10 @@
 import { loadStatsOf } from '../../src/cli/bench/cluster-bench.ts';
 import { LatencyHistogram } from '../../src/cli/bench/latency-histogram.ts';
 import { formatCount } from '../../src/cli/framework/progress-line.ts';
-import { type KillFigures, medianKill } from './kill-figures.ts';
-import type { ThreadOutcome } from '../load/load-spec.ts';
 import { median, medianOf } from '../framework/median.ts';
+import type { ThreadOutcome } from '../load/load-spec.ts';
 import { mainThreadCpuMsOf, usageOf } from '../servers/node-usage.ts';
+import { type KillFigures, medianKill } from './kill-figures.ts';
 
 /**
  * Measures all phases in rounds. Machine speed drifts, so each round runs the phases back to back

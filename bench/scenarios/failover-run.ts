@@ -3,9 +3,9 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { sleep } from '../../src/runtime/clock.ts';
-import { type Outage, outageOf, type RetriedOperation, windowMs } from './outage.ts';
 import type { RunScope } from '../framework/run-scope.ts';
 import { nodeIndexes, type Store } from '../stores/store.ts';
+import { type Outage, outageOf, type RetriedOperation, windowMs } from './outage.ts';
 
 export const faults = ['freeze', 'kill'] as const;
 export type Fault = (typeof faults)[number];

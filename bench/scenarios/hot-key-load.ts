@@ -1,7 +1,7 @@
+import type { RunScope } from '../framework/run-scope.ts';
+import { type Figures, figuresOfThreads } from '../get-put/measure.ts';
 import type { LimitedClient } from '../load/load-clients.ts';
 import type { Pace } from '../load/load-spec.ts';
-import { type Figures, figuresOfThreads } from '../get-put/measure.ts';
-import type { RunScope } from '../framework/run-scope.ts';
 import { ThreadLoad } from '../load/thread-load.ts';
 
 /** Bounds the generator's memory; requests beyond it are reported as unsent. */

@@ -13,11 +13,11 @@ import type { RepairMode } from '../../src/model/choices.ts';
 import { peerPortOffset } from '../../src/model/node-address.ts';
 import { type Clock, sleep } from '../../src/runtime/clock.ts';
 import { freePorts, host } from '../../src/testing/free-ports.ts';
-import type { Certificates } from './certificates.ts';
 import { parseVariant } from '../framework/flags.ts';
+import type { RunScope } from '../framework/run-scope.ts';
+import type { Certificates } from './certificates.ts';
 import { withWorkers } from './node-usage.ts';
 import type { PeerProxy } from './peer-proxy.ts';
-import type { RunScope } from '../framework/run-scope.ts';
 import { ServerProcess } from './server-process.ts';
 
 /** Where a cluster keeps its data. */

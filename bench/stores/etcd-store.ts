@@ -1,6 +1,6 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { startEtcd } from '../servers/etcd-cluster.ts';
 import type { RunScope } from '../framework/run-scope.ts';
+import { startEtcd } from '../servers/etcd-cluster.ts';
 import { value } from '../workloads/values.ts';
 import { connectNodes } from './connect-nodes.ts';
 import { etcdMethods as methods } from './etcd-methods.ts';

@@ -2,9 +2,9 @@ import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { QuorateClient } from '../../src/client/index.ts';
+import type { RunScope } from '../framework/run-scope.ts';
 import type { Certificates } from '../servers/certificates.ts';
 import { type Cluster, thisBuild } from '../servers/cluster.ts';
-import type { RunScope } from '../framework/run-scope.ts';
 
 interface ClientOptions {
   /** The built checkout that provides the client; this checkout by default. */

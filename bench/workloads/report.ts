@@ -2,8 +2,8 @@
 import { type Column, formatErrors } from '../../src/cli/bench/columns.ts';
 import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { markdownTable } from '../framework/markdown-table.ts';
-import { type Row, ratioTo, type Sample, type Summary, summarize } from '../get-put/measure.ts';
 import { describeMachine } from '../framework/summary-columns.ts';
+import { type Row, ratioTo, type Sample, type Summary, summarize } from '../get-put/measure.ts';
 import type { Contender } from './driver.ts';
 import type { Scenario } from './scenarios.ts';
 import { workloads } from './workload.ts';

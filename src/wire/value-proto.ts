@@ -5,7 +5,12 @@ import { QuorateError } from '../base/quorate-error.ts';
 import type { Value } from '../model/versioned-value.ts';
 import { encodeJsonText } from './json/json-encoder.ts';
 import { encodePlainJson } from './json/plain-json-encoder.ts';
-import { checkEncodedJson, checkValueBytes, encodedJsonBytes, jsonDepthMax } from './json/value-size.ts';
+import {
+  checkEncodedJson,
+  checkValueBytes,
+  encodedJsonBytes,
+  jsonDepthMax,
+} from './json/value-size.ts';
 
 /** The `value_form` oneof of the generated types; JSON is a plain JavaScript value. */
 export type ValueForm =

@@ -1,7 +1,12 @@
 /** Parsing and validation of benchmark flags. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { readChoice, readIntensities, readNumbers, readRates } from '../../bench/framework/flags.ts';
+import {
+  readChoice,
+  readIntensities,
+  readNumbers,
+  readRates,
+} from '../../bench/framework/flags.ts';
 
 const none = { inFlight: undefined, rate: undefined, path: 'unary' } as const;
 

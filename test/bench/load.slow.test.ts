@@ -1,13 +1,13 @@
 /** Load generation and measurement, in simulated time against clients with scripted latency. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { chooseKeys } from '../../bench/load/key-choice.ts';
 import { killThroughput, medianKill } from '../../bench/get-put/kill-figures.ts';
+import { chooseKeys } from '../../bench/load/key-choice.ts';
 import type { LimitedClient } from '../../bench/load/load-clients.ts';
 import type { LoadSpec, Pace } from '../../bench/load/load-spec.ts';
 import { splitLoad, sumOf } from '../../bench/load/load-threads.ts';
-import { parseUsage } from '../../bench/servers/node-usage.ts';
 import { ThreadLoad } from '../../bench/load/thread-load.ts';
+import { parseUsage } from '../../bench/servers/node-usage.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { LatencyHistogram } from '../../src/cli/bench/latency-histogram.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../support/simulated-time.ts';

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { median, medianOf } from '../../bench/framework/median.ts';
 import {
   operationsOf,
   type Phase,
@@ -9,9 +10,8 @@ import {
   planRound,
   resultsOf,
 } from '../../bench/get-put/get-put-plan.ts';
-import type { Intensity } from '../../bench/load/load-spec.ts';
 import { type Figures, measure } from '../../bench/get-put/measure.ts';
-import { median, medianOf } from '../../bench/framework/median.ts';
+import type { Intensity } from '../../bench/load/load-spec.ts';
 
 const operations = operationsOf({
   levels: ['ONE', 'QUORUM'],

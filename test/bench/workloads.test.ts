@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { parseVariant } from '../../bench/framework/flags.ts';
-import { loadHotKey, sustainedRate } from '../../bench/scenarios/hot-key-load.ts';
 import { markdownTable } from '../../bench/framework/markdown-table.ts';
-import { measure } from '../../bench/get-put/measure.ts';
-import { mainThreadCpuMsOf, usageOf } from '../../bench/servers/node-usage.ts';
 import { withRunScope } from '../../bench/framework/run-scope.ts';
+import { measure } from '../../bench/get-put/measure.ts';
+import { loadHotKey, sustainedRate } from '../../bench/scenarios/hot-key-load.ts';
+import { mainThreadCpuMsOf, usageOf } from '../../bench/servers/node-usage.ts';
 import { drawChart } from '../../bench/workloads/chart.ts';
 import { retryUntilApplied } from '../../bench/workloads/compare-and-set.ts';
 import { measureTurns } from '../../bench/workloads/measure-turns.ts';

@@ -43,7 +43,9 @@ describe('fake timers', { timeout: 60_000 }, () => {
 
   for (const fakes of ['timers', 'ticks']) {
     it(`do not hang a program that fakes ${fakes} before the import`, async () => {
-      const program = fileURLToPath(new URL('../support/client/fake-timers-program.js', import.meta.url));
+      const program = fileURLToPath(
+        new URL('../support/client/fake-timers-program.js', import.meta.url),
+      );
       const args = [program, cluster.connectionString, fakes];
       const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 30_000 });
       assert.equal(stdout, 'ok');

@@ -15,6 +15,7 @@ import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { hashOf, makeSecret } from '../../src/tls/secret.ts';
 import { methods } from '../../src/wire/schema/methods.ts';
+import { runLine } from '../support/cli/run-line.ts';
 import {
   CliProcess,
   freePorts,
@@ -22,7 +23,6 @@ import {
   temporaryFolder,
   writeReplicas,
 } from '../support/processes.ts';
-import { runLine } from '../support/cli/run-line.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
 const random = new SeededRandom(45);

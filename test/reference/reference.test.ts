@@ -3,9 +3,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'node:test';
 import { QuorateClient } from '../../src/client/index.ts';
-import { repositoryRoot } from '../support/docs/pages.ts';
 import { table } from '../../tools/reference/markdown.ts';
 import { referencePages } from '../../tools/reference/reference-pages.ts';
+import { repositoryRoot } from '../support/docs/pages.ts';
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
 

@@ -1,6 +1,6 @@
-import type { CallRecorder } from '../support/workloads/call-recorder.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
+import type { CallRecorder } from '../support/workloads/call-recorder.ts';
 import type { Fault } from './faults.ts';
 import type { Profile } from './profile.ts';
 

@@ -4,9 +4,9 @@ import { encodeText } from '../../src/base/bytes.ts';
 import { rangeOfPrefix } from '../../src/model/key-range.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
 import { isSoak } from '../support/long-suite.ts';
-import { countScanned, firstKeys } from '../support/workloads/queue-head.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { countScanned, firstKeys } from '../support/workloads/queue-head.ts';
 import { numberedKeys, storeKeys } from '../support/workloads/stored-keys.ts';
 
 const minutes = Number(process.env['QUEUE_MINUTES'] ?? (isSoak ? 30 : 18));

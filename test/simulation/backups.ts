@@ -9,10 +9,10 @@ import { clockAtMs } from '../../src/model/version.ts';
 import { StorageError } from '../../src/server/storage/tables/storage-error.ts';
 import { entryToWire } from '../../src/wire/codecs/entry-proto.ts';
 import { keyFromWire } from '../../src/wire/key-proto.ts';
-import type { CallRecorder } from '../support/workloads/call-recorder.ts';
-import { textValue } from '../support/simulated-cluster.ts';
 import type { FolderCopy } from '../support/disk/simulated-disk.ts';
+import { textValue } from '../support/simulated-cluster.ts';
 import { realtimeStartMs, type SeededRandom } from '../support/simulated-time.ts';
+import type { CallRecorder } from '../support/workloads/call-recorder.ts';
 import type { Acknowledged, ColdKeys } from './cold-keys.ts';
 import type { OperatedCluster } from './operated-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { Delivery } from '../../src/server/api/request/response-quota.ts';
+import { responseQuotaOf } from '../support/network/simulated-pipeline.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SimulatedConnection } from '../support/simulated-connection.ts';
-import { responseQuotaOf } from '../support/network/simulated-pipeline.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 
 const connectionFaults = ['reset', 'drain', 'stall-requests', 'stall-responses'] as const;

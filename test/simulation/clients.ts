@@ -1,9 +1,9 @@
 import { decodeText, encodeText } from '../../src/base/bytes.ts';
 import { type ConsistencyLevel, consistencyLevels } from '../../src/model/consistency-level.ts';
 import type { Call } from '../checkers/history.ts';
-import { CallRecorder, type WantedCall } from '../support/workloads/call-recorder.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
+import { CallRecorder, type WantedCall } from '../support/workloads/call-recorder.ts';
 import type { Profile } from './profile.ts';
 
 /** Runs the client workload on a few keys and tracks calls that overrun their deadline. */

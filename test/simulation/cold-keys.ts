@@ -1,9 +1,9 @@
 import { encodeText } from '../../src/base/bytes.ts';
 import { intersectingCount } from '../../src/model/consistency-level.ts';
 import { formatVersion } from '../../src/model/version.ts';
-import type { CallRecorder } from '../support/workloads/call-recorder.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
+import type { CallRecorder } from '../support/workloads/call-recorder.ts';
 
 /** The version of each key's newest acknowledged put. */
 export type Acknowledged = ReadonlyMap<string, string>;

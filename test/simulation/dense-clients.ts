@@ -1,8 +1,8 @@
 import { encodeText } from '../../src/base/bytes.ts';
 import type { Call } from '../checkers/history.ts';
-import { CallRecorder, type WantedCall } from '../support/workloads/call-recorder.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
+import { CallRecorder, type WantedCall } from '../support/workloads/call-recorder.ts';
 import type { Profile } from './profile.ts';
 
 export const key: Uint8Array = encodeText('7');

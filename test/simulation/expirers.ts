@@ -3,9 +3,9 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import { clockToMs, formatVersion } from '../../src/model/version.ts';
 import { madeAt } from '../../src/model/versioned-value.ts';
 import { brokenTtlChangesIn, type TtlCall } from '../checkers/ttl-changes.ts';
-import { CallRecorder } from '../support/workloads/call-recorder.ts';
 import { type SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
 import { realtimeStartMs, SeededRandom } from '../support/simulated-time.ts';
+import { CallRecorder } from '../support/workloads/call-recorder.ts';
 import type { Profile } from './profile.ts';
 
 const key = encodeText('session');

@@ -1,9 +1,9 @@
 import { evenOwners, type Ring } from '../../src/model/ring.ts';
 import { abortChange, isRollback } from '../../src/server/ring/ring-change.ts';
 import { planJoin } from '../../src/server/ring/ring-plan.ts';
-import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { type UnsyncedFate, unsyncedFates } from '../support/disk/simulated-file.ts';
 import type { SpaceLevel } from '../support/disk/simulated-file-system.ts';
+import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { Profile } from './profile.ts';
 import { isLastInZone, isolateZone, planZoneFaults, relabel, zoneMembers } from './zone-faults.ts';

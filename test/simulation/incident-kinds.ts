@@ -11,9 +11,9 @@
  *   replica has missed a ring change.
  */
 import assert from 'node:assert/strict';
-import type { CallRecorder } from '../support/workloads/call-recorder.ts';
 import { dataPath } from '../support/disk/simulated-disk.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
+import type { CallRecorder } from '../support/workloads/call-recorder.ts';
 import { AdvisedOperator, textOf } from './advised-operator.ts';
 import { keyOnToken } from './key-on-token.ts';
 import { levelProblems } from './level-checks.ts';

@@ -2,9 +2,9 @@
 import { encodeText } from '../../src/base/bytes.ts';
 import { reached } from '../../src/base/rare-paths.ts';
 import { keepsHints } from '../../src/model/repair-mode.ts';
-import { CallRecorder } from '../support/workloads/call-recorder.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
+import { CallRecorder } from '../support/workloads/call-recorder.ts';
 import { differences } from './differences.ts';
 import { Faults } from './faults.ts';
 import type { Profile } from './profile.ts';

@@ -20,12 +20,12 @@ import { lineageOf } from '../../src/server/protocol/cluster-lineage.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
 import { warningsOf } from '../../src/server/status/warning.ts';
 import { clusterFromWire, type DescribedCluster } from '../../src/wire/cluster-proto.ts';
+import { dataPath, type FolderCopy, simulatedClusterName } from '../support/disk/simulated-disk.ts';
 import {
   type OpenedNode,
   SimulatedCluster,
   type SimulatedClusterOptions,
 } from '../support/simulated-cluster.ts';
-import { dataPath, type FolderCopy, simulatedClusterName } from '../support/disk/simulated-disk.ts';
 import type { SimulatedHost } from '../support/simulated-time.ts';
 import { MachineAddresses } from './machine-addresses.ts';
 

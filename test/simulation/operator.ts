@@ -8,8 +8,8 @@ import {
   type RingChangeParameters,
   ringActions,
 } from '../../src/wire/cluster-proto.ts';
-import { CallRecorder } from '../support/workloads/call-recorder.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
+import { CallRecorder } from '../support/workloads/call-recorder.ts';
 import { dropHints, rethrowUnlessFailedRequest } from './backups.ts';
 import { differences } from './differences.ts';
 import type { Faults } from './faults.ts';

@@ -1,6 +1,6 @@
 import type { Ring } from '../../src/model/ring.ts';
-import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { dataPath } from '../support/disk/simulated-disk.ts';
+import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import { type Fault, isDiskFault, isLeave } from './faults.ts';
 

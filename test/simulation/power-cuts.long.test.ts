@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
-import { isSoak } from '../support/long-suite.ts';
 import { powerCutHistory } from '../support/disk/power-cut-history.ts';
+import { isSoak } from '../support/long-suite.ts';
 import { drawSeeds } from './check-seeds.ts';
 
 const cyclesPerRun = 10;

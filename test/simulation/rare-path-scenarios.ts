@@ -4,8 +4,8 @@ import type { RarePath } from '../../src/base/rare-paths.ts';
 import { clockAtMs, versionAfter } from '../../src/model/version.ts';
 import { failedReply } from '../../src/server/protocol/replica-messages.ts';
 import { planLeave } from '../../src/server/ring/ring-plan.ts';
-import { startSharedLock } from '../support/workloads/shared-lock.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
+import { startSharedLock } from '../support/workloads/shared-lock.ts';
 
 /** Initially replicated on nodes 0, 1 and 2 of the four. */
 const key = 7;

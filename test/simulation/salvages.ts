@@ -3,8 +3,8 @@ import { Salvage } from '../../src/cli/backup/salvage.ts';
 import type { Survivor } from '../../src/cli/backup/salvage-sources.ts';
 import { type EntryResult, toEntryResult } from '../../src/client/transport/responses.ts';
 import { clusterFromWire } from '../../src/wire/cluster-proto.ts';
-import { CallRecorder } from '../support/workloads/call-recorder.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
+import { CallRecorder } from '../support/workloads/call-recorder.ts';
 import { rethrowUnlessFailedRequest } from './backups.ts';
 import type { OperatedCluster } from './operated-cluster.ts';
 

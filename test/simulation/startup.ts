@@ -8,8 +8,8 @@
 
 import { reached } from '../../src/base/rare-paths.ts';
 import { problemsOf } from '../checkers/check-history.ts';
-import { cloneOf } from '../support/simulated-cluster.ts';
 import { dataPath } from '../support/disk/simulated-disk.ts';
+import { cloneOf } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { Clients, keysOf } from './clients.ts';
 import { type Fault, Faults, planFaults } from './faults.ts';

@@ -30,13 +30,13 @@ import type { NodeContext } from '../../src/server/protocol/node-context.ts';
 import { beginChange } from '../../src/server/ring/ring-change.ts';
 import { withNode } from '../../src/server/ring/ring-nodes.ts';
 import { planLeave, type RingPlan } from '../../src/server/ring/ring-plan.ts';
-import { engineOptionsOf, type SimulatedClusterOptions } from './simulated-cluster-options.ts';
 import { SimulatedDisk } from './disk/simulated-disk.ts';
 import type { UnsyncedFate } from './disk/simulated-file.ts';
 import { SimulatedNetwork } from './network/simulated-network.ts';
+import { engineOptionsOf, type SimulatedClusterOptions } from './simulated-cluster-options.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
-import { defaultRoot, SimulatedZookeeper } from './zookeeper/simulated-zookeeper.ts';
 import { WriteAudit } from './workloads/write-audit.ts';
+import { defaultRoot, SimulatedZookeeper } from './zookeeper/simulated-zookeeper.ts';
 
 export type { SimulatedClusterOptions };
 

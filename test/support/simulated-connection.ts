@@ -26,8 +26,8 @@ import { gatherTraffic } from '../../src/server/traffic/gather-traffic.ts';
 import { clusterFromWire } from '../../src/wire/cluster-proto.ts';
 import { type Method, methods } from '../../src/wire/schema/methods.ts';
 import { handlersOf } from './cluster/cluster-handlers.ts';
-import type { SimulatedCluster } from './simulated-cluster.ts';
 import { type ClientLink, fastLink, SimulatedPipeline } from './network/simulated-pipeline.ts';
+import type { SimulatedCluster } from './simulated-cluster.ts';
 import type { SimulatedHost } from './simulated-time.ts';
 
 interface ServedMethod<Request, Query, Part, Response> extends Method<Request, Response> {

@@ -12,8 +12,8 @@ import type {
 } from '../../src/server/peers/codecs/frames.ts';
 import type { ReplicaReply, ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
 import { arbitraryKey, arbitraryRecord, arbitraryVersion } from '../model/samples.ts';
-import { fc } from '../support/fast-check.ts';
 import { ringOf } from '../support/cluster/node-context.ts';
+import { fc } from '../support/fast-check.ts';
 
 /** Random generators for every kind of peer frame. */
 

@@ -6,8 +6,8 @@ import type { OpenConnection, ServerAddress } from '../../src/zookeeper/connecti
 import type { SessionChange } from '../../src/zookeeper/session-keeper.ts';
 import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
-import { FakeZookeeper } from '../support/zookeeper/fake-zookeeper.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../support/simulated-time.ts';
+import { FakeZookeeper } from '../support/zookeeper/fake-zookeeper.ts';
 
 /** A clock that counts its pending timers. */
 class CountingClock implements Clock {

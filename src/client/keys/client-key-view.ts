@@ -1,8 +1,8 @@
 import { encodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
-import { plainKey } from '../../wire/key-proto.ts';
 import { expiringAt, outgoingRequest } from '../../wire/codecs/outgoing-request.ts';
+import { plainKey } from '../../wire/key-proto.ts';
 import {
   type OutgoingValue,
   outgoingPlainJson,

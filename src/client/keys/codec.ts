@@ -1,7 +1,7 @@
 import { types } from 'node:util';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { PlainValue } from '../../wire/value-proto.ts';
 import { jsonDepthMax } from '../../wire/json/value-size.ts';
+import type { PlainValue } from '../../wire/value-proto.ts';
 
 /**
  * Converts between application values and stored values. Stored values are tagged as text, bytes or

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
-import { plainKey } from '../../wire/key-proto.ts';
 import { outgoingRequest } from '../../wire/codecs/outgoing-request.ts';
+import { plainKey } from '../../wire/key-proto.ts';
 import type { CallResponse } from '../routing/call-attempt.ts';
 import type { Calls } from '../routing/calls.ts';
 import type { Sum } from '../transport/responses.ts';

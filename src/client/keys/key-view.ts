@@ -1,7 +1,7 @@
 import type { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
-import type { WireKeySpelling } from '../../wire/key-proto.ts';
 import type { RequestOptions } from '../../wire/codecs/outgoing-request.ts';
+import type { WireKeySpelling } from '../../wire/key-proto.ts';
 import type { Credentials } from '../transport/credentials.ts';
 import type { KeyEntry, WriteOutcome, Written } from '../transport/responses.ts';
 import type { DeprecatedConnectOptions } from './deprecated.ts';

@@ -17,8 +17,6 @@ import {
   type RingChangeParameters,
   ringActions,
 } from '../../wire/cluster-proto.ts';
-import { spellingToWire, type WireKeySpelling } from '../../wire/key-proto.ts';
-import { type Method, methods } from '../../wire/schema/methods.ts';
 import {
   type OutgoingConditional,
   type OutgoingRequest,
@@ -26,6 +24,8 @@ import {
   type RequestOptions,
 } from '../../wire/codecs/outgoing-request.ts';
 import { trafficReportFromWire } from '../../wire/codecs/traffic-proto.ts';
+import { spellingToWire, type WireKeySpelling } from '../../wire/key-proto.ts';
+import { type Method, methods } from '../../wire/schema/methods.ts';
 import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-proto.ts';
 import { durationToWire } from '../../wire/version-proto.ts';
 import { Channel, type ChannelInit } from './channel.ts';

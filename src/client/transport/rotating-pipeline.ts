@@ -1,7 +1,10 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import { PipelineCallReader, splitCalls } from '../../wire/codecs/pipeline-call-codec.ts';
-import { encodeResponses, PipelineResponseReader } from '../../wire/codecs/pipeline-response-codec.ts';
+import {
+  encodeResponses,
+  PipelineResponseReader,
+} from '../../wire/codecs/pipeline-response-codec.ts';
 import type { HalfClosableStream, PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 
 interface Segment {

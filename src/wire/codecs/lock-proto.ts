@@ -10,9 +10,19 @@ import {
 import { asBuffer, decodeText, encodeText } from '../../base/bytes.ts';
 import { isKeyLength } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { labelBytesMax, leaderTtlMsDefault, leaseMsMin, lockTtlMsDefault } from '../../locks/grant.ts';
+import {
+  labelBytesMax,
+  leaderTtlMsDefault,
+  leaseMsMin,
+  lockTtlMsDefault,
+} from '../../locks/grant.ts';
 import { isLeaseKey, leaseMsMax } from '../../model/lease.ts';
-import type { AcquireQuery, AcquireResult, LeaseHandle, Validity } from '../../model/lock-request.ts';
+import type {
+  AcquireQuery,
+  AcquireResult,
+  LeaseHandle,
+  Validity,
+} from '../../model/lock-request.ts';
 import { waitersSuffix } from '../../model/queue-state.ts';
 import { parseVersion } from '../../model/version.ts';
 import { requestShapes } from '../protobuf/message-shapes.ts';

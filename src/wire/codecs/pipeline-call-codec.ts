@@ -3,8 +3,8 @@ import { type BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { asBuffer } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { KeyRequest } from '../../model/request.ts';
-import { type OutgoingRequest, writeRequest } from './outgoing-request.ts';
 import { bytes, strictReader, varint } from '../protobuf/protobuf.ts';
+import { type OutgoingRequest, writeRequest } from './outgoing-request.ts';
 import { decodeRequest, decodeRequestIn, type KeyRequestKind } from './request-codec.ts';
 
 const callTag = bytes(1);

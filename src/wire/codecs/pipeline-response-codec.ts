@@ -13,10 +13,10 @@ import { jsonGrowth } from '../../base/limits.ts';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import { errorFromStatus, errorToWire } from '../error-status.ts';
 import { bytes, encodeMessage, varint } from '../protobuf/protobuf.ts';
+import { type PlainValue, plainFromResponse } from '../value-proto.ts';
 import type { KeyRequestKind } from './request-codec.ts';
 import { decodeGetResponse, decodeWriteResponse } from './response-decoder.ts';
 import { type KeyResult, writeExpiry, writeResult, writeSum } from './result-codec.ts';
-import { type PlainValue, plainFromResponse } from '../value-proto.ts';
 
 const responseTag = bytes(1);
 const idTag = varint(1);

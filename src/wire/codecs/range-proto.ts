@@ -17,11 +17,11 @@ import {
   rangeOfPrefix,
 } from '../../model/key-range.ts';
 import type { KeyedResult, ListQuery, WatchEvents, WatchQuery } from '../../model/range-request.ts';
-import { encodeChanged } from './changed-codec.ts';
 import { keyFromWire } from '../key-proto.ts';
 import { levelFromWire } from '../level-proto.ts';
 import { requestShapes } from '../protobuf/message-shapes.ts';
 import { decodeStrictly } from '../protobuf/protobuf.ts';
+import { encodeChanged } from './changed-codec.ts';
 
 /** Decodes List and Watch requests, and encodes Watch responses. */
 

@@ -26,11 +26,11 @@ import {
   identityFromWire,
 } from '../conditional-proto.ts';
 import { decodeJsonText } from '../json/json-decoder.ts';
+import { splitJson } from '../json/split-json.ts';
 import { keyFromWire } from '../key-proto.ts';
 import { levelFromWire } from '../level-proto.ts';
 import { requestShapes } from '../protobuf/message-shapes.ts';
 import { bytes, decodeStrictly, strictReader, varint } from '../protobuf/protobuf.ts';
-import { splitJson } from '../json/split-json.ts';
 import { expireTimeFromWire, ttlFromWire } from '../ttl-proto.ts';
 import { valueFromWire } from '../value-proto.ts';
 

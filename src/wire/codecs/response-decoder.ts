@@ -11,8 +11,8 @@ import {
   WatchResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
 import { decodePlainJson } from '../json/plain-json-decoder.ts';
-import { bytes } from '../protobuf/protobuf.ts';
 import { splitJson } from '../json/split-json.ts';
+import { bytes } from '../protobuf/protobuf.ts';
 
 export function decodeGetResponse(message: Buffer): GetResponse {
   return decodeRead(new BinaryReader(message), message, message.length);

@@ -5,9 +5,13 @@ import { TrafficServiceService as traffic } from '../../../generated/quorate/v1/
 import type { RequestKind } from '../../model/node-health.ts';
 import { decodeImport } from '../codecs/entry-proto.ts';
 import { encodeListed } from '../codecs/listed-codec.ts';
-import { decodeAcquire, decodeLeaseRequest, encodeAcquired, encodeRenewed } from '../codecs/lock-proto.ts';
+import {
+  decodeAcquire,
+  decodeLeaseRequest,
+  encodeAcquired,
+  encodeRenewed,
+} from '../codecs/lock-proto.ts';
 import { encodeRequest } from '../codecs/outgoing-request.ts';
-import { decodeStrictly, type StrictDecoder } from '../protobuf/protobuf.ts';
 import { decodeList, decodeWatch, encodeWatchEvents } from '../codecs/range-proto.ts';
 import { decodeRequest, type KeyRequestKind } from '../codecs/request-codec.ts';
 import {
@@ -18,6 +22,7 @@ import {
 } from '../codecs/response-decoder.ts';
 import { encodeExpiry, encodeResult, encodeSum } from '../codecs/result-codec.ts';
 import { decodeSampleQuery, encodeTrafficReport } from '../codecs/traffic-proto.ts';
+import { decodeStrictly, type StrictDecoder } from '../protobuf/protobuf.ts';
 
 /**
  * An entry in the method table, the single definition of each public method: its generated path and

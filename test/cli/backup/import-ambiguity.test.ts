@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import type { SourceOptions } from '../../../src/cli/backup/import-source.ts';
-import { temporaryFolder } from '../../support/processes.ts';
 import { readImport } from '../../support/cli/read-import.ts';
+import { temporaryFolder } from '../../support/processes.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());

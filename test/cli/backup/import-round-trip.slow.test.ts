@@ -8,9 +8,9 @@ import type { SourceOptions } from '../../../src/cli/backup/import-source.ts';
 import type { OutputFormat } from '../../../src/cli/framework/flags.ts';
 import { entryLineOf } from '../../../src/cli/framework/key-value-output.ts';
 import type { EntryResult } from '../../../src/client/transport/responses.ts';
+import { readImport } from '../../support/cli/read-import.ts';
 import { fc } from '../../support/fast-check.ts';
 import { temporaryFolder } from '../../support/processes.ts';
-import { readImport } from '../../support/cli/read-import.ts';
 
 type Pairs = readonly (readonly [key: string, value: string])[];
 

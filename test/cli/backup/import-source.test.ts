@@ -5,8 +5,8 @@ import { after, describe, it } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import type { SourceOptions } from '../../../src/cli/backup/import-source.ts';
 import { murmur3 } from '../../../src/model/murmur3.ts';
-import { temporaryFolder } from '../../support/processes.ts';
 import { readImport } from '../../support/cli/read-import.ts';
+import { temporaryFolder } from '../../support/processes.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());

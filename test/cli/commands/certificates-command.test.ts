@@ -10,8 +10,8 @@ import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { withRevocation } from '../../../src/server/config/revocations.ts';
 import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
-import { temporaryFolder } from '../../support/processes.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { temporaryFolder } from '../../support/processes.ts';
 
 describe('quorate certificates', () => {
   let folder: ReturnType<typeof temporaryFolder>;

@@ -6,8 +6,8 @@ import { userCommand } from '../../../src/cli/commands/user-command.ts';
 import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import { hashOf } from '../../../src/tls/secret.ts';
-import { temporaryFolder } from '../../support/processes.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { temporaryFolder } from '../../support/processes.ts';
 
 describe('quorate user', () => {
   let folder: ReturnType<typeof temporaryFolder>;

@@ -11,8 +11,8 @@ import { completionScript } from '../../../src/cli/framework/command-parser.ts';
 import { targetOf } from '../../../src/cli/framework/target.ts';
 import { resourceLimits, workersThatFit } from '../../../src/runtime/resource-limits.ts';
 import type { Settings } from '../../../src/server/config/settings.ts';
-import { temporaryFolder } from '../../support/processes.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { temporaryFolder } from '../../support/processes.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());

@@ -4,8 +4,8 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { Mirror, type MirrorChange } from '../../../src/client/keys/mirror.ts';
 import type { Change } from '../../../src/client/keys/range-options.ts';
 import { FakeResponses } from '../../support/client/fake-answers.ts';
-import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import { nextUncaught } from '../../support/runtime/uncaught.ts';
+import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 type Told = Change<string, Uint8Array>;
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { describedNode } from '../../support/cluster/described-cluster.ts';
 import { FakeCluster } from '../../support/client/fake-cluster.ts';
+import { describedNode } from '../../support/cluster/described-cluster.ts';
 
 it('a client follows nodes that all move within seconds', async () => {
   const names = ['a', 'b', 'c'];

@@ -11,6 +11,7 @@ import {
 } from '../../../src/server/peers/codecs/frame-codec.ts';
 import type { Hello } from '../../../src/server/peers/codecs/frames.ts';
 import { protocolVersion } from '../../../src/server/peers/handshake.ts';
+import { RawRpc } from '../../support/network/raw-rpc.ts';
 import {
   CliProcess,
   freePorts,
@@ -18,7 +19,6 @@ import {
   startCluster,
   writeReplicas,
 } from '../../support/processes.ts';
-import { RawRpc } from '../../support/network/raw-rpc.ts';
 import { seededBytes } from '../../support/seed.ts';
 
 const put = '/quorate.v1.KeyValueService/Put';

@@ -5,7 +5,10 @@ import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { rewriteWithTtl } from '../../../src/client/transport/rewrite-with-ttl.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
-import { type OutgoingRequest, outgoingRequest } from '../../../src/wire/codecs/outgoing-request.ts';
+import {
+  type OutgoingRequest,
+  outgoingRequest,
+} from '../../../src/wire/codecs/outgoing-request.ts';
 
 const future = '2100-01-31T12:00:00.123Z';
 const timeoutMs = 30_000;

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
-import { throwBytes, throwCalls } from '../../support/workloads/fuzzer.ts';
 import { byLength, isLong } from '../../support/long-suite.ts';
 import { type ProcessCluster, startCluster, until } from '../../support/processes.ts';
 import { skipWithoutLinux } from '../../support/requirements.ts';
 import { testSeed } from '../../support/seed.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
+import { throwBytes, throwCalls } from '../../support/workloads/fuzzer.ts';
 
 const rounds = byLength({ ci: 1, release: 3, soak: 100 });
 /** Calls per port per round. Each round also opens a tenth as many connections. */

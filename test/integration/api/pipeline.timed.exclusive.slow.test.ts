@@ -18,8 +18,8 @@ import {
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { errorFromStatus } from '../../../src/wire/error-status.ts';
 import { isLong } from '../../support/long-suite.ts';
-import { type ProcessCluster, startCluster, until } from '../../support/processes.ts';
 import { RawRpc } from '../../support/network/raw-rpc.ts';
+import { type ProcessCluster, startCluster, until } from '../../support/processes.ts';
 import { skipWithoutLinux } from '../../support/requirements.ts';
 
 type Call = PipelineRequest['calls'][number];

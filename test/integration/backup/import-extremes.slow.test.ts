@@ -13,8 +13,8 @@ import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { parseKey } from '../../../src/server/config/key-spelling.ts';
 import { DataDirectory } from '../../../src/server/storage/directory/data-directory.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
-import { type ProcessCluster, runCli, startCluster } from '../../support/processes.ts';
 import { readImport } from '../../support/cli/read-import.ts';
+import { type ProcessCluster, runCli, startCluster } from '../../support/processes.ts';
 import { skipWithoutTool } from '../../support/requirements.ts';
 
 const lastTime = '9999-12-31T23:59:59.999Z';

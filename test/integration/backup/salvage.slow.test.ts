@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { it } from 'node:test';
 import { allCommands } from '../../../src/cli/all-commands.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
-import { startCluster, until } from '../../support/processes.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { startCluster, until } from '../../support/processes.ts';
 
 it('quorate salvage reads a lone survivor or its snapshot into an importable export', async (t) => {
   const cluster = await startCluster({ nodes: 3, isDurable: true });

@@ -4,8 +4,8 @@ import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
 import type { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
-import { CliProcess, until } from '../../support/processes.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { CliProcess, until } from '../../support/processes.ts';
 import { putSampleLocks } from '../../support/workloads/sample-locks.ts';
 
 describe('everyday commands', () => {

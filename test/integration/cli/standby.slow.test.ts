@@ -6,8 +6,8 @@ import { describe, it, type TestContext } from 'node:test';
 import { allCommands } from '../../../src/cli/all-commands.ts';
 import { QuorateClient } from '../../../src/client/index.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
-import { startCluster } from '../../support/processes.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { startCluster } from '../../support/processes.ts';
 import { skipWithoutZookeeper, startZookeeper } from '../../support/zookeeper/zookeeper.ts';
 
 const locks = ['imported', 'absent', 'own'];

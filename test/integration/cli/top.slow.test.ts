@@ -12,8 +12,8 @@ import { formatKey } from '../../../src/server/config/key-spelling.ts';
 import { TrafficSampler } from '../../../src/server/traffic/traffic-sampler.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 import { hashOf } from '../../../src/tls/secret.ts';
-import { CliProcess, startCluster, until } from '../../support/processes.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { CliProcess, startCluster, until } from '../../support/processes.ts';
 import { SecureCluster } from '../../support/security/secure-cluster.ts';
 
 const value = { kind: 'text', text: 'x' } as const;

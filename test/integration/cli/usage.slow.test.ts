@@ -5,8 +5,8 @@ import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
 import type { UsageReport } from '../../../src/cli/usage/usage-tally.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
-import { runCli } from '../../support/processes.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { runCli } from '../../support/processes.ts';
 
 describe('quorate usage', () => {
   let cluster: TestCluster;

@@ -12,9 +12,9 @@ import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { QuorateClient, QuorateError } from '../../../src/client/index.ts';
+import type { WorkerOrder, WorkerReport } from '../../support/client/recipe-worker.ts';
 import { byLength, isLong } from '../../support/long-suite.ts';
 import { type ProcessCluster, startCluster, until } from '../../support/processes.ts';
-import type { WorkerOrder, WorkerReport } from '../../support/client/recipe-worker.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
 const runMs = byLength({ ci: 15_000, release: 40_000, soak: 300_000 });

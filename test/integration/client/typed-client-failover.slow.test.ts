@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { QuorateClient, QuorateError } from '../../../src/client/index.ts';
-import { keys, NumberLoad } from '../../support/workloads/number-load.ts';
 import { type ProcessCluster, startCluster, until } from '../../support/processes.ts';
+import { keys, NumberLoad } from '../../support/workloads/number-load.ts';
 
 describe('the typed client during node failures', () => {
   let cluster: ProcessCluster;

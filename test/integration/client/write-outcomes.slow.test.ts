@@ -24,10 +24,10 @@ import { ResponseQuota } from '../../../src/server/api/request/response-quota.ts
 import { BackgroundTask } from '../../../src/server/process/background-task.ts';
 import { ringActions } from '../../../src/wire/cluster-proto.ts';
 import { methods } from '../../../src/wire/schema/methods.ts';
-import { connectStreamError } from '../../support/network/connect-call.ts';
 import { FailingNode, type Fault } from '../../support/cluster/failing-node.ts';
-import { SingleReplicaEngine } from '../../support/network/http-test-server.ts';
 import { isLong } from '../../support/long-suite.ts';
+import { connectStreamError } from '../../support/network/connect-call.ts';
+import { SingleReplicaEngine } from '../../support/network/http-test-server.ts';
 import { mainPath, runCli, temporaryFolder } from '../../support/processes.ts';
 import * as table from './changing-calls.ts';
 

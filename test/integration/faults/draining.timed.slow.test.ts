@@ -7,8 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { isLong } from '../../support/long-suite.ts';
-import { startCluster, until } from '../../support/processes.ts';
 import { RawRpc } from '../../support/network/raw-rpc.ts';
+import { startCluster, until } from '../../support/processes.ts';
 
 describe('SIGTERM to one node under load', () => {
   it('drains it with exit code 0, and every call succeeds within one retry on another node', async (t) => {

@@ -9,8 +9,8 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { TestCluster } from '../../../src/testing/index.ts';
-import { consumerPrograms } from '../../support/client/consumer-programs.ts';
 import { checkout, execute, launchCluster, outputOf } from '../../support/cli/installation.ts';
+import { consumerPrograms } from '../../support/client/consumer-programs.ts';
 import { skipUnlessLong } from '../../support/long-suite.ts';
 import { freePorts, temporaryFolder } from '../../support/processes.ts';
 import { skipWithoutTool } from '../../support/requirements.ts';

@@ -21,9 +21,9 @@ import {
   stepsOf,
 } from '../../support/docs/page-samples.ts';
 import { deploymentPages, readPages } from '../../support/docs/pages.ts';
+import { type Printed, SampleRunner } from '../../support/docs/sample-runner.ts';
 import { freePorts } from '../../support/processes.ts';
 import { isOnPath, skipWithoutTool } from '../../support/requirements.ts';
-import { type Printed, SampleRunner } from '../../support/docs/sample-runner.ts';
 
 /** Pages whose `sh` and `python` blocks need other machines, containers or toolchains, and have their own tests. */
 const testedElsewhere = [

@@ -5,10 +5,10 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
-import { skipUnlessLong } from '../../support/long-suite.ts';
 import { canMakeMachines, Machines } from '../../support/cluster/machines.ts';
 import { samplesOf } from '../../support/docs/page-samples.ts';
 import { deploymentPages, readPages } from '../../support/docs/pages.ts';
+import { skipUnlessLong } from '../../support/long-suite.ts';
 
 const skip = canMakeMachines ? false : 'NOT TESTED: this process may not make namespaces';
 

@@ -6,10 +6,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
-import { type greedyKinds, largeKey } from '../../support/workloads/greedy-clients.ts';
 import { byLength } from '../../support/long-suite.ts';
 import { type ProcessCluster, startCluster } from '../../support/processes.ts';
 import { skipWithoutLinux } from '../../support/requirements.ts';
+import { type greedyKinds, largeKey } from '../../support/workloads/greedy-clients.ts';
 
 const attackMs = byLength({ ci: 4_000, release: 20_000, soak: 120_000 });
 /** Twice the response memory quota, to allow for garbage, plus the node's baseline. */
@@ -28,7 +28,9 @@ describe('a node', { skip: skipWithoutLinux }, () => {
       await client.put(largeKey, { kind: 'text', text: 'x'.repeat(1024 * 1024) });
       await latencies(client, 1_000);
       const before = await latencies(client, 2_000);
-      const main = fileURLToPath(new URL('../../support/workloads/greedy-clients.js', import.meta.url));
+      const main = fileURLToPath(
+        new URL('../../support/workloads/greedy-clients.js', import.meta.url),
+      );
       const greedy = fork(main, [kind, String(count), ...cluster.address('replica0').split(':')]);
       let residentMiB = 0;
       const watch = setInterval(() => {

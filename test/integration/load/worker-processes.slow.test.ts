@@ -9,9 +9,9 @@ import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateClient } from '../../../src/client/index.ts';
 import { byLength } from '../../support/long-suite.ts';
-import { NumberLoad } from '../../support/workloads/number-load.ts';
 import { isRunning, type ProcessCluster, startCluster, until } from '../../support/processes.ts';
 import { skipWithoutLinux } from '../../support/requirements.ts';
+import { NumberLoad } from '../../support/workloads/number-load.ts';
 
 const kills = byLength({ ci: 3, release: 10, soak: 60 });
 

@@ -4,8 +4,11 @@ import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import {
+  MovableCluster,
+  type MovableClusterOptions,
+} from '../../support/cluster/movable-cluster.ts';
 import { skipUnlessLong } from '../../support/long-suite.ts';
-import { MovableCluster, type MovableClusterOptions } from '../../support/cluster/movable-cluster.ts';
 import { until } from '../../support/processes.ts';
 import { skipWithoutLinux } from '../../support/requirements.ts';
 import { skipWithoutZookeeper, startZookeeper } from '../../support/zookeeper/zookeeper.ts';

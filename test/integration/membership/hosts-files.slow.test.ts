@@ -1,8 +1,8 @@
 /** Nodes on emulated machines, with the hosts files that distributions and cloud images write. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { skipUnlessLong } from '../../support/long-suite.ts';
 import { canMakeMachines, Machines } from '../../support/cluster/machines.ts';
+import { skipUnlessLong } from '../../support/long-suite.ts';
 
 const skip = skipUnlessLong || (!canMakeMachines && 'needs permission to create namespaces');
 const localhost = '127.0.0.1 localhost\n::1 localhost';

@@ -12,8 +12,8 @@ import { launchBrowser, skipWithoutBrowser } from '../../support/dashboard/brows
 import { invent } from '../../support/dashboard/dashboard-states.ts';
 import { HttpTestServer } from '../../support/network/http-test-server.ts';
 import { until } from '../../support/processes.ts';
-import { putSampleLocks } from '../../support/workloads/sample-locks.ts';
 import { SecureCluster } from '../../support/security/secure-cluster.ts';
+import { putSampleLocks } from '../../support/workloads/sample-locks.ts';
 
 describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
   const server = new HttpTestServer();

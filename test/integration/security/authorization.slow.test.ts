@@ -17,9 +17,9 @@ import { readTextFile } from '../../../src/runtime/text-file.ts';
 import { httpRoutes } from '../../../src/server/api/http/routes/routes.ts';
 import { hashOf } from '../../../src/tls/secret.ts';
 import { methods, type Verb } from '../../../src/wire/schema/methods.ts';
+import { runLine } from '../../support/cli/run-line.ts';
 import { SingleReplicaEngine } from '../../support/network/http-test-server.ts';
 import { until } from '../../support/processes.ts';
-import { runLine } from '../../support/cli/run-line.ts';
 import { clusterName, SecureCluster } from '../../support/security/secure-cluster.ts';
 
 let users = `

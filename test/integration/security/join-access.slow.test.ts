@@ -15,8 +15,8 @@ import { PeerIdentity } from '../../../src/server/peers/transport/peer-identity.
 import { summarizeHealth } from '../../../src/server/status/health-summary.ts';
 import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
 import { readIdentity } from '../../../src/tls/identity-files.ts';
-import { ClusterCertificates } from '../../support/security/cluster-certificates.ts';
 import { freePorts, temporaryFolder, until } from '../../support/processes.ts';
+import { ClusterCertificates } from '../../support/security/cluster-certificates.ts';
 
 const host = '127.0.0.1';
 const folder = temporaryFolder();

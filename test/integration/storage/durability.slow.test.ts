@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KillLoad } from '../../support/workloads/kill-load.ts';
 import { byLength } from '../../support/long-suite.ts';
 import { type ProcessCluster, startCluster, until } from '../../support/processes.ts';
 import { testSeed } from '../../support/seed.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
+import { KillLoad } from '../../support/workloads/kill-load.ts';
 
 const cycles = Number(
   process.env['QUORATE_TEST_CYCLES'] ?? byLength({ ci: 6, release: 15, soak: 300 }),

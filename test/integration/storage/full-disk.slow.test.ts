@@ -14,7 +14,13 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { QuorateClient } from '../../../src/client/index.ts';
 import { unmount, whyNotMounted } from '../../support/disk/failing-calls.ts';
-import { freePorts, ProcessCluster, runCli, temporaryFolder, until } from '../../support/processes.ts';
+import {
+  freePorts,
+  ProcessCluster,
+  runCli,
+  temporaryFolder,
+  until,
+} from '../../support/processes.ts';
 
 describe('a node that was killed on a full disk', () => {
   let cluster: ProcessCluster;

@@ -7,8 +7,8 @@ import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { ZookeeperMembership } from '../../../src/server/membership/zookeeper-membership.ts';
 import { encodeMember } from '../../../src/zookeeper/znode-data.ts';
 import type { ZookeeperSession } from '../../../src/zookeeper/zookeeper-session.ts';
-import { isLong, isSoak } from '../../support/long-suite.ts';
 import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
+import { isLong, isSoak } from '../../support/long-suite.ts';
 import { byFirstByte, until } from '../../support/processes.ts';
 import { skipWithoutZookeeper } from '../../support/zookeeper/zookeeper.ts';
 import {

@@ -21,11 +21,11 @@ import type { SessionChange } from '../../../src/zookeeper/session-keeper.ts';
 import { clientConnections } from '../../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../../src/zookeeper/zookeeper-session.ts';
 import { zookeeperSessionConformance } from '../../conformance/zookeeper-session.ts';
-import { FakeZookeeper } from '../../support/zookeeper/fake-zookeeper.ts';
-import { byLength, isSoak } from '../../support/long-suite.ts';
 import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
+import { byLength, isSoak } from '../../support/long-suite.ts';
 import { until } from '../../support/processes.ts';
 import { settlesBeforeTimer } from '../../support/runtime/timer-order.ts';
+import { FakeZookeeper } from '../../support/zookeeper/fake-zookeeper.ts';
 import { skipWithoutZookeeper, startZookeeper } from '../../support/zookeeper/zookeeper.ts';
 
 const sessionTimeoutMs = 2_000;

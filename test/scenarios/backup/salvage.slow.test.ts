@@ -14,8 +14,8 @@ import { clockAtMs, formatVersion } from '../../../src/model/version.ts';
 import { takeSnapshots } from '../../simulation/backups.ts';
 import { OperatedCluster } from '../../simulation/operated-cluster.ts';
 import { collect, exportOf, salvageFrom, survivorOf } from '../../simulation/salvages.ts';
-import { textValue } from '../../support/simulated-cluster.ts';
 import { checkpointMs, type FolderCopy } from '../../support/disk/simulated-disk.ts';
+import { textValue } from '../../support/simulated-cluster.ts';
 
 /** A cluster without repair, in which each key has the value `old`. */
 async function start(nodes: number, keys: readonly number[]): Promise<OperatedCluster> {

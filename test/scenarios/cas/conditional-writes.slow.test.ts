@@ -4,8 +4,8 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { parseAttempt } from '../../../src/model/attempt.ts';
 import type { ConditionalChange, ConditionalResult } from '../../../src/model/request.ts';
 import { type Version, versionAfter } from '../../../src/model/version.ts';
-import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
 import { checkpointMs } from '../../support/disk/simulated-disk.ts';
+import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
 
 const key = 7;
 

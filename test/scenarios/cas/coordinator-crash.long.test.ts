@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 import type { FlushMs } from '../../support/disk/simulated-file-system.ts';
+import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 
 /** Key 7 is replicated on nodes 0, 1 and 2 of the four. */
 const key = 7;

@@ -10,12 +10,16 @@ import { sessionStore } from '../../../src/client/adapters/express-session.ts';
 import { keyvStore } from '../../../src/client/adapters/keyv.ts';
 import { runCoordinator } from '../../../src/client/adapters/node-cron.ts';
 import { unstorageDriver } from '../../../src/client/adapters/unstorage.ts';
-import { type QuorateClient, QuorateError, type QuorateErrorCode } from '../../../src/client/index.ts';
+import {
+  type QuorateClient,
+  QuorateError,
+  type QuorateErrorCode,
+} from '../../../src/client/index.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import { fastLink } from '../../support/network/simulated-pipeline.ts';
 import { connectClient } from '../../support/simulated-client.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 import { SimulatedConnection } from '../../support/simulated-connection.ts';
-import { fastLink } from '../../support/network/simulated-pipeline.ts';
 
 interface Outage {
   readonly codes: readonly QuorateErrorCode[];

@@ -4,9 +4,9 @@ import { encodeText } from '../../../src/base/bytes.ts';
 import { rangeOfPrefix } from '../../../src/model/key-range.ts';
 import { RecordPacker } from '../../../src/model/packed-records.ts';
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
-import { countScanned, firstKey, firstKeys } from '../../support/workloads/queue-head.ts';
 import { connectClient } from '../../support/simulated-client.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../../support/simulated-cluster.ts';
+import { countScanned, firstKey, firstKeys } from '../../support/workloads/queue-head.ts';
 import { numberedKeys, storeKeys } from '../../support/workloads/stored-keys.ts';
 
 const minuteMs = 60_000;

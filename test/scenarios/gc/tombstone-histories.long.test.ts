@@ -6,9 +6,9 @@ import { callsByKey, problemsOf } from '../../checkers/check-history.ts';
 import type { Call } from '../../checkers/history.ts';
 import { isThreshold } from '../../checkers/values.ts';
 import { drawSeeds } from '../../simulation/check-seeds.ts';
-import { CallRecorder, type WantedCall } from '../../support/workloads/call-recorder.ts';
 import { isSoak } from '../../support/long-suite.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+import { CallRecorder, type WantedCall } from '../../support/workloads/call-recorder.ts';
 
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 /** With seed 3 a disk is lost. */

@@ -4,8 +4,8 @@ import { describe, it } from 'node:test';
 import { takeReachedPaths } from '../../../src/base/rare-paths.ts';
 import { isDeparting } from '../../../src/server/ring/ring-change.ts';
 import { durationToWire } from '../../../src/wire/version-proto.ts';
-import { deleteLock, startSharedLock as start } from '../../support/workloads/shared-lock.ts';
 import type { SimulatedCluster } from '../../support/simulated-cluster.ts';
+import { deleteLock, startSharedLock as start } from '../../support/workloads/shared-lock.ts';
 
 /** A hung disk has this effect once the node must persist a new clock ceiling. */
 function hangWrites(cluster: SimulatedCluster, node: string): void {

@@ -5,10 +5,10 @@ import type { AcquireRequest } from '../../../generated/quorate/v1/lock.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { statusName } from '../../../src/wire/error-status.ts';
 import { durationToMs, durationToWire } from '../../../src/wire/version-proto.ts';
-import { deleteLock } from '../../support/workloads/shared-lock.ts';
 import { connectClient } from '../../support/simulated-client.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../../support/simulated-cluster.ts';
 import { SimulatedConnection } from '../../support/simulated-connection.ts';
+import { deleteLock } from '../../support/workloads/shared-lock.ts';
 
 const queueKey = 'lock:a#quorate-waiters';
 

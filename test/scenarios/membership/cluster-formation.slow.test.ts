@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { unsyncedFates } from '../../support/disk/simulated-file.ts';
 import { isLong } from '../../support/long-suite.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
-import { unsyncedFates } from '../../support/disk/simulated-file.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
 /** With this seed, the founder loses its disk while two nodes have not joined. */

@@ -4,7 +4,10 @@ import { TokenSet } from '../../../src/model/token-set.ts';
 import { clockAtMs, thresholdVersion } from '../../../src/model/version.ts';
 import { type Logger, silentLogger } from '../../../src/runtime/logger.ts';
 import { noThresholds } from '../../../src/server/protocol/gc-thresholds.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../src/server/protocol/replica-messages.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 
 const dayMs = 24 * 60 * 60 * 1_000;

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ChangeRingRequest, ChangeRingRequest_Action } from '../../../generated/quorate/v1/cluster.ts';
+import {
+  ChangeRingRequest,
+  ChangeRingRequest_Action,
+} from '../../../generated/quorate/v1/cluster.ts';
 import { planJoin, planReplace } from '../../../src/server/ring/ring-plan.ts';
 import { handlersOf } from '../../support/cluster/cluster-handlers.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';

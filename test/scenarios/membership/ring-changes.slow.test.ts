@@ -9,12 +9,12 @@ import {
   isRollback,
   resumeChange,
 } from '../../../src/server/ring/ring-change.ts';
+import { checkpointMs } from '../../support/disk/simulated-disk.ts';
 import {
   SimulatedCluster,
   type SimulatedClusterOptions,
   textValue,
 } from '../../support/simulated-cluster.ts';
-import { checkpointMs } from '../../support/disk/simulated-disk.ts';
 
 /** Rotates ownership by two nodes, so most replicas of each token change. */
 const turned = evenOwners(['replica3', 'replica4', 'replica0', 'replica1', 'replica2']);

@@ -8,8 +8,8 @@ import { sleep } from '../../../src/runtime/clock.ts';
 import { RingProposer } from '../../../src/server/topology/ring-proposer.ts';
 import { ringActions } from '../../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../../support/cluster/cluster-handlers.ts';
-import { startSharedLock } from '../../support/workloads/shared-lock.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+import { startSharedLock } from '../../support/workloads/shared-lock.ts';
 
 describe('a ring change', () => {
   async function start() {

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type RepairMode, repairModes } from '../../../src/model/repair-mode.ts';
 import { problemsOf } from '../../checkers/check-history.ts';
-import { CallRecorder } from '../../support/workloads/call-recorder.ts';
 import { isLong } from '../../support/long-suite.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
+import { CallRecorder } from '../../support/workloads/call-recorder.ts';
 
 /** Simulates a partial write: a version stored on only one replica. */
 async function storePartialWrite(

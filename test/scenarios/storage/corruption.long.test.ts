@@ -3,12 +3,12 @@ import { describe, it } from 'node:test';
 import { consistencyLevels } from '../../../src/model/consistency-level.ts';
 import { rangeOfKey } from '../../../src/model/key-range.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
+import { checkpointMs } from '../../support/disk/simulated-disk.ts';
 import {
   SimulatedCluster,
   type SimulatedClusterOptions,
   textValue,
 } from '../../support/simulated-cluster.ts';
-import { checkpointMs } from '../../support/disk/simulated-disk.ts';
 
 /** Tokens 0 to 63 are replicated on nodes 0, 1 and 2 of the four. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { Call } from '../../checkers/history.ts';
-import { CallRecorder } from '../../support/workloads/call-recorder.ts';
-import { isLong } from '../../support/long-suite.ts';
-import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 import { checkpointMs } from '../../support/disk/simulated-disk.ts';
 import type { FileKind } from '../../support/disk/simulated-file-system.ts';
+import { isLong } from '../../support/long-suite.ts';
+import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+import { CallRecorder } from '../../support/workloads/call-recorder.ts';
 
 const victim = 'replica0';
 const operations = 100;

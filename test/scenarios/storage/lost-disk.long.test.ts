@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { RepairMode } from '../../../src/model/repair-mode.ts';
 import { problemsOf } from '../../checkers/check-history.ts';
-import { CallRecorder } from '../../support/workloads/call-recorder.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
+import { CallRecorder } from '../../support/workloads/call-recorder.ts';
 
 /** Key 7 is replicated on nodes 0, 1 and 2 of the four. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;

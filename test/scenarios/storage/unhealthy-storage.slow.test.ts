@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { summarizeHealth } from '../../../src/server/status/health-summary.ts';
+import { dataPath } from '../../support/disk/simulated-disk.ts';
+import type { SimulatedFileSystem } from '../../support/disk/simulated-file-system.ts';
 import { connectClient } from '../../support/simulated-client.ts';
 import { SimulatedCluster, textOf } from '../../support/simulated-cluster.ts';
 import { statusOf } from '../../support/simulated-connection.ts';
-import { dataPath } from '../../support/disk/simulated-disk.ts';
-import type { SimulatedFileSystem } from '../../support/disk/simulated-file-system.ts';
 
 const noticeMsMax = 10_000;
 const journal = `${dataPath}/journal`;

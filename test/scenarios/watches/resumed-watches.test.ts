@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ReturningWatcher } from '../../support/workloads/returning-watcher.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+import { ReturningWatcher } from '../../support/workloads/returning-watcher.ts';
 
 const key = 's'.charCodeAt(0);
 

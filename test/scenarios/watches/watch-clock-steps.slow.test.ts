@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { everything } from '../../../src/model/key-range.ts';
-import { ReturningWatcher } from '../../support/workloads/returning-watcher.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
+import { ReturningWatcher } from '../../support/workloads/returning-watcher.ts';
 import { WatchingClient } from '../../support/workloads/watching-client.ts';
 
 /** A client that has received key 7, which has a TTL, from replica0 and fails over to replica1. */

@@ -5,10 +5,10 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { rangeOfPrefix } from '../../../src/model/key-range.ts';
 import { RecordPacker } from '../../../src/model/packed-records.ts';
 import type { WatchEvents } from '../../../src/model/range-request.ts';
-import { firstKey } from '../../support/workloads/queue-head.ts';
-import { ReturningWatcher } from '../../support/workloads/returning-watcher.ts';
 import { connectClient } from '../../support/simulated-client.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+import { firstKey } from '../../support/workloads/queue-head.ts';
+import { ReturningWatcher } from '../../support/workloads/returning-watcher.ts';
 import { numberedKeys, storeKeys } from '../../support/workloads/stored-keys.ts';
 
 /** Leaves 1 MiB for watches, which is about 8,000 short keys. */

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { everything } from '../../../src/model/key-range.ts';
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
-import { ReturningWatcher } from '../../support/workloads/returning-watcher.ts';
 import { connectClient } from '../../support/simulated-client.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
+import { ReturningWatcher } from '../../support/workloads/returning-watcher.ts';
 import { numberedKeys, storeKeys } from '../../support/workloads/stored-keys.ts';
 import { WatchingClient } from '../../support/workloads/watching-client.ts';
 

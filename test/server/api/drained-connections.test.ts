@@ -12,8 +12,8 @@ import { createServer } from '../../../src/server/api/grpc/create-server.ts';
 import { Http2Keepalive } from '../../../src/server/api/http2-keepalive.ts';
 import { readIdentity } from '../../../src/tls/identity-files.ts';
 import { tlsOptions } from '../../../src/tls/tls-identity.ts';
-import { ClusterCertificates } from '../../support/security/cluster-certificates.ts';
 import { temporaryFolder, until } from '../../support/processes.ts';
+import { ClusterCertificates } from '../../support/security/cluster-certificates.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 /** Connects to a listener that records the path of each request, and never responds to `/open`. */

@@ -26,11 +26,11 @@ import {
   textRecord,
   versionAt,
 } from '../../model/samples.ts';
-import { fc } from '../../support/fast-check.ts';
-import { heapGrowth } from '../../support/runtime/heap-growth.ts';
 import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
 import { PowerCutTables } from '../../support/disk/power-cut-tables.ts';
+import { fc } from '../../support/fast-check.ts';
 import { temporaryFolder } from '../../support/processes.ts';
+import { heapGrowth } from '../../support/runtime/heap-growth.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];

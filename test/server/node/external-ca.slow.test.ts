@@ -17,8 +17,8 @@ import { loadClientIdentity } from '../../../src/tls/client-identity.ts';
 import { expiryWarning } from '../../../src/tls/expiry.ts';
 import { type IdentityFiles, readIdentity } from '../../../src/tls/identity-files.ts';
 import { tlsOptions } from '../../../src/tls/tls-identity.ts';
-import { ExternalCa, skipWithoutOpenssl } from '../../support/security/external-ca.ts';
 import { freePorts, temporaryFolder } from '../../support/processes.ts';
+import { ExternalCa, skipWithoutOpenssl } from '../../support/security/external-ca.ts';
 
 const uri = (path: string) => `URI:quorate://${path}`;
 const hourMs = 3_600_000;

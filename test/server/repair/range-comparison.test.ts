@@ -13,8 +13,8 @@ import { DurableStorage } from '../../../src/server/storage/records/durable-stor
 import { RangeDigests } from '../../../src/server/storage/records/range-digests.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { textRecord, versionAt } from '../../model/samples.ts';
-import { fc } from '../../support/fast-check.ts';
 import { contextOf } from '../../support/cluster/node-context.ts';
+import { fc } from '../../support/fast-check.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const keyCount = 9_000;

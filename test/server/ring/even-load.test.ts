@@ -13,8 +13,8 @@ import {
   type TokenLoad,
   unpackLoads,
 } from '../../../src/server/ring/token-loads.ts';
-import { fc } from '../../support/fast-check.ts';
 import { ringOf } from '../../support/cluster/node-context.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const loadsOf = (callsOf: (token: number) => number): readonly TokenLoad[] =>
   Array.from({ length: 256 }, (_, token) => ({ keys: 100, bytes: 10_000, calls: callsOf(token) }));

@@ -10,8 +10,8 @@ import {
   isRollback,
 } from '../../../src/server/ring/ring-change.ts';
 import { formatRing, parseRing } from '../../../src/server/ring/ring-text.ts';
-import { fc } from '../../support/fast-check.ts';
 import { ringOf } from '../../support/cluster/node-context.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const names = ['a', 'b', 'c', 'd', 'e'];
 

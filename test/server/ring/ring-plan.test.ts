@@ -12,8 +12,8 @@ import {
   planMove,
   planReplace,
 } from '../../../src/server/ring/ring-plan.ts';
-import { fc } from '../../support/fast-check.ts';
 import { ringOf } from '../../support/cluster/node-context.ts';
+import { fc } from '../../support/fast-check.ts';
 
 const ring = ringOf('a', 'b', 'c', 'd');
 

@@ -14,13 +14,16 @@ import { text } from '../../../src/client/keys/codec.ts';
 import type { KeyView } from '../../../src/client/keys/key-view.ts';
 import type { Connection } from '../../../src/client/routing/call-attempt.ts';
 import { Calls, type CallsInit } from '../../../src/client/routing/calls.ts';
-import type { PipelineEvents, PipelineStream } from '../../../src/client/transport/pipeline-stream.ts';
+import type {
+  PipelineEvents,
+  PipelineStream,
+} from '../../../src/client/transport/pipeline-stream.ts';
 import type { DescribedCluster, GetResult } from '../../../src/client/transport/responses.ts';
 import { errorToWire } from '../../../src/wire/error-status.ts';
 import { describedCluster, describedNode } from '../cluster/described-cluster.ts';
-import { FakeResponses } from './fake-answers.ts';
 import { ringOf } from '../cluster/node-context.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../simulated-time.ts';
+import { FakeResponses } from './fake-answers.ts';
 
 /**
  * A fake cluster for client tests, in simulated time. Its nodes follow a script and record their

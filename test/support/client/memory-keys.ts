@@ -5,8 +5,8 @@ import { type LimitedContext, withLimiter } from '../../../src/client/recipes/re
 import type { KeyEntry, WriteOutcome } from '../../../src/client/transport/responses.ts';
 import type { ConditionalKeys } from '../../../src/locks/context.ts';
 import { OpenWork } from '../../../src/runtime/open-work.ts';
-import { FakeResponses } from './fake-answers.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../simulated-time.ts';
+import { FakeResponses } from './fake-answers.ts';
 
 /**
  * A linearizable in-memory store with conditional writes, for recipe tests in simulated time. Clock

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import type { Credentials } from '../../../src/client/transport/credentials.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import type { DescribedCluster } from '../../../src/client/transport/responses.ts';
-import { ClusterCertificates } from '../security/cluster-certificates.ts';
 import { CliProcess, freePorts, temporaryFolder, until } from '../processes.ts';
+import { ClusterCertificates } from '../security/cluster-certificates.ts';
 
 export interface MovableClusterOptions {
   /** The number of nodes in the replicas file. */

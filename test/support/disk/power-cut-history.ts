@@ -1,7 +1,7 @@
 import type { RepairMode } from '../../../src/model/repair-mode.ts';
 import type { Call } from '../../checkers/history.ts';
-import { CallRecorder } from '../workloads/call-recorder.ts';
 import { SimulatedCluster } from '../simulated-cluster.ts';
+import { CallRecorder } from '../workloads/call-recorder.ts';
 import { unsyncedFates } from './simulated-file.ts';
 
 /**

@@ -1,6 +1,9 @@
 import { bytesToMapKey } from '../../../src/base/bytes.ts';
 import type { Clock } from '../../../src/runtime/clock.ts';
-import { decodeIdentity, metaKeys } from '../../../src/server/storage/directory/directory-identity.ts';
+import {
+  decodeIdentity,
+  metaKeys,
+} from '../../../src/server/storage/directory/directory-identity.ts';
 import type { Database } from '../../../src/server/storage/directory/file-system.ts';
 import type { ProbeResult } from '../../../src/server/storage/directory/probe.ts';
 import { DiskReserve, type PageUsage } from '../../../src/server/storage/tables/disk-reserve.ts';

@@ -17,9 +17,9 @@ import {
 } from '../../../src/server/storage/state/node-state.ts';
 import { findCorruptRow, metaRows } from '../../../src/server/storage/tables/meta-rows.ts';
 import type { Tables } from '../../../src/server/storage/tables/tables.ts';
+import type { SeededRandom } from '../simulated-time.ts';
 import type { SimulatedFile } from './simulated-file.ts';
 import { type FlushMs, SimulatedFileSystem } from './simulated-file-system.ts';
-import type { SeededRandom } from '../simulated-time.ts';
 
 export const simulatedClusterName = 'simulated';
 /** The data directory of every simulated node. */

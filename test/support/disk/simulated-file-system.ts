@@ -11,9 +11,9 @@ import type { FileSystem } from '../../../src/server/storage/directory/file-syst
 import { ringFileName, stateFileName } from '../../../src/server/storage/directory/files.ts';
 import type { FileSystemSpace, OpenFile } from '../../../src/server/storage/tables/file-access.ts';
 import type { TableChange } from '../../../src/server/storage/tables/tables.ts';
+import type { SeededRandom } from '../simulated-time.ts';
 import { type DatabaseDevice, probeImage, SimulatedDatabase } from './simulated-database.ts';
 import { pageBytes, stoppedClock, type UnsyncedFate } from './simulated-file.ts';
-import type { SeededRandom } from '../simulated-time.ts';
 import { SimulatedVolume, systemError } from './simulated-volume.ts';
 
 /** The journal and the database, or the state and ring files. */

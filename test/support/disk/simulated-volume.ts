@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path';
-import { SimulatedFile, type UnsyncedFate } from './simulated-file.ts';
 import type { SeededRandom } from '../simulated-time.ts';
+import { SimulatedFile, type UnsyncedFate } from './simulated-file.ts';
 
 type Entry = SimulatedFile | 'folder';
 /** One atomic change of directory entries, by path. `undefined` removes an entry. */

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
-import type { Sample, Step } from './page-samples.ts';
-import { repositoryRoot as root } from './pages.ts';
 import { freePorts, temporaryFolder, until, writeReplicas } from '../processes.ts';
 import { seededBytes } from '../seed.ts';
+import type { Sample, Step } from './page-samples.ts';
+import { repositoryRoot as root } from './pages.ts';
 
 const startsCluster = /^(npm start|quorate cluster)\b/;
 

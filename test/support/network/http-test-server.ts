@@ -17,7 +17,11 @@ import { KnownHosts } from '../../../src/server/api/http/core/known-hosts.ts';
 import type { Route } from '../../../src/server/api/http/core/route.ts';
 import { httpRoutes } from '../../../src/server/api/http/routes/routes.ts';
 import { ClientPacer } from '../../../src/server/api/request/client-pacer.ts';
-import type { EngineService, EngineStats, Handlers } from '../../../src/server/api/request/engine.ts';
+import type {
+  EngineService,
+  EngineStats,
+  Handlers,
+} from '../../../src/server/api/request/engine.ts';
 import { RequestQuota } from '../../../src/server/api/request/request-quota.ts';
 import { ResponseQuota } from '../../../src/server/api/request/response-quota.ts';
 import { withJsonAsText } from '../../../src/server/handlers/key-handlers.ts';

@@ -1,4 +1,7 @@
-import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../src/server/protocol/replica-messages.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 
 type Operation = ReplicaRequest['operation'];

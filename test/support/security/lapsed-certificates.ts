@@ -6,8 +6,8 @@ import { after, before, describe, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { userCommand } from '../../../src/cli/commands/user-command.ts';
 import type { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { until } from '../processes.ts';
 import { runLine } from '../cli/run-line.ts';
+import { until } from '../processes.ts';
 import { SecureCluster } from './secure-cluster.ts';
 
 /** The client under test. */

@@ -14,9 +14,9 @@ import { parseUsers } from '../../../src/server/config/users-file.ts';
 import { TrafficSampler } from '../../../src/server/traffic/traffic-sampler.ts';
 import { readIdentity } from '../../../src/tls/identity-files.ts';
 import { methods } from '../../../src/wire/schema/methods.ts';
-import { ClusterCertificates } from './cluster-certificates.ts';
 import { SingleReplicaEngine } from '../network/http-test-server.ts';
 import { temporaryFolder } from '../processes.ts';
+import { ClusterCertificates } from './cluster-certificates.ts';
 
 const hexRequests = {
   list: '',

@@ -2,7 +2,10 @@ import { formatHex } from '../../../src/base/bytes.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import type { Engine } from '../../../src/server/node/engine.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../src/server/protocol/replica-messages.ts';
 import { ProofPremises } from '../../checkers/proof-premises.ts';
 import { nameOf, StoredRecords, type WriteIdentity } from '../../checkers/stored-records.ts';
 import type { SimulatedHost } from '../simulated-time.ts';

@@ -1,8 +1,8 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Clock, Timer } from '../../../src/runtime/clock.ts';
 import type { OpenSocket } from '../../../src/zookeeper/zookeeper-connection.ts';
-import { FakeRefusal, type FakeWatcher, FakeZnodes } from './fake-znodes.ts';
 import { MemorySocket, type ServerEnd } from '../network/memory-socket.ts';
+import { FakeRefusal, type FakeWatcher, FakeZnodes } from './fake-znodes.ts';
 import {
   type Body,
   bodies,

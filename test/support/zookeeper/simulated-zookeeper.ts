@@ -8,8 +8,8 @@ import type { NodeContext } from '../../../src/server/protocol/node-context.ts';
 import { decodeMember, type MemberRecord } from '../../../src/zookeeper/znode-data.ts';
 import { clientConnections } from '../../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../../src/zookeeper/zookeeper-session.ts';
-import { FakeZookeeper } from './fake-zookeeper.ts';
 import { SimulatedHost, type SimulatedTime } from '../simulated-time.ts';
+import { FakeZookeeper } from './fake-zookeeper.ts';
 
 export const defaultRoot = '/quorate';
 

@@ -12,8 +12,8 @@ import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { clientConnections } from '../../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../../src/zookeeper/zookeeper-session.ts';
-import { freePorts, ProcessCluster, until } from '../processes.ts';
 import { RawRpc } from '../network/raw-rpc.ts';
+import { freePorts, ProcessCluster, until } from '../processes.ts';
 import { startZookeeper } from './zookeeper.ts';
 
 const rootDefault = '/quorate';

@@ -14,17 +14,20 @@ import {
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { consistencyLevels } from '../../../src/model/consistency-level.ts';
 import { withJsonAsText } from '../../../src/server/handlers/key-handlers.ts';
-import { errorToWire } from '../../../src/wire/error-status.ts';
-import type { KeyForm } from '../../../src/wire/key-proto.ts';
-import { levelToWire } from '../../../src/wire/level-proto.ts';
 import { PipelineCallReader, writeCall } from '../../../src/wire/codecs/pipeline-call-codec.ts';
 import {
   type CallResponse,
   encodeResponses,
   PipelineResponseReader,
 } from '../../../src/wire/codecs/pipeline-response-codec.ts';
-import { decodeWithGeneratedCode, type KeyRequestKind } from '../../../src/wire/codecs/request-codec.ts';
+import {
+  decodeWithGeneratedCode,
+  type KeyRequestKind,
+} from '../../../src/wire/codecs/request-codec.ts';
 import { readResultToWire, writeResultToWire } from '../../../src/wire/codecs/result-codec.ts';
+import { errorToWire } from '../../../src/wire/error-status.ts';
+import type { KeyForm } from '../../../src/wire/key-proto.ts';
+import { levelToWire } from '../../../src/wire/level-proto.ts';
 import { outgoingValue, type ValueForm } from '../../../src/wire/value-proto.ts';
 import { fc } from '../../support/fast-check.ts';
 

@@ -1,11 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ListRequest, ListResponse, WatchRequest } from '../../../generated/quorate/v1/key_value.ts';
+import {
+  ListRequest,
+  ListResponse,
+  WatchRequest,
+} from '../../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { PackedRecord } from '../../../src/model/packed-records.ts';
-import { jsonMethods } from '../../../src/wire/schema/json-methods.ts';
 import { encodeListed } from '../../../src/wire/codecs/listed-codec.ts';
 import { decodeList, decodeWatch } from '../../../src/wire/codecs/range-proto.ts';
+import { jsonMethods } from '../../../src/wire/schema/json-methods.ts';
 
 function listed(request: Parameters<typeof ListRequest.fromPartial>[0]) {
   return decodeList(Buffer.from(ListRequest.encode(ListRequest.fromPartial(request)).finish()));

@@ -4,13 +4,13 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Value } from '../../../generated/google/protobuf/struct.ts';
 import { decodeText } from '../../../src/base/bytes.ts';
 import { valueBytesMax } from '../../../src/base/limits.ts';
+import { decodeWithGeneratedCode } from '../../../src/wire/codecs/request-codec.ts';
 import { decodeJsonText } from '../../../src/wire/json/json-decoder.ts';
 import { encodeJsonText } from '../../../src/wire/json/json-encoder.ts';
 import { decodePlainJson } from '../../../src/wire/json/plain-json-decoder.ts';
 import { encodePlainJson } from '../../../src/wire/json/plain-json-encoder.ts';
-import { decodeWithGeneratedCode } from '../../../src/wire/codecs/request-codec.ts';
-import { outgoingValue } from '../../../src/wire/value-proto.ts';
 import { encodedJsonBytesMax, jsonDepthMax } from '../../../src/wire/json/value-size.ts';
+import { outgoingValue } from '../../../src/wire/value-proto.ts';
 import { fc } from '../../support/fast-check.ts';
 import { catalog, corruption, jsonTree, protobufOf, textOf } from './json-samples.ts';
 

@@ -16,13 +16,19 @@ import { anyKind } from '../../../src/client/keys/codec.ts';
 import { PackedRecord } from '../../../src/model/packed-records.ts';
 import type { ReadResult } from '../../../src/model/request.ts';
 import { expiringValue, type Value } from '../../../src/model/versioned-value.ts';
-import { keyToWire } from '../../../src/wire/key-proto.ts';
-import { methods } from '../../../src/wire/schema/methods.ts';
 import { encodeRequest, outgoingRequest } from '../../../src/wire/codecs/outgoing-request.ts';
-import { PipelineCallReader, PipelineMessageWriter } from '../../../src/wire/codecs/pipeline-call-codec.ts';
-import { encodeResponses, PipelineResponseReader } from '../../../src/wire/codecs/pipeline-response-codec.ts';
+import {
+  PipelineCallReader,
+  PipelineMessageWriter,
+} from '../../../src/wire/codecs/pipeline-call-codec.ts';
+import {
+  encodeResponses,
+  PipelineResponseReader,
+} from '../../../src/wire/codecs/pipeline-response-codec.ts';
 import { decodeRequest, decodeWithGeneratedCode } from '../../../src/wire/codecs/request-codec.ts';
 import { readResultToWire } from '../../../src/wire/codecs/result-codec.ts';
+import { keyToWire } from '../../../src/wire/key-proto.ts';
+import { methods } from '../../../src/wire/schema/methods.ts';
 import { outgoingValue, valueFromWire } from '../../../src/wire/value-proto.ts';
 import { arbitraryKey, arbitraryRecord } from '../../model/samples.ts';
 import { fc } from '../../support/fast-check.ts';

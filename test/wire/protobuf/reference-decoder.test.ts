@@ -10,11 +10,15 @@ import {
 } from '@bufbuild/protobuf';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
-import { contracts } from '../../../src/wire/schema/contract-registry.ts';
-import { flatShape, type MessageShape, requestShapes } from '../../../src/wire/protobuf/message-shapes.ts';
-import { methods } from '../../../src/wire/schema/methods.ts';
 import { PipelineCallReader } from '../../../src/wire/codecs/pipeline-call-codec.ts';
 import { decodeWithGeneratedCode } from '../../../src/wire/codecs/request-codec.ts';
+import {
+  flatShape,
+  type MessageShape,
+  requestShapes,
+} from '../../../src/wire/protobuf/message-shapes.ts';
+import { contracts } from '../../../src/wire/schema/contract-registry.ts';
+import { methods } from '../../../src/wire/schema/methods.ts';
 import { fc } from '../../support/fast-check.ts';
 
 type MethodName = keyof typeof methods;

@@ -6,7 +6,6 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import type { CallContext, KeyRequest } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import { methods } from '../../../wire/schema/methods.ts';
 import { type PipelineCall, PipelineCallReader } from '../../../wire/codecs/pipeline-call-codec.ts';
 import {
   type CallResponse,
@@ -14,6 +13,7 @@ import {
   estimateResponseBytes,
   responseOf,
 } from '../../../wire/codecs/pipeline-response-codec.ts';
+import { methods } from '../../../wire/schema/methods.ts';
 import { handlerTimeoutMs, toHandlerError } from '../request/call-context.ts';
 import type { Handlers } from '../request/engine.ts';
 import { type Client, Delivery, type ResponseQuota } from '../request/response-quota.ts';

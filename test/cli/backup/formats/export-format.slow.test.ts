@@ -5,9 +5,9 @@ import { after, describe, it } from 'node:test';
 import { ExportFile } from '../../../../src/cli/backup/export-file.ts';
 import { exportLines } from '../../../../src/cli/backup/formats/export-format.ts';
 import type { EntryResult } from '../../../../src/client/transport/responses.ts';
+import { readImport } from '../../../support/cli/read-import.ts';
 import { fc } from '../../../support/fast-check.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
-import { readImport } from '../../../support/cli/read-import.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());

@@ -7,9 +7,9 @@ import { QuorateError, type QuorateErrorCode } from '../../../../src/base/quorat
 import { GuardedStreams } from '../../../../src/server/api/auth/guarded-streams.ts';
 import { readIdentity } from '../../../../src/tls/identity-files.ts';
 import { tlsOptions } from '../../../../src/tls/tls-identity.ts';
-import { methods } from '../../../../src/wire/schema/methods.ts';
 import { PipelineMessageWriter } from '../../../../src/wire/codecs/pipeline-call-codec.ts';
 import { PipelineResponseReader } from '../../../../src/wire/codecs/pipeline-response-codec.ts';
+import { methods } from '../../../../src/wire/schema/methods.ts';
 import { until } from '../../../support/processes.ts';
 import {
   type SecureApi,

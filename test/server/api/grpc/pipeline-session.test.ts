@@ -20,12 +20,12 @@ import { silentLogger } from '../../../../src/runtime/logger.ts';
 import { PipelineSession } from '../../../../src/server/api/grpc/pipeline-session.ts';
 import { Delivery, ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
 import { keyHandlers } from '../../../../src/server/handlers/key-handlers.ts';
-import { errorFromStatus } from '../../../../src/wire/error-status.ts';
 import {
   encodeResponses,
   estimateResponseBytes,
   responseOf,
 } from '../../../../src/wire/codecs/pipeline-response-codec.ts';
+import { errorFromStatus } from '../../../../src/wire/error-status.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
 
 type Call = PipelineRequest['calls'][number];

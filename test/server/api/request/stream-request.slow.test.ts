@@ -11,10 +11,10 @@ import { decodeStreamRequest } from '../../../../src/server/api/request/stream-r
 import { decodePosition, encodePosition } from '../../../../src/server/watch/watch-position.ts';
 import { readIdentity } from '../../../../src/tls/identity-files.ts';
 import { tlsOptions } from '../../../../src/tls/tls-identity.ts';
-import { methods } from '../../../../src/wire/schema/methods.ts';
 import { encodeMessage } from '../../../../src/wire/protobuf/protobuf.ts';
-import { retainedBytes } from '../../../support/runtime/heap-growth.ts';
+import { methods } from '../../../../src/wire/schema/methods.ts';
 import { until } from '../../../support/processes.ts';
+import { retainedBytes } from '../../../support/runtime/heap-growth.ts';
 import { startSecureApi, streamRequests } from '../../../support/security/secure-api.ts';
 
 const large = Buffer.alloc(4_000_000, 'a');

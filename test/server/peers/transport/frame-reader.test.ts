@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { messageBytesMax } from '../../../../src/base/limits.ts';
 import { FrameReader, withLength } from '../../../../src/server/peers/transport/frame-reader.ts';
-import { mutate } from '../../../support/workloads/fuzzer.ts';
 import { SeededRandom } from '../../../support/simulated-time.ts';
+import { mutate } from '../../../support/workloads/fuzzer.ts';
 
 interface Outcome {
   readonly frames: readonly Buffer[];

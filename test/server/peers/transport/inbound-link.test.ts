@@ -5,9 +5,9 @@ import { peerPreface } from '../../../../src/server/api/detect-protocol.ts';
 import { encodeRequestFrame } from '../../../../src/server/peers/codecs/frame-codec.ts';
 import type { RequestFrame } from '../../../../src/server/peers/codecs/frames.ts';
 import { withLength } from '../../../../src/server/peers/transport/frame-reader.ts';
-import { mutate } from '../../../support/workloads/fuzzer.ts';
 import { until } from '../../../support/processes.ts';
 import { SeededRandom } from '../../../support/simulated-time.ts';
+import { mutate } from '../../../support/workloads/fuzzer.ts';
 import { helloOf } from '../fake-streams.ts';
 import { LinkFixture } from './link-fixture.ts';
 

@@ -10,8 +10,8 @@ import {
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { DurableStorage } from '../../../../src/server/storage/records/durable-storage.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
-import { fc } from '../../../support/fast-check.ts';
 import { PowerCutTables } from '../../../support/disk/power-cut-tables.ts';
+import { fc } from '../../../support/fast-check.ts';
 import {
   SeededRandom,
   SimulatedHost,

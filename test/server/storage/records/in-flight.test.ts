@@ -7,8 +7,8 @@ import { DurableStorage } from '../../../../src/server/storage/records/durable-s
 import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import type { TableChange } from '../../../../src/server/storage/tables/tables.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
-import { fc } from '../../../support/fast-check.ts';
 import { PowerCutTables } from '../../../support/disk/power-cut-tables.ts';
+import { fc } from '../../../support/fast-check.ts';
 import {
   SeededRandom,
   SimulatedHost,

@@ -14,9 +14,9 @@ import { MemoryTables } from '../../../../src/server/storage/tables/memory-table
 import { systemFileAccess as files } from '../../../../src/server/storage/tables/system-file-access.ts';
 import type { Tables } from '../../../../src/server/storage/tables/tables.ts';
 import { tablesConformance } from '../../../conformance/tables.ts';
-import { fc } from '../../../support/fast-check.ts';
 import { PowerCutJournalFile } from '../../../support/disk/power-cut-journal-file.ts';
 import { PowerCutTables } from '../../../support/disk/power-cut-tables.ts';
+import { fc } from '../../../support/fast-check.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
