@@ -211,7 +211,7 @@ export interface ChangeRingRequest {
   replaced: string;
   /**
    * Permanently lost nodes, separated by commas. The change does not wait for data that only they
-   * have. RESUME accepts one node at a time.
+   * have.
    */
   without: string;
   /** With ZONE, the labels as "NODE=ZONE,NODE=ZONE". An empty zone removes the label. */
