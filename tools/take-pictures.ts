@@ -1,3 +1,4 @@
+/** Takes the dashboard screenshots. Started by `scripts/pictures.js`. */
 import { mkdirSync } from 'node:fs';
 import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +9,6 @@ import { SystemRandom } from '../src/runtime/system-random.ts';
 import { launchBrowser } from '../test/support/dashboard/browser.ts';
 import { CliProcess } from '../test/support/processes.ts';
 
-/** Takes the dashboard screenshots. Started by `scripts/pictures.js`. */
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const folder = join(root, 'docs', 'images');
 const busyMs = 120_000;

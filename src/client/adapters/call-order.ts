@@ -131,7 +131,7 @@ export class CallOrder {
         );
       },
     );
-    const settled = concurrent ? allOf([own, concurrent]) : own;
+    const settled = concurrent === undefined ? own : allOf([own, concurrent]);
     const write: Write = { call, sequence, group: ownGroup, earlier, settled };
     this.#track(keys, write);
     // A new promise, because the handler above would hide an unhandled rejection from Node.js.
