@@ -1,6 +1,6 @@
 /**
- * Makes the calls of one store object take effect in call order, as they do in memory or on one Redis
- * connection. A call starts once the earlier writes of its keys have settled. Reads delay no call.
+ * Applies the writes of one store object in call order for each key. A call starts once the earlier writes
+ * of its keys have settled. Reads delay no call, so a read may also see a later write.
  */
 import type { Clock } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';

@@ -13,7 +13,7 @@ export function nextSequence(): number {
   return ++lastSequence;
 }
 
-/** The sequence number of the oldest running write that has caused the current call; otherwise infinite. */
+/** The number of the outermost write around this call, until the innermost one settles; otherwise infinite. */
 export function enclosingSequence(): number {
   return enclosing.getStore()?.sequence ?? Number.POSITIVE_INFINITY;
 }

@@ -93,8 +93,7 @@ export async function gcScan(context: GcScanContext, pause: Pause): Promise<GcSc
     await Promise.all([storage.remove(collectable), storage.dropValues(expired)]);
     removed += collectable.length;
     dropped += expired.length;
-    // Resume after the slice if one was read, and otherwise where skipping stopped. Either position
-    // is `undefined` at the end of the table.
+    // Resume after the slice if one was read, and otherwise where skipping stopped.
     const afterSlice = lastKey && keyAfter(lastKey);
     start = isCandidate ? afterSlice : next;
     await pause.sleep(Math.max(1, throttleFactor * tookMs));

@@ -47,7 +47,7 @@ export interface ZookeeperRegisterContext {
 }
 
 const clusterPath = '/cluster';
-/** The version baseline of the initial ring, in decimal. Missing below the root of an older release. */
+/** The version baseline of the initial ring, in decimal. Absent if an older release created the root. */
 const baselinePath = '/baseline';
 const foundingPath = '/founding';
 /** The IDs of the clusters that lost this root in a takeover, newest first, space-separated. */
@@ -96,7 +96,7 @@ export class ZookeeperRegister implements ClusterRegister {
     return ifReachable(async () => {
       await this.#context.session.ensure(membersPath);
       if (restore === undefined) {
-        const clusterId = (await this.#read(clusterPath)) ?? (await this.#foundCluster(proposed));
+        const clusterId = (await this.#read(clusterPath)) ?? (await this.#createCluster(proposed));
         return { clusterId, versionBaseline: await this.baseline() };
       }
       const lineage = lineageOf(await this.ensure(proposed));
@@ -223,7 +223,7 @@ export class ZookeeperRegister implements ClusterRegister {
   }
 
   /** Returns the stored ID. Concurrent founders all use the first ID written to `/founding`. */
-  async #foundCluster(proposed: ClusterIdentity): Promise<string> {
+  async #createCluster(proposed: ClusterIdentity): Promise<string> {
     const { text } = await readOrPut(this.#context.session, foundingPath, proposed.clusterId);
     return this.ensure({ ...proposed, clusterId: text });
   }

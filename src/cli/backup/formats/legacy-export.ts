@@ -106,7 +106,7 @@ class KeySurvey {
     this.#prefixes = ['', ...prefixes.map(bytesToMapKey)];
   }
 
-  /** `undefined` if either release could have written the file. */
+  /** `undefined` if the file fits both data formats. */
   get isLegacy(): boolean | undefined {
     if (this.#hasLegacySpelling) return true;
     if (this.#hasLaterFeature || !this.#legacy.fitsTokens) return false;
