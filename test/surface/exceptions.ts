@@ -34,7 +34,7 @@ const conflicts: readonly Exception[] = [
 export const exceptions: readonly Exception[] = [
   ...conflicts,
   {
-    releases: ['6d6c023', 'f59b9b3', 'fbc268d', '93f88da', '3aac759'],
+    releases: ['6d6c023', 'f59b9b3', 'fbc268d', '93f88da', '3aac759', '384deb6'],
     reason: 'QuorateClient has private fields, so no program can implement it.',
     matches: [/^type \S+ (QuorateClient|TestCluster) extended connect\.\w+$/],
   },
