@@ -60,10 +60,12 @@ export class CallOrder {
   /** Runs a call that no later call waits for. */
   async read<Result>(keys: Keys, run: () => Promise<Result>): Promise<Result> {
     const earlier = this.#writesOf(keys);
-    if (earlier === undefined || this.#mayDeadlock(keys)) return run();
-    const call = { key: firstOf(keys), atMs: this.#context.clock.monotonicMs(), isWrite: false };
-    await admit(this.#context, call, await this.#waitFor(earlier));
-    return run();
+    const sequence = nextSequence();
+    if (earlier !== undefined && !this.#mayDeadlock(keys)) {
+      const call = { key: firstOf(keys), atMs: this.#context.clock.monotonicMs(), isWrite: false };
+      await admit(this.#context, call, await this.#waitFor(earlier));
+    }
+    return this.isWrapped ? enclose(sequence, run) : run();
   }
 
   /** @param group adjacent writes of a single key with the same group run concurrently. */

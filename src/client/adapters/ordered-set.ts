@@ -1,7 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
 import { types } from 'node:util';
 import { afterEffect } from '../../base/execution.ts';
-import { valueBytesMax } from '../../base/limits.ts';
 import { outgoingValue } from '../../wire/value-proto.ts';
 import { type AnyValue, anyKind } from '../keys/codec.ts';
 import type { CallOrder } from './call-order.ts';
@@ -53,9 +52,6 @@ async function sendEach(order: CallOrder, key: string, kind: string, send: Send)
 
 /** `undefined` if the client would reject the value. */
 function validCopy(value: AnyValue): unknown {
-  // Spares most sets a second encoding. A code unit takes at most three bytes.
-  if (typeof value === 'string' && 3 * value.length <= valueBytesMax)
-    return value.isWellFormed() ? value : undefined;
   try {
     const stored = anyKind.encode(value);
     outgoingValue(stored);

@@ -126,7 +126,7 @@ export class ZookeeperRegister implements ClusterRegister {
   }
 
   /**
-   * Replaces the stored identity, and records `formerId` so that its cluster can reclaim the root.
+   * Replaces the stored identity, and records `formerId` so that its cluster can retake the root.
    */
   async takeOver(formerId: string, identity: ClusterIdentity): Promise<ClusterIdentity> {
     const { session } = this.#context;
@@ -134,7 +134,7 @@ export class ZookeeperRegister implements ClusterRegister {
     const ids = [...new Set([formerId, ...text.split(' ')])].slice(0, replacedMax);
     await session.set(replacedPath, encodeText(ids.join(' ')));
     await this.overwrite(identity);
-    // Remove the new owner from `/replaced` last. A cluster that is reclaiming the root needs its
+    // Remove the new owner from `/replaced` last. A cluster that is retaking the root needs its
     // entry in order to retry if the overwrite is interrupted.
     const others = ids.filter((id) => id !== identity.clusterId);
     await session.set(replacedPath, encodeText(others.join(' ')));

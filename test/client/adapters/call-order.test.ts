@@ -244,6 +244,18 @@ it('ends the wait behind a stuck wrapper after 30 s, and lets no write overtake 
   assert.deepEqual(done, [40_000, 2]);
 });
 
+it('lets a wrapper use the store in an initialization that a read and a write share', async (test) => {
+  const { time, outcomes } = await start(test);
+  const order = new CallOrder({}, new SimulatedHost(time));
+  let ready: Promise<string> | undefined;
+  const initialize = () => {
+    ready ??= time.sleep(1).then(() => order.read('all', async () => 'ready'));
+    return ready;
+  };
+  const results = await outcomes(order.read(['a'], initialize), order.write(['b'], initialize));
+  assert.deepEqual(results, ['ready', 'ready']);
+});
+
 it('orders the calls that a wrapper makes after its write has settled', async (test) => {
   const { time } = await start(test);
   const order = new CallOrder({}, new SimulatedHost(time));
