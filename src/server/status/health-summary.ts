@@ -227,10 +227,7 @@ function remedy(cluster: ObservedCluster): string | undefined {
   if (!mayRebuild) steps.push(salvageAdvice(nodes));
   if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
   for (const { name, health } of nodes) {
-    if (health?.storageProblem === 'replaced')
-      steps.push(
-        `Restore the data files of ${name}. If they are lost, restart it with --rebuild --join HOST:PORT while all other nodes are up.`,
-      );
+    if (health?.storageProblem === 'replaced') steps.push(replacedFilesAdvice(cluster, name));
     else if (health?.storageProblem === 'read-only')
       steps.push(`Repair and remount the file system of ${name}, then restart the node.`);
     else if (health?.storageProblem) steps.push(`Check the disk of ${name}.`);
@@ -239,6 +236,13 @@ function remedy(cluster: ObservedCluster): string | undefined {
   if (spareNodes(cluster) === 0)
     steps.push('Until then, another node failure may cause an outage.');
   return steps.join(' ');
+}
+
+function replacedFilesAdvice({ tokenRanges }: ObservedCluster, name: string): string {
+  const hasOnlyCopy = tokenRanges.some(({ preferenceList }) => preferenceList.join() === name);
+  return hasOnlyCopy
+    ? `Do not stop ${name}: the files that it still has open may be the only copy of its keys. Run quorate export FILE now. Then put the data files back, or import the export into a new cluster.`
+    : `Restore the data files of ${name}. If they are lost, restart it with --rebuild --join HOST:PORT while all other nodes are up.`;
 }
 
 /** How to bring back nodes that are not up. */

@@ -264,6 +264,16 @@ describe('the health summary', () => {
       'Free some space for replica1. Until then, another node failure may cause an outage.',
     ],
   ];
+  it('advises an export instead of a rebuild if the only copy was deleted', () => {
+    const replica0 = { ...full, health: { failing: [], storageProblem: 'replaced' } } as const;
+    for (const size of [{ count: 1 }, { copies: 1 }]) {
+      const { advice = '' } = summarizeHealth(seen({ replica0 }, size));
+      assert.match(advice, /^Do not stop replica0: .* Run quorate export FILE now/);
+      assert.doesNotMatch(advice, /--rebuild/);
+    }
+    assert.match(summarizeHealth(seen({ replica0 })).advice ?? '', /--rebuild/);
+  });
+
   for (const [cluster, advice] of advices) {
     it(`advises: ${advice ?? 'nothing'}`, () =>
       assert.equal(summarizeHealth(cluster).advice, advice));

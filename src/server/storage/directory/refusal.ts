@@ -38,7 +38,7 @@ function refusal(
 
 const elsewhere = 'name another directory with --data-dir';
 const rebuild =
-  'restore the missing files, or start this node once with --rebuild --join HOST:PORT, which moves the existing files aside and copies the data from the other replicas';
+  'restore the missing files, or start this node once with --rebuild --join HOST:PORT, which moves the existing files aside and copies the data from the other replicas. If it has no other replicas, restore a backup instead';
 
 export function unusable(directory: string, cause: unknown): QuorateError {
   const message = cause instanceof Error ? cause.message : String(cause);
