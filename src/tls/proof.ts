@@ -93,7 +93,10 @@ export function connectWithTls(
       reject(new Error(problem));
       secure.destroy();
     });
-    secure.on('error', ({ message }) => reject(new NoTls(`it does not use TLS (${message})`)));
+    secure.on('error', ({ code, message }: NodeJS.ErrnoException) => {
+      const otherCause = code === 'ECONNRESET' ? ', or is at its connection limit' : '';
+      reject(new NoTls(`it does not use TLS${otherCause} (${message})`));
+    });
     secure.on('close', () => reject(new NoTls('it ended the connection during the TLS handshake')));
   });
 }

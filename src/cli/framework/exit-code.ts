@@ -58,6 +58,9 @@ export function describeError(error: QuorateError): readonly string[] {
 /** Details that the next-step line already conveys, or that only programs use. */
 const hiddenDetails = ['mayHaveApplied', 'missing', 'attempt'];
 
+/** Connection failures that only a running server causes. */
+const listeningServer = /TLS handshake|connection limit|(its|the) certificate /;
+
 function nextStep(error: QuorateError): string {
   if (error.mayHaveApplied) {
     return 'the write may have been applied; read the key before you write it again.';
@@ -65,7 +68,9 @@ function nextStep(error: QuorateError): string {
   if (error.details['cause'] === 'UNAUTHENTICATED')
     return 'replace the certificate, then run the command again.';
   if (error.code === 'CONNECTION_FAILED' || error.details['missing'] === 'connection') {
-    return 'is a cluster running there? `quorate cluster` starts one; -s names other nodes.';
+    return listeningServer.test(error.message)
+      ? 'a server is listening there, so check its log; -s names other nodes.'
+      : 'is a cluster running there? `quorate cluster` starts one; -s names other nodes.';
   }
   // An unexpected failure can interrupt a command that changes local files.
   if (error.code === 'INTERNAL' && !isRefusal(error))

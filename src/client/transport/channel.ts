@@ -65,6 +65,7 @@ export class Channel {
   #resolved: Promise<void> | undefined;
   /** Why the last TLS handshake failed, if it did. */
   #problem: string | undefined;
+  #acceptedConnections = 0;
   /** Whether a response came through a proxy. Nodes send neither a `server` nor a `via` header. */
   #isProxied: boolean | undefined;
 
@@ -76,9 +77,10 @@ export class Channel {
     const onProblem = (reason: string): void => {
       this.#problem = reason;
     };
-    const secured = channelCredentials(credentials, onProblem, (socket) =>
-      this.#watchdog.attach(socket),
-    );
+    const secured = channelCredentials(credentials, onProblem, (socket) => {
+      this.#acceptedConnections++;
+      this.#watchdog.attach(socket);
+    });
     this.#client = new Client(resolvedTarget(target), secured, channelOptions);
   }
 
@@ -98,6 +100,11 @@ export class Channel {
     await this.#resolved;
     const { deadline } = this.#deadlineAfter(timeoutMs);
     const channel = this.#client.getChannel();
+    const acceptedBefore = this.#acceptedConnections;
+    const refusal = () =>
+      this.#acceptedConnections > acceptedBefore
+        ? 'the server closed the connection at once; a node does that at its connection limit'
+        : 'the connection was refused';
     return new Promise((resolve, reject) => {
       const fail = (reason: string) => {
         const { target } = this;
@@ -112,8 +119,7 @@ export class Channel {
         const isClosed = channel.getConnectivityState(false) === connectivityState.SHUTDOWN;
         const state = channel.getConnectivityState(!isClosed);
         if (state === connectivityState.READY) resolve();
-        else if (state === connectivityState.TRANSIENT_FAILURE)
-          fail(this.#problem ?? 'the connection was refused');
+        else if (state === connectivityState.TRANSIENT_FAILURE) fail(this.#problem ?? refusal());
         else if (state === connectivityState.SHUTDOWN) fail('the client is closed');
         else {
           channel.watchConnectivityState(state, deadline, (error) => {

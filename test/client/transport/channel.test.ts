@@ -1,11 +1,15 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { constants, createServer } from 'node:http2';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
+import { describeError } from '../../../src/cli/framework/exit-code.ts';
 import { Channel } from '../../../src/client/transport/channel.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 import { methods } from '../../../src/wire/schema/methods.ts';
+import { temporaryFolder } from '../../support/processes.ts';
+import { ClusterCertificates } from '../../support/security/cluster-certificates.ts';
 
 describe('a stream refused by a draining node', () => {
   it('counts as unprocessed, so its calls can be rerouted', async () => {
@@ -28,6 +32,26 @@ describe('a stream refused by a draining node', () => {
       server.close();
     }
   });
+});
+
+it('distinguishes a server that drops connections from a closed port', async (test) => {
+  const folder = temporaryFolder();
+  test.after(folder.remove);
+  const certificate = new ClusterCertificates(folder.path).client();
+  const server = createTcpServer((socket) => socket.destroy()).unref();
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const target = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const assertFails = async (expected: RegExp) => {
+    for (const credentials of [{}, { certificate }]) {
+      const channel = new Channel(target, credentials);
+      const error = await channel.connect(5_000).catch((thrown) => thrown);
+      channel.close();
+      assert.match(describeError(error).join(), expected);
+    }
+  };
+  await assertFails(/at its connection limit.*a server is listening there/);
+  await once(server.close(), 'close');
+  await assertFails(/the connection was refused.*is a cluster running there/);
 });
 
 describe('a channel whose node restarts', () => {
