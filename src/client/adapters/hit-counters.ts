@@ -4,6 +4,7 @@ import type { QuorateClient } from '../quorate-client.ts';
 import { CallOrder } from './call-order.ts';
 import { type OptionalView, prefixView } from './prefix-view.ts';
 import type { ProbedClient } from './queue-failures.ts';
+import { UnmergedChanges } from './unmerged-changes.ts';
 
 /** The client methods that a rate limit store calls. */
 export type CounterClient = Pick<QuorateClient, 'increment' | 'delete'> & OptionalView;
@@ -34,10 +35,12 @@ export class HitCounters {
   ttlMs: number | undefined = 60_000;
   readonly #client: CounterClient;
   readonly #order: CallOrder;
+  readonly #unmerged: UnmergedChanges | undefined;
 
   constructor(client: CounterClient & ProbedClient) {
     this.#client = client;
     this.#order = new CallOrder(client);
+    this.#unmerged = this.#order.isWrapped ? new UnmergedChanges(this.#order) : undefined;
   }
 
   get(key: string): Promise<Hits | undefined> {
@@ -45,13 +48,14 @@ export class HitCounters {
   }
 
   increment(key: string): Promise<Hits> {
+    if (this.#unmerged) return this.#unmerged.increment(key, () => this.#add(key, 1));
     if (this.#order.canMerge(key, 'changes')) return this.#change(key, 1);
     return this.#order.write([key], () => this.#add(key, 1), 'increment');
   }
 
   async decrement(key: string): Promise<void> {
-    if (!this.#order.isWrapped) await this.#change(key, -1);
-    else await this.#order.write([key], () => this.#apply(key, [{ by: -1, sum: 0 }]), 'decrement');
+    if (this.#unmerged === undefined) await this.#change(key, -1);
+    else await this.#unmerged.decrement(key, () => this.#apply(key, [{ by: -1, sum: 0 }]));
   }
 
   async reset(key: string): Promise<void> {

@@ -98,7 +98,8 @@ function waitedTooLong(): QuorateError {
   return QuorateError.overloaded({}, message);
 }
 
-function isOutage(error: unknown): error is QuorateError {
+/** Whether the cluster was unavailable, as opposed to rejecting this particular call. */
+export function isOutage(error: unknown): error is QuorateError {
   if (!(error instanceof QuorateError)) return false;
   // Full disks still serve reads and deletes. A call with rejected credentials waits for its timeout.
   return error.retryable ? error.code !== 'DISK_FULL' : error.code === 'UNAUTHENTICATED';

@@ -55,10 +55,6 @@ export class SessionTouches {
   cancel(key: string): void {
     this.#running.delete(key);
   }
-
-  cancelAll(): void {
-    this.#running.clear();
-  }
 }
 
 /** Whether a touch could only conflict with an earlier one, and would then be skipped as redundant. */

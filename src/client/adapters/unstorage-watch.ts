@@ -5,7 +5,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
-import type { Change } from '../keys/range-options.ts';
+import type { Change, WatchOptions } from '../keys/range-options.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { callListener } from '../transport/call-listener.ts';
 
@@ -34,7 +34,7 @@ export function watchStorage(
   const ending = new AbortController();
   let isEstablished = false;
   let failures = 0;
-  const onProblem = outageWarner(runtime.clock);
+  let options: WatchOptions = { signal: ending.signal, onProblem: outageWarner(runtime.clock) };
   const versions = new KnownVersions((event, key) => {
     if (isEstablished) callListener(() => onChange(event, key.slice(prefix.length)));
   });
@@ -46,7 +46,7 @@ export function watchStorage(
     const follow = async (): Promise<void> => {
       // In bytes, because another writer's key may not be text.
       const range = { prefix: encodeText(prefix), includeCurrent: true };
-      for await (const change of client.watch(range, { signal: ending.signal, onProblem })) {
+      for await (const change of client.watch(range, options)) {
         versions.apply(change);
         if (change.type !== 'current') continue;
         isEstablished = true;
@@ -56,6 +56,11 @@ export function watchStorage(
     };
     const recover = async (thrown: unknown): Promise<void> => {
       const { code, message } = QuorateError.from(thrown);
+      // The client may come from a package of 0.5.0 or earlier.
+      if (options.onProblem && message.includes('unknown option "onProblem"')) {
+        options = { signal: ending.signal };
+        return;
+      }
       // CANCELLED means that the client is closed.
       if (!isEstablished || code === 'CANCELLED') throw thrown;
       if (failures === 0) warn(message);

@@ -302,3 +302,45 @@ it('fails a set that a wrapper rejects alone', async (test) => {
   ]);
   assert.deepEqual(await outcomes(client.get('a')), [3]);
 });
+
+it('keeps the latest successful set if a wrapper rejects the last', async (test) => {
+  const { time, client, outcomes } = await start(test);
+  const put = async (key: string, value: number) => {
+    if (value === 3) throw Object.assign(new Error(), { code: 'SUSPENDED' });
+    if (value === 1) await time.sleep(100);
+    return client.put(key, value);
+  };
+  const driver = unstorageDriver({ put } as typeof client, '');
+  const results = await outcomes(...times(4, (index) => driver.setItem('a', index)));
+  assert.deepEqual(results, [undefined, undefined, undefined, 'SUSPENDED']);
+  assert.deepEqual(await outcomes(client.get('a')), [2]);
+});
+
+it('passes undefined members to a wrapper', async (test) => {
+  const put = test.mock.fn(async (_key: string, _value: unknown) => ({}));
+  await unstorageDriver({ put } as never).setItemRaw('a', { member: undefined } as never);
+  assert.deepEqual(put.mock.calls[0]?.arguments[1], { member: undefined });
+});
+
+it('keeps up with a busy counter through a wrapper', async (test) => {
+  const { time, client, outcomes } = await start(test);
+  const store = rateLimitStore({
+    increment: (key: string, by: number) => time.sleep(40).then(() => client.increment(key, by)),
+    view: client.view.bind(client),
+  } as typeof client);
+  const request = (index: number) =>
+    time.sleep(index * 10).then(() => Promise.all([store.increment('a'), store.decrement('a')]));
+  await time.settle(Promise.all(times(200, request)), 3_000);
+  assert.deepEqual(await outcomes(store.get('a')), [{ totalHits: 0, resetTime: undefined }]);
+});
+
+it("keeps a touch during another tenant's clear", async (test) => {
+  const { client, sessions, outcomes } = await start(test);
+  await outcomes(sessions.put('a', sessionOf('ada')));
+  const renewed = sessionOf('ada', 90_000);
+  await outcomes(
+    sessions.touch('a', renewed),
+    sessions.deleteAll(async () => undefined),
+  );
+  assert.deepEqual(await outcomes(client.get('a')), [JSON.stringify(renewed)]);
+});

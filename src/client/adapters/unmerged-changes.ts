@@ -1,0 +1,53 @@
+import type { CallOrder } from './call-order.ts';
+
+/** The time during which a counter continuously has unsettled changes. */
+interface BusyPeriod {
+  unsettled: number;
+  decrements: number;
+  /** Resolves when the increments so far have settled. */
+  increments?: Promise<unknown>;
+}
+
+const orderedDecrementsMax = 8;
+
+/**
+ * Queues the increments and decrements of a wrapped client, which cannot be merged into a sum.
+ *
+ * In strict order they alternate, so the backlog of a busy counter would grow without limit. After a few
+ * decrements in one busy period, a decrement therefore no longer delays later increments.
+ */
+export class UnmergedChanges {
+  readonly #order: CallOrder;
+  readonly #periods = new Map<string, BusyPeriod>();
+
+  constructor(order: CallOrder) {
+    this.#order = order;
+  }
+
+  increment<Result>(key: string, send: () => Promise<Result>): Promise<Result> {
+    return this.#inPeriod(key, (period) => {
+      const result = this.#order.write([key], send, 'increment');
+      period.increments = Promise.allSettled([period.increments, result]).then(() => undefined);
+      return result;
+    });
+  }
+
+  decrement<Result>(key: string, send: () => Promise<Result>): Promise<Result> {
+    return this.#inPeriod(key, (period) => {
+      if (++period.decrements <= orderedDecrementsMax)
+        return this.#order.write([key], send, 'decrement');
+      // A decrement that overtook its increment would stop at zero, and be lost.
+      const { increments = Promise.resolve() } = period;
+      return this.#order.write([key], () => increments.then(send), 'increment');
+    });
+  }
+
+  #inPeriod<Result>(key: string, run: (period: BusyPeriod) => Promise<Result>): Promise<Result> {
+    const period = this.#periods.get(key) ?? { unsettled: 0, decrements: 0 };
+    this.#periods.set(key, period);
+    period.unsettled++;
+    return run(period).finally(() => {
+      if (--period.unsettled === 0) this.#periods.delete(key);
+    });
+  }
+}
