@@ -73,7 +73,7 @@ await runMain(help, options, async (values, { signal }) => {
       }
       say(`bench: warming up ${store.name}`);
       await warmUp(scope, store);
-      proxy.delayMs = roundTripMs / 2;
+      proxy.setDelay(roundTripMs / 2);
       const routes = { 'one node': [store.primary], 'random nodes': randomNodes };
       for (const [route, nodes] of Object.entries(routes)) {
         const head = `${store.name}, ${route}`;

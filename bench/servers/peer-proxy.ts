@@ -4,9 +4,9 @@
  * addresses to the loopback interface by default.
  */
 import { once } from 'node:events';
-import { connect, createServer, type Socket } from 'node:net';
+import { connect } from 'node:net';
 import { sleep } from '../../src/runtime/clock.ts';
-import { host } from '../../src/testing/free-ports.ts';
+import { ProxiedLink } from '../../src/testing/proxied-link.ts';
 import type { RunScope } from '../framework/run-scope.ts';
 
 const pollMs = 50;
@@ -14,8 +14,7 @@ const pollMs = 50;
 export class PeerProxy {
   /** The address that the nodes must bind. */
   readonly nodeHost: string = '127.0.0.2';
-  /** The delay in each direction, in whole milliseconds. Lowering it could reorder data. */
-  delayMs = 0;
+  readonly #links: ProxiedLink[] = [];
   readonly #scope: RunScope;
 
   constructor(scope: RunScope) {
@@ -25,13 +24,19 @@ export class PeerProxy {
   /** Forwards peer ports until the scope ends. */
   async forward(ports: readonly number[]): Promise<void> {
     for (const port of ports) {
-      const server = createServer({ noDelay: true }, (incoming) => {
-        const outgoing = connect({ host: this.nodeHost, port, noDelay: true });
-        this.#relay(incoming, outgoing);
-        this.#relay(outgoing, incoming);
-      });
-      this.#scope.defer(() => server.close());
-      await once(server.listen(port, host), 'listening');
+      const link = new ProxiedLink(this.#scope.clock, port);
+      link.targetHost = this.nodeHost;
+      this.#links.push(link);
+      this.#scope.defer(() => link.close());
+      await link.listen(port);
+    }
+  }
+
+  /** Sets the delay in each direction for the ports that are already forwarded. */
+  setDelay(delayMs: number): void {
+    for (const { forward, backward } of this.#links) {
+      forward.delayMs = delayMs;
+      backward.delayMs = delayMs;
     }
   }
 
@@ -60,14 +65,5 @@ export class PeerProxy {
         () => false,
       )
       .finally(() => socket.destroy());
-  }
-
-  #relay(source: Socket, target: Socket): void {
-    const delay = (action: () => void) =>
-      this.delayMs === 0 ? action() : this.#scope.clock.schedule(this.delayMs, action);
-    source.on('data', (data) => delay(() => target.write(data)));
-    source.on('close', () => delay(() => target.destroy()));
-    // A close event follows every error.
-    source.on('error', () => undefined);
   }
 }

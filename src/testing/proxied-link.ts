@@ -14,6 +14,7 @@ interface Connection {
 export class ProxiedLink {
   /** The port on which the target node currently listens. */
   targetPort: number;
+  targetHost: string = loopback;
   readonly #clock: Clock;
   readonly #server: Server;
   readonly #connections = new Set<Connection>();
@@ -29,11 +30,11 @@ export class ProxiedLink {
     this.#server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   }
 
-  /** Listens on a free port and returns it. */
-  listen(): Promise<number> {
+  /** Listens on a port, by default a free one, and returns it. */
+  listen(port = 0): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject);
-      this.#server.listen(0, loopback, () => {
+      this.#server.listen(port, loopback, () => {
         const address = this.#server.address();
         resolve(typeof address === 'object' && address !== null ? address.port : 0);
       });
@@ -65,7 +66,7 @@ export class ProxiedLink {
       resetSocket(downstream);
       return;
     }
-    const upstream = connect({ host: loopback, port: this.targetPort, noDelay: true });
+    const upstream = connect({ host: this.targetHost, port: this.targetPort, noDelay: true });
     upstream.on('error', () => downstream.destroy());
     const pipes = [
       new HeldPipe(this.#clock, downstream, upstream, this.forward),
