@@ -361,7 +361,7 @@ export class ProcessCluster {
 
   /** Starts all nodes and waits until they are connected. */
   async start(): Promise<void> {
-    await Promise.all(this.names.map((name) => this.#start(name)));
+    await Promise.all(this.names.map((name) => this.restart(name)));
     await this.untilMet();
   }
 
@@ -422,7 +422,9 @@ export class ProcessCluster {
   /** Starts a node, after killing it if it runs; settles when it is ready. */
   async restart(name: string, ...flags: readonly string[]): Promise<void> {
     await this.#nodes.get(name)?.kill();
-    await this.#start(name, flags);
+    const node = this.spawn(name, flags, this.directory(name));
+    this.#nodes.set(name, node);
+    await node.until(`${name} is ready`, () => node.isReady, readyMsMax);
   }
 
   /** Starts a node that is not in the replicas file; settles when it is ready. */
@@ -457,17 +459,19 @@ export class ProcessCluster {
     this.folder.remove();
   }
 
-  async #start(name: string, flags: readonly string[] = []): Promise<void> {
-    const { mode = 'BOTH', args = [], env, isDurable = false } = this.#options;
-    const place = isDurable ? `--data-dir=${this.directory(name)}` : '--in-memory';
-    const given = [String(this.#port(name)), this.#fileOf(name), mode, place, ...args, ...flags];
+  protected spawn(name: string, flags: readonly string[], directory: string): CliProcess {
+    const { args = [], env, isDurable = false } = this.#options;
+    const place = isDurable ? `--data-dir=${directory}` : '--in-memory';
+    const given = [String(this.#port(name)), ...this.fileAndMode(name), place, ...args, ...flags];
     const words = ['replica', name, ...given, ...(this.#options.argsOf?.(name) ?? [])];
-    const node = new CliProcess(words, {
+    return new CliProcess(words, {
       program: this.#options.programOf?.(name),
       env: { ...this.#environmentOf(name), ...env },
     });
-    this.#nodes.set(name, node);
-    await node.until(`${name} is ready`, () => node.isReady, readyMsMax);
+  }
+
+  protected fileAndMode(name: string): readonly string[] {
+    return [this.#fileOf(name), this.#options.mode ?? 'BOTH'];
   }
 
   #environmentOf(name: string): Readonly<Record<string, string>> {

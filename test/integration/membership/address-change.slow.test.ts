@@ -67,7 +67,7 @@ async function underLoad(
 /** Moves every node in turn, and then restarts them at their new addresses. */
 async function checkMoves(cluster: MovableCluster, announces: boolean): Promise<void> {
   const { names } = cluster;
-  const typed = await QuorateClient.connect(`quorate://${cluster.address('n0')}`, {
+  const typed = await QuorateClient.connect(`quorate://${cluster.address('replica0')}`, {
     ...cluster.credentials,
     timeoutMs: 20_000,
   });
@@ -79,7 +79,7 @@ async function checkMoves(cluster: MovableCluster, announces: boolean): Promise<
         await cluster.stopNode(node);
         cluster.setHost(node, '127.0.0.2');
         const flags = ['--host=127.0.0.2', `--join=${cluster.address(others.at(-1) ?? '')}`];
-        await cluster.startNode(node, ...(announces ? flags : []));
+        await cluster.restart(node, ...(announces ? flags : []));
         await cluster.untilConnected();
       });
     }
@@ -88,9 +88,9 @@ async function checkMoves(cluster: MovableCluster, announces: boolean): Promise<
     await typed.close();
   }
   await Promise.all(names.map((node) => cluster.node(node).kill()));
-  await Promise.all([...names].reverse().map((node) => cluster.startNode(node)));
+  await Promise.all([...names].reverse().map((node) => cluster.restart(node)));
   await cluster.untilConnected();
-  await cluster.call('n0', (client) => client.put('key', value, { consistency: 'ALL' }));
+  await cluster.call('replica0', (client) => client.put('key', value, { consistency: 'ALL' }));
 }
 
 describe('nodes that change their address in turn', { skip: skipWithoutLinux }, () => {
@@ -120,9 +120,9 @@ describe('nodes that change their address in turn', { skip: skipWithoutLinux }, 
 
   it('tell a later node the new address of a founder', { skip: skipUnlessLong }, async (test) => {
     const cluster = await started(test, { founders: 2, joiners: 1 });
-    await cluster.node('n1').kill();
-    cluster.setHost('n1', '127.0.0.2');
-    await cluster.startNode('n1', `--join=${cluster.address('n0')}`);
+    await cluster.node('replica1').kill();
+    cluster.setHost('replica1', '127.0.0.2');
+    await cluster.restart('replica1', `--join=${cluster.address('replica0')}`);
     await cluster.untilConnected();
   });
 
@@ -131,20 +131,20 @@ describe('nodes that change their address in turn', { skip: skipWithoutLinux }, 
   }, async (test) => {
     const cluster = await started(test, { founders: 1, joiners: 1 });
     for (const [node, seed] of [
-      ['n1', 'n0'],
-      ['n0', 'n1'],
+      ['replica1', 'replica0'],
+      ['replica0', 'replica1'],
     ] as const) {
       const { ringEpoch } = await cluster.describe(seed);
       await cluster.stopNode(node);
       cluster.setHost(node, '127.0.0.2');
-      await cluster.startNode(node, '--host=127.0.0.2', `--join=${cluster.address(seed)}`);
+      await cluster.restart(node, '--host=127.0.0.2', `--join=${cluster.address(seed)}`);
       await until(
         'the ring has the address',
         async () => (await cluster.describe(node)).ringEpoch > ringEpoch,
       );
     }
     await Promise.all(cluster.names.map((node) => cluster.stopNode(node)));
-    await Promise.all(cluster.names.map((node) => cluster.startNode(node)));
+    await Promise.all(cluster.names.map((node) => cluster.restart(node)));
     await cluster.untilConnected();
   });
 });
@@ -153,85 +153,88 @@ it('status names the address that a moved node lacks in a stale replicas file', 
   skip: skipWithoutLinux || skipUnlessLong,
 }, async (test) => {
   const cluster = await started(test, { founders: 2 });
-  await cluster.stopNode('n1');
-  await cluster.startNode('n1', '--host=127.0.0.2');
+  await cluster.stopNode('replica1');
+  await cluster.restart('replica1', '--host=127.0.0.2');
   const expected =
-    /n0 cannot connect to n1 at 127.0.0.1:\d+: .* n1 is running.* update the replicas file of n0/;
+    /replica0 cannot connect to replica1 at 127.0.0.1:\d+: .* replica1 is running.* update the replicas file of replica0/;
   await until(
-    'n0 warns',
-    async () => expected.test((await cluster.describe('n0')).warnings.join()),
+    'replica0 warns',
+    async () => expected.test((await cluster.describe('replica0')).warnings.join()),
     20_000,
   );
-  assert.match((await cluster.describe('n0')).nodes[1]?.remedy ?? '', /^n1 is running, but/);
-  cluster.setHost('n1', '127.0.0.2');
+  assert.match(
+    (await cluster.describe('replica0')).nodes[1]?.remedy ?? '',
+    /^replica1 is running, but/,
+  );
+  cluster.setHost('replica1', '127.0.0.2');
   await cluster.untilConnected();
-  assert.deepEqual((await cluster.describe('n0')).warnings, []);
+  assert.deepEqual((await cluster.describe('replica0')).warnings, []);
 });
 
 describe('a clone of a running node', { skip: skipWithoutLinux }, () => {
   it('is refused although the replicas file has its address, also after the original stops', async (test) => {
     const cluster = await started(test, { founders: 2 });
-    cluster.copy('n1');
-    cluster.setHost('n1', '127.0.0.2');
-    const clone = cluster.startClone('n1');
+    cluster.copy('replica1');
+    cluster.setHost('replica1', '127.0.0.2');
+    const clone = cluster.startClone('replica1');
     await clone.until('it exits', () => clone.exit !== undefined);
-    assert.match(clone.stderr, /claims to be n1, but a different process is listening/);
-    await cluster.call('n0', (client) => client.put('key', value, { consistency: 'ALL' }));
+    assert.match(clone.stderr, /claims to be replica1, but a different process is listening/);
+    await cluster.call('replica0', (client) => client.put('key', value, { consistency: 'ALL' }));
 
-    await cluster.stopNode('n1');
-    const later = cluster.startClone('n1');
+    await cluster.stopNode('replica1');
+    const later = cluster.startClone('replica1');
     await later.until('it exits or serves', () => later.exit !== undefined || later.isReady);
-    assert.match(later.stderr, /n1 has an old copy of its data directory/);
+    assert.match(later.stderr, /replica1 has an old copy of its data directory/);
   });
 
   it('is refused if one peer follows the file and another still reaches the original', async (test) => {
     const cluster = await started(test, { founders: 3 });
-    cluster.copy('n2');
-    cluster.setHost('n2', '127.0.0.2');
-    await cluster.stopNode('n0');
-    await cluster.startNode('n0');
-    const clone = cluster.startClone('n2');
+    cluster.copy('replica2');
+    cluster.setHost('replica2', '127.0.0.2');
+    await cluster.stopNode('replica0');
+    await cluster.restart('replica0');
+    const clone = cluster.startClone('replica2');
     await clone.until('it exits or serves', () => clone.exit !== undefined || clone.isReady);
-    assert.match(clone.stderr, /n1 was contacted by a process that claims to be n2/);
+    assert.match(clone.stderr, /replica1 was contacted by a process that claims to be replica2/);
     assert.equal(clone.isReady, false);
   });
 
   it('stays refused after a seed has turned it away', { skip: skipUnlessLong }, async (test) => {
     const cluster = await started(test, { founders: 1, joiners: 1 });
-    const flags = ['--host=127.0.0.2', `--join=${cluster.address('n0')}`];
-    cluster.copy('n1');
-    const clone = cluster.startClone('n1', ...flags);
+    const flags = ['--host=127.0.0.2', `--join=${cluster.address('replica0')}`];
+    cluster.copy('replica1');
+    const clone = cluster.startClone('replica1', ...flags);
     await clone.until('it exits', () => clone.exit !== undefined);
-    assert.match(clone.stderr, /a node named n1 already exists/);
+    assert.match(clone.stderr, /a node named replica1 already exists/);
     await sleep(2_000);
-    await cluster.stopNode('n1');
-    const later = cluster.startClone('n1', ...flags);
+    await cluster.stopNode('replica1');
+    const later = cluster.startClone('replica1', ...flags);
     await later.until('it exits or serves', () => later.exit !== undefined || later.isReady);
-    assert.match(later.stderr, /n1 has an old copy of its data directory/);
+    assert.match(later.stderr, /replica1 has an old copy of its data directory/);
   });
 
   it('leaves the ring alone if only the file has its address', {
     skip: skipUnlessLong,
   }, async (test) => {
     const cluster = await started(test, { founders: 2, joiners: 1 });
-    const { ringEpoch } = await cluster.describe('n0');
-    cluster.copy('n1');
-    cluster.setHost('n1', '127.0.0.2');
-    const clone = cluster.startClone('n1', `--join=${cluster.address('n0')}`);
+    const { ringEpoch } = await cluster.describe('replica0');
+    cluster.copy('replica1');
+    cluster.setHost('replica1', '127.0.0.2');
+    const clone = cluster.startClone('replica1', `--join=${cluster.address('replica0')}`);
     await clone.until('it exits', () => clone.exit !== undefined);
-    assert.match(clone.stderr, /a node named n1 already exists/);
-    assert.equal((await cluster.describe('n0')).ringEpoch, ringEpoch);
+    assert.match(clone.stderr, /a node named replica1 already exists/);
+    assert.equal((await cluster.describe('replica0')).ringEpoch, ringEpoch);
   });
 
   it('never takes its registration', { skip: skipLongZookeeper }, async (test) => {
     const cluster = await started(test, { founders: 3, args: [await zookeeperFlag(test)] });
-    cluster.copy('n1');
+    cluster.copy('replica1');
     // Like a clone with a wildcard host, this one has the listed address in its registration.
-    const clone = cluster.startClone('n1', '--host=127.0.0.2');
+    const clone = cluster.startClone('replica1', '--host=127.0.0.2');
     await clone.until('it exits', () => clone.exit !== undefined);
-    assert.match(clone.stderr, /claims to be n1/);
+    assert.match(clone.stderr, /claims to be replica1/);
     assert.doesNotMatch(clone.stderr, /registered in ZooKeeper/);
-    assert.doesNotMatch(cluster.node('n1').stderr, /another process is registered/);
+    assert.doesNotMatch(cluster.node('replica1').stderr, /another process is registered/);
   });
 });
 
@@ -241,7 +244,7 @@ it('status warns until a move to another ZooKeeper is complete', {
   const [from, to] = await Promise.all([zookeeperFlag(test), zookeeperFlag(test)]);
   const cluster = await MovableCluster.prepare({ founders: 3 });
   test.after(() => cluster.stop());
-  await Promise.all(cluster.names.map((node) => cluster.startNode(node, from)));
+  await Promise.all(cluster.names.map((node) => cluster.restart(node, from)));
   await cluster.untilConnected();
   for (const node of cluster.names) {
     await underLoad(
@@ -249,14 +252,14 @@ it('status warns until a move to another ZooKeeper is complete', {
       cluster.names.filter((name) => name !== node),
       async () => {
         await cluster.stopNode(node);
-        await cluster.startNode(node, to);
+        await cluster.restart(node, to);
         await cluster.untilConnected();
       },
     );
     const expected =
-      node === 'n2'
+      node === 'replica2'
         ? /^$/
-        : /running but not registered in ZooKeeper at .*n2; give every node the same/;
+        : /running but not registered in ZooKeeper at .*replica2; give every node the same/;
     for (const observer of cluster.names) {
       const isShown = async () => expected.test((await cluster.describe(observer)).warnings.join());
       await until(`${observer} shows ${expected}`, isShown, 20_000);

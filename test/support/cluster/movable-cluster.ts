@@ -1,45 +1,35 @@
 /** A cluster of processes on disk in which tests move nodes to other loopback addresses. */
-import assert from 'node:assert/strict';
 import { cpSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import type { Credentials } from '../../../src/client/transport/credentials.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import type { DescribedCluster } from '../../../src/client/transport/responses.ts';
-import { CliProcess, freePorts, temporaryFolder, until } from '../processes.ts';
-import { ClusterCertificates } from '../security/cluster-certificates.ts';
+import {
+  type CliProcess,
+  freePorts,
+  ProcessCluster,
+  type StartClusterOptions,
+  until,
+} from '../processes.ts';
 
-export interface MovableClusterOptions {
+export interface MovableClusterOptions
+  extends Pick<StartClusterOptions, 'args' | 'env' | 'programOf'> {
   /** The number of nodes in the replicas file. */
   readonly founders: number;
   /** The number of nodes that join later. They have no replicas file. */
   readonly joiners?: number;
   readonly hasTls?: boolean;
-  /** More flags of `quorate replica`, for every node. */
-  readonly args?: readonly string[];
 }
 
 const waitMsMax = 30_000;
 
-export class MovableCluster {
-  readonly names: readonly string[];
-  readonly credentials: Credentials;
-  /** Selects the program each time a node starts; this build by default. */
-  programOf: (node: string) => string | undefined = () => undefined;
-  readonly #options: MovableClusterOptions;
-  readonly #folder = temporaryFolder();
-  readonly #file = join(this.#folder.path, 'nodes.txt');
-  readonly #certificates: ClusterCertificates | undefined;
-  readonly #ports: readonly number[];
+export class MovableCluster extends ProcessCluster {
+  readonly #founders: readonly string[];
   readonly #hosts = new Map<string, string>();
-  readonly #nodes = new Map<string, CliProcess>();
-  readonly #processes: CliProcess[] = [];
+  readonly #clones: CliProcess[] = [];
 
   private constructor(options: MovableClusterOptions, ports: readonly number[]) {
-    this.#options = options;
-    this.#ports = ports;
-    this.names = ports.map((_, index) => `n${index}`);
-    this.#certificates = options.hasTls ? new ClusterCertificates(this.#folder.path) : undefined;
-    this.credentials = this.#certificates ? { certificate: this.#certificates.client() } : {};
+    super({ ...options, isDurable: true }, ports);
+    this.#founders = this.names.slice(0, options.founders);
+    this.setTls(options.hasTls ?? false);
     this.#writeFile();
   }
 
@@ -48,30 +38,23 @@ export class MovableCluster {
   }
 
   /** Starts the founders, and gives each later node a share of the tokens. */
-  async start(): Promise<void> {
-    await Promise.all(this.#founders.map((node) => this.startNode(node)));
-    for (const node of this.names.slice(this.#options.founders)) {
-      await this.startNode(node, `--join=${this.address('n0')}`);
-      await this.untilConnected([...this.#nodes.keys()]);
-      await this.call('n0', async (client) => {
+  override async start(): Promise<void> {
+    await Promise.all(this.#founders.map((node) => this.restart(node)));
+    for (const node of this.names.slice(this.#founders.length)) {
+      await this.restart(node, `--join=${this.address('replica0')}`);
+      await this.untilConnected(this.names.slice(0, this.names.indexOf(node) + 1));
+      await this.call('replica0', async (client) => {
         const { planId } = await client.changeRing('join', { node });
         await client.changeRing('join', { node, planId });
       });
-      await until(
-        'the ring has changed',
-        async () => !(await this.describe('n0')).ringChange,
-        waitMsMax,
-      );
+      const isDone = async () => !(await this.describe('replica0')).ringChange;
+      await until('the ring has changed', isDone, waitMsMax);
     }
     await this.untilConnected();
   }
 
-  host(node: string): string {
-    return this.#hosts.get(node) ?? '127.0.0.1';
-  }
-
-  address(node: string): string {
-    return `${this.host(node)}:${this.#port(node)}`;
+  override address(node: string): string {
+    return super.address(node).replace(/^[^:]+/, (host) => this.#hosts.get(node) ?? host);
   }
 
   /** Gives a node a new host, which the replicas file then has if it lists the node. */
@@ -80,45 +63,25 @@ export class MovableCluster {
     this.#writeFile();
   }
 
-  node(name: string): CliProcess {
-    return this.#nodes.get(name) ?? assert.fail(`${name} was not started`);
-  }
-
-  async startNode(node: string, ...flags: readonly string[]): Promise<void> {
-    const started = this.#spawn(node, node, flags);
-    this.#nodes.set(node, started);
-    await started.until(`${node} is ready`, () => started.isReady);
-  }
-
-  async stopNode(node: string): Promise<void> {
-    this.node(node).signal('SIGTERM');
-    await this.node(node).exited;
-  }
-
   /** Copies the data directory of a node, as a disk snapshot would. */
   copy(node: string): void {
-    this.node(node).signal('SIGSTOP');
-    const [from, to] = [join(this.#folder.path, node), join(this.#folder.path, `${node}-clone`)];
-    cpSync(from, to, { recursive: true });
-    this.node(node).signal('SIGCONT');
+    this.pause(node);
+    cpSync(this.directory(node), this.directory(`${node}-clone`), { recursive: true });
+    this.resume(node);
   }
 
   /** Starts a process on the directory that {@link copy} made. */
   startClone(node: string, ...flags: readonly string[]): CliProcess {
-    return this.#spawn(node, `${node}-clone`, flags);
+    const clone = this.spawn(node, flags, this.directory(`${node}-clone`));
+    this.#clones.push(clone);
+    return clone;
   }
 
   /** Calls a node at its current address. */
-  async call<Result>(node: string, call: (client: NodeClient) => Promise<Result>): Promise<Result> {
-    const client = new NodeClient(this.address(node), {
-      ...this.credentials,
-      timeoutMs: waitMsMax,
-    });
-    try {
-      return await call(client);
-    } finally {
-      client.close();
-    }
+  call<Result>(node: string, call: (client: NodeClient) => Promise<Result>): Promise<Result> {
+    const options = { ...this.credentials, timeoutMs: waitMsMax };
+    const client = new NodeClient(this.address(node), options);
+    return call(client).finally(() => client.close());
   }
 
   describe(node: string): Promise<DescribedCluster> {
@@ -126,54 +89,32 @@ export class MovableCluster {
   }
 
   /** Waits until the nodes see each other as up, at their current addresses. */
-  untilConnected(names: readonly string[] = this.names): Promise<void> {
-    const isConnected = async (observer: string) => {
-      const { nodes, clock } = await this.describe(observer);
-      const up = nodes.filter(
-        ({ name, host, liveness }) => liveness === 'up' && host === this.host(name),
+  async untilConnected(names: readonly string[] = this.names): Promise<void> {
+    const knowsAddresses = async (observer: string) => {
+      const known = (await this.describe(observer)).nodes.map(
+        (node) => `${node.host}:${node.port}`,
       );
-      const isCompared = names.length === 1 || clock !== 'uncompared';
-      return isCompared && names.every((node) => up.some(({ name }) => name === node));
+      return names.every((node) => known.includes(this.address(node)));
     };
-    return until(
+    await until(
       () => `${names} are connected\n${names.map((name) => this.node(name).stderr).join('\n')}`,
-      async () => (await Promise.all(names.map(isConnected))).every(Boolean),
+      async () => (await Promise.all(names.map(knowsAddresses))).every(Boolean),
       waitMsMax,
     );
+    await this.untilMet(names, waitMsMax);
   }
 
-  async stop(): Promise<void> {
-    await Promise.all(this.#processes.map((each) => each.kill()));
-    this.#folder.remove();
+  override async stop(): Promise<void> {
+    await Promise.all(this.#clones.map((clone) => clone.kill()));
+    await super.stop();
   }
 
-  get #founders(): readonly string[] {
-    return this.names.slice(0, this.#options.founders);
-  }
-
-  #port(node: string): number {
-    return this.#ports[this.names.indexOf(node)] ?? 0;
+  protected override fileAndMode(node: string): readonly string[] {
+    return this.#founders.includes(node) ? super.fileAndMode(node) : [];
   }
 
   #writeFile(): void {
-    const lines = this.#founders.map((node) => `${node} ${this.address(node)}\n`);
-    writeFileSync(this.#file, lines.join(''));
-  }
-
-  #spawn(node: string, directory: string, flags: readonly string[]): CliProcess {
-    const words = [
-      ...['replica', node, String(this.#port(node))],
-      ...(this.#founders.includes(node) ? [this.#file] : []),
-      `--data-dir=${directory}`,
-      ...(this.#certificates ? [`--certificate=${this.#certificates.node(node)}`] : []),
-      ...(this.#options.args ?? []),
-      ...flags,
-    ];
-    const started = new CliProcess(words, {
-      cwd: this.#folder.path,
-      program: this.programOf(node),
-    });
-    this.#processes.push(started);
-    return started;
+    const lines = this.#founders.map((node) => `${node} ${this.address(node).replace(':', ' ')}\n`);
+    writeFileSync(this.replicasFile, lines.join(''));
   }
 }
