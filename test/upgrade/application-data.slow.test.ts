@@ -29,7 +29,12 @@ import {
 } from './golden-fixture.ts';
 
 /** Oldest first. The slow suite opens the backups of the latest fixture only. */
-const fixtures = ['format-5-zones', 'format-5-change-log', 'format-5-revocations'];
+const fixtures = [
+  'format-5-zones',
+  'format-5-change-log',
+  'format-5-revocations',
+  'format-5-moved-address',
+];
 
 const openers: Readonly<Record<string, (fixture: GoldenFixture) => Promise<unknown>>> = {
   'data directories': (fixture) => fixture.start('data'),

@@ -31,6 +31,7 @@ const releases = [
   'format-5-zones',
   'format-5-change-log',
   'format-5-revocations',
+  'format-5-moved-address',
 ];
 const all = [
   ...releases,
@@ -82,7 +83,7 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
     });
   }
 
-  for (const name of ['format-5-change-log', 'format-5-revocations']) {
+  for (const name of ['format-5-change-log', 'format-5-revocations', 'format-5-moved-address']) {
     it(`${name}: calls continue after the restart`, { skip: skipIfSuperseded(name) }, async (t) => {
       const fixture = new GoldenFixture(t, name);
       const client = await fixture.start('data');
@@ -111,9 +112,12 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
   });
 });
 
-describe('what 0.4.0 added to the stored data', () => {
-  const name = 'format-5-revocations';
+for (const name of ['format-5-revocations', 'format-5-moved-address']) {
+  const skip = skipIfSuperseded(name);
+  describe(`${name}: what 0.4.0 added to the stored data`, { skip }, () => testAdditions(name));
+}
 
+function testAdditions(name: string): void {
   it('the export names the cluster as this build does, and an edit of the name is detected', async (t) => {
     const fixture = new GoldenFixture(t, name);
     const [released, current] = [fixture.path('export.ndjson'), fixture.path('current.ndjson')];
@@ -156,7 +160,7 @@ describe('what 0.4.0 added to the stored data', () => {
     const certificates = [...revokedCertificates, ...validCertificates];
     assert.deepEqual(certificates.filter(isRevoked), revokedCertificates);
   });
-});
+}
 
 const skip = skipWithoutZookeeper();
 

@@ -57,9 +57,9 @@ export interface Manifest {
   readonly snapshotTimeMs?: number | undefined;
 }
 
-/** The `skip` option of a fixture's tests. The fixture of 0.4.0 has everything that 0.3.0 stored. */
+/** The `skip` option of a fixture's tests. The fixture of 0.5.0 has everything that 0.3.0 and 0.4.0 stored. */
 export function skipIfSuperseded(name: string): string | false {
-  return name === 'format-5-change-log' && skipUnlessLong;
+  return ['format-5-change-log', 'format-5-revocations'].includes(name) && skipUnlessLong;
 }
 
 export const fixtureNodes = ['replica0', 'replica1', 'replica2', 'replica3'];

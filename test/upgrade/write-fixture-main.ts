@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { formatHexKey, parseKey } from '../../src/server/config/key-spelling.ts';
+import { MovableCluster } from '../support/cluster/movable-cluster.ts';
 import { freePorts, ProcessCluster, until } from '../support/processes.ts';
 import { startZookeeper } from '../support/zookeeper/zookeeper.ts';
 import { ZookeeperCluster } from '../support/zookeeper/zookeeper-cluster.ts';
@@ -43,6 +44,8 @@ interface Recipe {
   /** Restores the cluster from snapshots before the data is written. */
   readonly isRestored?: true;
   readonly savesScrubProgress?: true;
+  /** Moves a node to another host, which the ring records if `changesRing` is set too. */
+  readonly movesNode?: true;
 }
 
 const recipes: Readonly<Record<string, Recipe>> = {
@@ -85,6 +88,20 @@ const recipes: Readonly<Record<string, Recipe>> = {
     isRestored: true,
     savesScrubProgress: true,
   },
+  'format-5-moved-address': {
+    commit: '384deb6',
+    format: 5,
+    setsBaseline: true,
+    hasApplicationData: true,
+    hasLockService: true,
+    savesChangeLogs: true,
+    hasDiscovery: true,
+    hasRevocations: true,
+    isRestored: true,
+    savesScrubProgress: true,
+    changesRing: true,
+    movesNode: true,
+  },
 };
 
 const [name = ''] = process.argv.slice(2);
@@ -92,10 +109,8 @@ const recipe = recipes[name] ?? assert.fail(`name one of ${Object.keys(recipes).
 const program = releaseProgram(recipe.commit);
 const zookeeper = (await startZookeeper()) ?? assert.fail('ZooKeeper is not installed');
 const args = [`--zookeeper=${zookeeper.address}/quorate`, ...(recipe.args ?? [])];
-const nodes = new ProcessCluster(
-  { isDurable: true, args, programOf: () => program },
-  await freePorts(4),
-);
+const env: Record<string, string> = {};
+const nodes = await MovableCluster.prepare({ founders: 4, args, env, programOf: () => program });
 const cluster = new ZookeeperCluster(zookeeper, nodes);
 const folder = nodes.folder.path;
 const keys = new Set<string>();
@@ -118,6 +133,7 @@ try {
   await writeData(client);
   if (recipe.collectsTombstones) await untilCollected();
   if (recipe.changesRing === true) await changeRing(client);
+  if (recipe.movesNode) await moveNode(client, offsetMs);
   // A node saves its first scrub position within a minute of its start, and no API reports that.
   if (recipe.savesScrubProgress) await sleep(65_000);
   const atBackup = await readAll(client, [...keys]);
@@ -240,6 +256,21 @@ async function changeRing(client: NodeClient): Promise<void> {
   await client.changeRing('move', { ...move, planId });
   const isDone = async () => (await client.describeCluster()).ringChange === undefined;
   await until('the ring has changed', isDone, 120_000);
+}
+
+async function moveNode(client: NodeClient, offsetMs: number): Promise<void> {
+  const { ringEpoch } = await client.describeCluster();
+  await nodes.stopNode('replica2');
+  // grpc-js does not see `skew`, so it would find the deadline of the join request in the past.
+  nodes.skew('replica2', 0);
+  const preload = join(folder, 'shift-clock.cjs');
+  writeFileSync(preload, `(${shiftWallClock})(Date.now() + ${offsetMs});`);
+  env['NODE_OPTIONS'] = `--require=${JSON.stringify(preload)}`;
+  nodes.setHost('replica2', '127.0.0.2');
+  await nodes.restart('replica2', `--join=${nodes.address('replica0')}`);
+  const hasMoved = async () => (await client.describeCluster()).ringEpoch > ringEpoch;
+  await until('the ring has the new address', hasMoved, 60_000);
+  await nodes.untilMet();
 }
 
 async function leaveHints(client: NodeClient): Promise<void> {
