@@ -48,7 +48,11 @@ export class HitCounters {
   }
 
   increment(key: string): Promise<Hits> {
-    if (this.#unmerged) return this.#unmerged.increment(key, () => this.#add(key, 1));
+    if (this.#unmerged) {
+      const added = this.#unmerged.increment(key, () => this.#add(key, 1));
+      // Concurrent decrements can take the counter below zero until they are undone.
+      return added.then((hits) => ({ ...hits, totalHits: Math.max(hits.totalHits, 1) }));
+    }
     if (this.#order.canMerge(key, 'changes')) return this.#change(key, 1);
     return this.#order.write([key], () => this.#add(key, 1), 'increment');
   }

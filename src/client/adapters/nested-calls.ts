@@ -1,7 +1,8 @@
 /**
  * Detects a call that a client wrapper makes on a store while it handles another call. The outer call may
- * await the nested one, and so may later calls if they share an initialization. The nested call must
- * therefore wait for none of them. Calls are numbered across all stores, because a wrapper may serve several.
+ * await the nested one, as may later calls if it is part of the wrapper's lazy initialization. The nested
+ * call must therefore wait for none of them. Calls are numbered across all stores,
+ * because a wrapper may serve several.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 
@@ -13,7 +14,7 @@ export function nextSequence(): number {
   return ++lastSequence;
 }
 
-/** The number of the outermost call around this one, until the innermost one settles; otherwise infinite. */
+/** The lowest number among the calls that enclose this one. Infinite if its direct caller has settled. */
 export function enclosingSequence(): number {
   return enclosing.getStore()?.sequence ?? Number.POSITIVE_INFINITY;
 }

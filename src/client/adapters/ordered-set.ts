@@ -22,54 +22,59 @@ export function orderedSet<Value extends AnyValue>(
   }: { readonly key: string; readonly value: Value; readonly kind?: string },
   send: (value: Value) => Promise<unknown>,
 ): Promise<unknown> {
-  const copy = validCopy(value, order.isWrapped) as Value | undefined;
-  // An invalid set must fail alone. It is still sent, because a wrapper of the client may convert it.
-  if (copy === undefined) return order.write([key], () => send(value));
+  const valid = validCopy(value);
+  // A wrapper with its own serializer may store what JSON omits, such as an undefined member.
+  const copy = ((order.isWrapped ? exactCopy(value) : undefined) ?? valid ?? value) as Value;
   const sendCopy = () => send(copy);
+  // An invalid set must fail alone. It is still sent, because a wrapper of the client may convert it.
+  if (valid === undefined) return order.write([key], sendCopy);
   if (order.isWrapped) return sendEach(order, key, kind, sendCopy);
   return order.merge(key, kind, sendCopy, (sendLast) => sendLast());
 }
 
 type Send = () => Promise<unknown>;
 
-/** Sends the waiting sets concurrently, so that a burst stays fast, except that the last follows the others. */
+/**
+ * Sends the waiting sets concurrently, so that a burst stays fast. The last two follow one at a time, so
+ * the key ends with the right value even if the wrapper rejects one of them.
+ */
 async function sendEach(order: CallOrder, key: string, kind: string, send: Send): Promise<void> {
   let own: Promise<unknown> | undefined;
   const sendOwn = AsyncResource.bind((sequence: number) => {
     own = enclose(sequence, send);
     return own;
   });
-  const last = order.merge(key, kind, sendOwn, async (sendLast, all) => {
+  const batch = order.merge(key, kind, sendOwn, async (sendLast, all) => {
     const sequence = enclosingSequence();
+    const sendAll = (sends: typeof all) => Promise.allSettled(sends.map((each) => each(sequence)));
     if (all.length === 1) return sendLast(sequence);
-    const outcomes = await Promise.allSettled(all.slice(0, -1).map((sendOne) => sendOne(sequence)));
-    const stored = all.filter((_, index) => outcomes[index]?.status === 'fulfilled');
+    await sendAll(all.slice(0, -2));
+    const [previous] = await sendAll(all.slice(-2, -1));
     return sendLast(sequence).catch((error: unknown) => {
-      if (isOutage(error)) throw error;
-      // The others were applied in any order, so the latest of them is sent again.
-      return stored.length > 1 && stored.at(-1)?.(sequence);
+      if (isOutage(error) || previous?.status !== 'fulfilled') throw error;
     });
   });
-  await Promise.allSettled([last]);
-  await (own ?? last);
-  // If the final write has failed, the key may hold the value of any of the others.
-  await afterEffect(last);
+  await Promise.allSettled([batch]);
+  await (own ?? batch);
+  // If the batch has failed, the key may hold the value of any of its sets.
+  await afterEffect(batch);
 }
 
 /** `undefined` if the client would reject the value. */
-function validCopy(value: AnyValue, isWrapped: boolean): unknown {
+function validCopy(value: AnyValue): unknown {
   try {
     const stored = anyKind.encode(value);
     outgoingValue(stored);
     if (types.isUint8Array(value)) return Uint8Array.prototype.slice.call(value);
-    // A wrapper with its own serializer may store what JSON omits, such as an undefined member.
-    return (isWrapped ? tryClone(value) : undefined) ?? anyKind.decode(stored);
+    return anyKind.decode(stored);
   } catch {
     return undefined;
   }
 }
 
-function tryClone(value: AnyValue): unknown {
+/** `undefined` if a clone would differ, as for a class instance, or would include a view's whole buffer. */
+function exactCopy(value: AnyValue): unknown {
+  if (types.isUint8Array(value)) return undefined;
   try {
     const clone = structuredClone(value);
     return isDeepStrictEqual(clone, value) ? clone : undefined;

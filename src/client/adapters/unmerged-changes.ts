@@ -1,4 +1,5 @@
 import type { CallOrder } from './call-order.ts';
+import { enclosingSequence } from './nested-calls.ts';
 
 /** The time during which a counter continuously has unsettled changes. */
 interface BusyPeriod {
@@ -34,9 +35,12 @@ export class UnmergedChanges {
 
   decrement<Result>(key: string, send: () => Promise<Result>): Promise<Result> {
     return this.#inPeriod(key, (period) => {
-      if (++period.decrements <= orderedDecrementsMax)
+      // A wrapper may await this decrement within one of the increments.
+      const isNested = Number.isFinite(enclosingSequence());
+      if (isNested || ++period.decrements <= orderedDecrementsMax)
         return this.#order.write([key], send, 'decrement');
-      // A decrement that overtook its increment would stop at zero, and be lost.
+      // In the increments' group it delays none of them. It still waits for the earlier ones, because it
+      // would otherwise stop at zero and be lost.
       const { increments = Promise.resolve() } = period;
       return this.#order.write([key], () => increments.then(send), 'increment');
     });

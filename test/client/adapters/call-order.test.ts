@@ -344,3 +344,15 @@ it("keeps a touch during another tenant's clear", async (test) => {
   );
   assert.deepEqual(await outcomes(client.get('a')), [JSON.stringify(renewed)]);
 });
+
+it('lets a wrapper refund the increments of a busy counter', async (test) => {
+  const { client, outcomes } = await start(test);
+  const increment = async (key: string, by: number) => {
+    const counter = await client.increment(key, by);
+    if (by > 0) await store.decrement('a');
+    return counter;
+  };
+  const store = rateLimitStore({ increment, view: client.view.bind(client) } as typeof client);
+  await outcomes(...times(20, () => store.increment('a')));
+  assert.deepEqual(await outcomes(store.get('a')), [{ totalHits: 0, resetTime: undefined }]);
+});
