@@ -103,7 +103,7 @@ export class Channel {
     const acceptedBefore = this.#acceptedConnections;
     const refusal = () =>
       this.#acceptedConnections > acceptedBefore
-        ? 'the server closed the connection at once; a node does that at its connection limit'
+        ? 'the server closed the connection: it is not a Quorate node, is a proxy whose node is down, or is at its connection limit'
         : 'the connection was refused';
     return new Promise((resolve, reject) => {
       const fail = (reason: string) => {

@@ -108,7 +108,7 @@ export class HealthMonitor implements StorageHealth {
     if (problem === undefined) return undefined;
     const isHealthy = (peer: string) => links.isLive(peer) && !this.storageProblemOf(peer);
     if (problem === 'slow' && !ring.current.nodes.some(isHealthy)) return undefined;
-    const message = `${describeStorageProblem(node, problem)}: send writes to another node`;
+    const message = `${describeStorageProblem(node, problem)}: send writes to another node, if any, and see quorate status`;
     return new QuorateError('NODE_NOT_READY', { node, mayHaveApplied: false }, message);
   }
 

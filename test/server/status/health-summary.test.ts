@@ -265,7 +265,7 @@ describe('the health summary', () => {
     ],
   ];
   it('advises an export instead of a rebuild if the only copy was deleted', () => {
-    const replica0 = { ...full, health: { failing: [], storageProblem: 'replaced' } } as const;
+    const replica0 = { ...full, health: { failing: [], storageProblem: 'replaced' as const } };
     for (const size of [{ count: 1 }, { copies: 1 }]) {
       const { advice = '' } = summarizeHealth(seen({ replica0 }, size));
       assert.match(advice, /^Do not stop replica0: .* Run quorate export FILE now/);
