@@ -5,6 +5,8 @@ import { enclosingSequence } from './nested-calls.ts';
 interface BusyPeriod {
   unsettled: number;
   decrements: number;
+  /** The increments that no decrement has taken back. */
+  hits: number;
   /** Resolves when the increments so far have settled. */
   increments?: Promise<unknown>;
 }
@@ -15,7 +17,7 @@ const orderedDecrementsMax = 8;
  * Queues the increments and decrements of a wrapped client, which cannot be merged into a sum.
  *
  * In strict order they alternate, so the backlog of a busy counter would grow without limit. After a few
- * decrements in one busy period, a decrement therefore no longer delays later increments.
+ * decrements in one busy period, those that take back a hit of that period no longer delay later increments.
  */
 export class UnmergedChanges {
   readonly #order: CallOrder;
@@ -27,6 +29,7 @@ export class UnmergedChanges {
 
   increment<Result>(key: string, send: () => Promise<Result>): Promise<Result> {
     return this.#inPeriod(key, (period) => {
+      period.hits++;
       const result = this.#order.write([key], send, 'increment');
       period.increments = Promise.allSettled([period.increments, result]).then(() => undefined);
       return result;
@@ -37,7 +40,9 @@ export class UnmergedChanges {
     return this.#inPeriod(key, (period) => {
       // A wrapper may await this decrement within one of the increments.
       const isNested = Number.isFinite(enclosingSequence());
-      if (isNested || ++period.decrements <= orderedDecrementsMax)
+      const mayMeetZero = period.hits === 0;
+      if (!mayMeetZero) period.hits--;
+      if (isNested || mayMeetZero || ++period.decrements <= orderedDecrementsMax)
         return this.#order.write([key], send, 'decrement');
       // In the increments' group it delays none of them. It still waits for the earlier ones, because it
       // would otherwise stop at zero and be lost.
@@ -47,7 +52,7 @@ export class UnmergedChanges {
   }
 
   #inPeriod<Result>(key: string, run: (period: BusyPeriod) => Promise<Result>): Promise<Result> {
-    const period = this.#periods.get(key) ?? { unsettled: 0, decrements: 0 };
+    const period = this.#periods.get(key) ?? { unsettled: 0, decrements: 0, hits: 0 };
     this.#periods.set(key, period);
     period.unsettled++;
     return run(period).finally(() => {

@@ -356,3 +356,12 @@ it('lets a wrapper refund the increments of a busy counter', async (test) => {
   await outcomes(...times(20, () => store.increment('a')));
   assert.deepEqual(await outcomes(store.get('a')), [{ totalHits: 0, resetTime: undefined }]);
 });
+
+it('lets no surplus decrement through a wrapper cancel a later hit', async (test) => {
+  const { client, outcomes } = await start(test);
+  const wrapper = { increment: client.increment.bind(client), view: client.view.bind(client) };
+  const store = rateLimitStore(wrapper as typeof client);
+  const hits = (count: number) => times(count, () => store.increment('a'));
+  await outcomes(...hits(12), ...times(30, () => store.decrement('a')), ...hits(5));
+  assert.deepEqual(await outcomes(store.get('a').then((counter) => counter?.totalHits)), [5]);
+});
