@@ -63,7 +63,7 @@ export class CallOrder {
     const sequence = nextSequence();
     if (earlier !== undefined && !this.#mayDeadlock(keys)) {
       const call = { key: firstOf(keys), atMs: this.#context.clock.monotonicMs(), isWrite: false };
-      await admit(this.#context, call, await this.#waitFor(earlier));
+      await admit(this.#context, call, await this.waitFor(earlier));
     }
     return this.isWrapped ? enclose(sequence, run) : run();
   }
@@ -115,7 +115,7 @@ export class CallOrder {
     let startMs = call.atMs;
     const start = async (): Promise<Result> => {
       if (earlier === undefined) return run();
-      failures = await this.#waitFor(earlier);
+      failures = await this.waitFor(earlier);
       write.earlier = undefined;
       startMs = clock.monotonicMs();
       await admit(this.#context, call, failures);
@@ -162,8 +162,8 @@ export class CallOrder {
     });
   }
 
-  /** A wrapper can hide its calls from {@link #mayDeadlock}, for example behind a work queue. */
-  #waitFor(earlier: Settled): Settled {
+  /** Limits a wait for earlier writes, because a wrapper can hide a deadlock behind a work queue. */
+  waitFor<T>(earlier: Promise<T>): Promise<T> {
     return this.isWrapped ? limitWait(this.#context.clock, earlier) : earlier;
   }
 

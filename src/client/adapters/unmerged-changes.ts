@@ -47,7 +47,8 @@ export class UnmergedChanges {
       // In the increments' group it delays none of them. It still waits for the earlier ones, because it
       // would otherwise stop at zero and be lost.
       const { increments = Promise.resolve() } = period;
-      return this.#order.write([key], () => increments.then(send), 'increment');
+      const sendInTurn = () => this.#order.waitFor(increments).then(send);
+      return this.#order.write([key], sendInTurn, 'increment');
     });
   }
 

@@ -7,6 +7,7 @@ import { CallOrder } from '../../../src/client/adapters/call-order.ts';
 import { rateLimitStore } from '../../../src/client/adapters/express-rate-limit.ts';
 import { keyvStore } from '../../../src/client/adapters/keyv.ts';
 import { SessionRecords } from '../../../src/client/adapters/session-records.ts';
+import { UnmergedChanges } from '../../../src/client/adapters/unmerged-changes.ts';
 import { unstorageDriver } from '../../../src/client/adapters/unstorage.ts';
 import { QuorateError } from '../../../src/client/index.ts';
 import { connectClient } from '../../support/simulated-client.ts';
@@ -364,4 +365,14 @@ it('lets no surplus decrement through a wrapper cancel a later hit', async (test
   const hits = (count: number) => times(count, () => store.increment('a'));
   await outcomes(...hits(12), ...times(30, () => store.decrement('a')), ...hits(5));
   assert.deepEqual(await outcomes(store.get('a').then((counter) => counter?.totalHits)), [5]);
+});
+
+it('fails the decrements behind a stuck increment of a wrapper', async (test) => {
+  const { time, outcomes } = await start(test);
+  const changes = new UnmergedChanges(new CallOrder({}, new SimulatedHost(time)));
+  const send = () => time.sleep(1);
+  const earlier = times(8, () => [changes.increment('a', send), changes.decrement('a', send)]);
+  void changes.increment('a', () => new Promise(() => undefined));
+  const results = await outcomes(...earlier.flat(), changes.decrement('a', send));
+  assert.equal(results.at(-1), 'OVERLOADED');
 });
