@@ -22,6 +22,8 @@ process.on('message', (file) => {
   for (const method of mockedMethods.splice(0).reverse()) method.mock.restore();
   // Resets the counters.
   takeReachedPaths();
+  // A write that an earlier file left unsettled would delay `close()` of this file's clients.
+  globalThis[Symbol.for('quorate.acceptedWrites')]?.writes.clear();
   // With an empty event loop, node:test fails a test that can never finish instead of waiting for it.
   // shared-test-reporter.js refs the channel again when the file has passed.
   process.channel.unref();

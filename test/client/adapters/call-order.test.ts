@@ -372,7 +372,8 @@ it('fails the decrements behind a stuck increment of a wrapper', async (test) =>
   const changes = new UnmergedChanges(new CallOrder({}, new SimulatedHost(time)));
   const send = () => time.sleep(1);
   const earlier = times(8, () => [changes.increment('a', send), changes.decrement('a', send)]);
-  void changes.increment('a', () => new Promise(() => undefined));
+  const stuck = changes.increment('a', () => time.sleep(40_000));
   const results = await outcomes(...earlier.flat(), changes.decrement('a', send));
   assert.equal(results.at(-1), 'OVERLOADED');
+  await outcomes(stuck);
 });
