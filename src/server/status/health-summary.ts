@@ -5,7 +5,7 @@ import type { HeldRange } from '../../model/ring.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import { clockSkewMsMax } from '../protocol/clock-monitor.ts';
 import { isFull } from './disk-space.ts';
-import { lacksIntactMajority, salvageGuide } from './intact-majority.ts';
+import { hasRebuildSources, lacksIntactMajority, salvageGuide } from './intact-majority.ts';
 import type { HealthSummary, ObservedCluster, ObservedNode } from './observed-cluster.ts';
 import { failureSummary } from './request-failures.ts';
 
@@ -226,9 +226,10 @@ function remedy(cluster: ObservedCluster): string | undefined {
   }
   if (!mayRebuild) steps.push(salvageAdvice(nodes));
   if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
+  steps.push(...replacedFilesAdvice(cluster));
   for (const { name, health } of nodes) {
-    if (health?.storageProblem === 'replaced') steps.push(replacedFilesAdvice(cluster, name));
-    else if (health?.storageProblem === 'read-only')
+    if (health?.storageProblem === 'replaced') continue;
+    if (health?.storageProblem === 'read-only')
       steps.push(`Repair and remount the file system of ${name}, then restart the node.`);
     else if (health?.storageProblem) steps.push(`Check the disk of ${name}.`);
   }
@@ -238,11 +239,20 @@ function remedy(cluster: ObservedCluster): string | undefined {
   return steps.join(' ');
 }
 
-function replacedFilesAdvice({ tokenRanges }: ObservedCluster, name: string): string {
-  const hasOnlyCopy = tokenRanges.some(({ preferenceList }) => preferenceList.join() === name);
-  return hasOnlyCopy
-    ? `Do not stop ${name}: the files that it still has open may be the only copy of its keys. Run quorate export FILE now. Then put the data files back, or import the export into a new cluster.`
-    : `Restore the data files of ${name}. If they are lost, restart it with --rebuild --join HOST:PORT while all other nodes are up.`;
+/** A node whose files were deleted still reads them, until it stops. */
+function replacedFilesAdvice(cluster: ObservedCluster): readonly string[] {
+  const replaced = cluster.nodes.filter(({ health }) => health?.storageProblem === 'replaced');
+  if (replaced.every(({ name }) => hasRebuildSources(cluster, name))) {
+    return replaced.map(
+      ({ name }) =>
+        `Restore the data files of ${name}. If they are lost, restart it with --rebuild --join HOST:PORT while all other nodes are up.`,
+    );
+  }
+  return [
+    `Do not stop ${list(replaced)}: the files that are still open may hold the only copy of some keys.`,
+    'Run quorate export FILE now; if that fails, run quorate salvage FILE -s with the addresses of all running nodes.',
+    'Then put the data files back. If they are lost and no other replica can return, import FILE into a new cluster.',
+  ];
 }
 
 /** How to bring back nodes that are not up. */

@@ -19,4 +19,14 @@ export function lacksIntactMajority({
   });
 }
 
+/** Whether the nodes that still have their data files could rebuild a node that has lost its own. */
+export function hasRebuildSources({ nodes, tokenRanges }: ObservedCluster, name: string): boolean {
+  const held = tokenRanges.filter(({ preferenceList }) => preferenceList.includes(name));
+  const sources = nodes.filter(({ health }) => health?.storageProblem !== 'replaced');
+  return (
+    held.every(({ preferenceList }) => preferenceList.length > 1) &&
+    !lacksIntactMajority({ nodes: sources, tokenRanges: held })
+  );
+}
+
 export const salvageGuide = '"If most disks are lost" in docs/backup.md';

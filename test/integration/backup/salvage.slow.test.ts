@@ -71,3 +71,22 @@ it('quorate salvage reads a lone survivor or its snapshot into an importable exp
     'x',
   ]);
 });
+
+it('saves the keys, as status advises, when the files of all running nodes are deleted', async (t) => {
+  const cluster = await startCluster({ nodes: 3, isDurable: true });
+  t.after(() => cluster.stop());
+  const run = (line: string) => runLine(allCommands, `${line} -s ${cluster.address('replica0')}`);
+  const assertSaves = async (command: string) => {
+    const file = join(cluster.folder.path, command);
+    assert.equal((await run(`${command} ${file}`)).code, 0);
+    assert.match(readFileSync(file, 'utf8'), /precious/);
+  };
+  const client = cluster.client('replica0', { consistency: 'ALL', timeoutMs: 20_000 });
+  await client.put('key', { kind: 'text', text: 'precious' });
+  for (const name of cluster.names) rmSync(cluster.directory(name), { recursive: true });
+  const advice = 'Do not stop replica0, replica1 and replica2';
+  await until(advice, async () => (await run('status')).stdout.includes(advice), 30_000);
+  await assertSaves('export');
+  await Promise.all([cluster.kill('replica1'), cluster.kill('replica2')]);
+  await assertSaves('salvage');
+});

@@ -264,14 +264,28 @@ describe('the health summary', () => {
       'Free some space for replica1. Until then, another node failure may cause an outage.',
     ],
   ];
-  it('advises an export instead of a rebuild if the only copy was deleted', () => {
+  it('advises an export instead of a rebuild if too few replicas have their files', () => {
     const replica0 = { ...full, health: { failing: [], storageProblem: 'replaced' as const } };
-    for (const size of [{ count: 1 }, { copies: 1 }]) {
-      const { advice = '' } = summarizeHealth(seen({ replica0 }, size));
-      assert.match(advice, /^Do not stop replica0: .* Run quorate export FILE now/);
-      assert.doesNotMatch(advice, /--rebuild/);
+    const two = { replica0, replica1: replica0 };
+    for (const cluster of [
+      seen({ replica0 }, { count: 1 }),
+      seen({ replica0 }, { copies: 1 }),
+      seen({ replica0, replica1: down }),
+      seen({ replica0, replica1: rebuilding }),
+      seen(two),
+      seen({ ...two, replica2: replica0 }, { count: 3 }),
+    ]) {
+      const { advice = '' } = summarizeHealth(cluster);
+      assert.match(advice, /Do not stop replica0.* quorate export FILE now; .* quorate salvage/);
+      assert.doesNotMatch(advice, /restart it with --rebuild/);
     }
-    assert.match(summarizeHealth(seen({ replica0 })).advice ?? '', /--rebuild/);
+    for (const cluster of [
+      seen({ replica0 }),
+      seen({ replica0 }, { copies: 2 }),
+      seen(two, { count: 5, copies: 5 }),
+    ]) {
+      assert.match(summarizeHealth(cluster).advice ?? '', /^Restore the data files .* --rebuild/);
+    }
   });
 
   for (const [cluster, advice] of advices) {
