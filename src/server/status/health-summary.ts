@@ -214,6 +214,9 @@ function salvageAdvice(nodes: readonly ObservedNode[]): string {
 function remedy(cluster: ObservedCluster): string | undefined {
   const { node, nodes } = cluster;
   const down = absentNodes(cluster);
+  const replaced = nodes.filter(({ health }) => health?.storageProblem === 'replaced');
+  if (replaced.some(({ name }) => !hasRebuildSources(cluster, name)))
+    return lastCopyAdvice(replaced, down);
   const full = nodes.filter(isFull);
   const mayRebuild = !lacksIntactMajority(cluster);
   const steps = mayRebuild ? [] : [noMajority];
@@ -226,10 +229,12 @@ function remedy(cluster: ObservedCluster): string | undefined {
   }
   if (!mayRebuild) steps.push(salvageAdvice(nodes));
   if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
-  steps.push(...replacedFilesAdvice(cluster));
   for (const { name, health } of nodes) {
-    if (health?.storageProblem === 'replaced') continue;
-    if (health?.storageProblem === 'read-only')
+    if (health?.storageProblem === 'replaced')
+      steps.push(
+        `Restore the data files of ${name}. If they are lost, restart it with --rebuild --join HOST:PORT while all other nodes are up.`,
+      );
+    else if (health?.storageProblem === 'read-only')
       steps.push(`Repair and remount the file system of ${name}, then restart the node.`);
     else if (health?.storageProblem) steps.push(`Check the disk of ${name}.`);
   }
@@ -239,20 +244,15 @@ function remedy(cluster: ObservedCluster): string | undefined {
   return steps.join(' ');
 }
 
-/** A node whose files were deleted still reads them, until it stops. */
-function replacedFilesAdvice(cluster: ObservedCluster): readonly string[] {
-  const replaced = cluster.nodes.filter(({ health }) => health?.storageProblem === 'replaced');
-  if (replaced.every(({ name }) => hasRebuildSources(cluster, name))) {
-    return replaced.map(
-      ({ name }) =>
-        `Restore the data files of ${name}. If they are lost, restart it with --rebuild --join HOST:PORT while all other nodes are up.`,
-    );
-  }
+/** A node keeps reading its deleted files until it stops. */
+function lastCopyAdvice(replaced: readonly ObservedNode[], down: readonly ObservedNode[]): string {
+  const start = down.length === 0 ? '' : `, bring back ${list(down)} without a rebuild`;
   return [
     `Do not stop ${list(replaced)}: the files that are still open may hold the only copy of some keys.`,
     'Run quorate export FILE now; if that fails, run quorate salvage FILE -s with the addresses of all running nodes.',
-    'Then put the data files back. If they are lost and no other replica can return, import FILE into a new cluster.',
-  ];
+    `Then put the data files back if you can${start}, wait for any running rebuild, and run status again.`,
+    `If this advice remains, stop the applications, save the keys again and import them into a new cluster: see ${salvageGuide}.`,
+  ].join(' ');
 }
 
 /** How to bring back nodes that are not up. */

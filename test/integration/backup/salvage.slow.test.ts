@@ -85,7 +85,7 @@ it('saves the keys, as status advises, when the files of all running nodes are d
   await client.put('key', { kind: 'text', text: 'precious' });
   for (const name of cluster.names) rmSync(cluster.directory(name), { recursive: true });
   const advice = 'Do not stop replica0, replica1 and replica2';
-  await until(advice, async () => (await run('status')).stdout.includes(advice), 30_000);
+  await until(advice, async () => (await run('status')).stderr.includes(advice), 30_000);
   await assertSaves('export');
   await Promise.all([cluster.kill('replica1'), cluster.kill('replica2')]);
   await assertSaves('salvage');

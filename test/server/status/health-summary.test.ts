@@ -276,8 +276,8 @@ describe('the health summary', () => {
       seen({ ...two, replica2: replica0 }, { count: 3 }),
     ]) {
       const { advice = '' } = summarizeHealth(cluster);
-      assert.match(advice, /Do not stop replica0.* quorate export FILE now; .* quorate salvage/);
-      assert.doesNotMatch(advice, /restart it with --rebuild/);
+      assert.match(advice, /^Do not stop replica0.* quorate export FILE now; .* quorate salvage/);
+      assert.doesNotMatch(advice, /--rebuild/);
     }
     for (const cluster of [
       seen({ replica0 }),
