@@ -229,19 +229,20 @@ function remedy(cluster: ObservedCluster): string | undefined {
   }
   if (!mayRebuild) steps.push(salvageAdvice(nodes));
   if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
-  for (const { name, health } of nodes) {
-    if (health?.storageProblem === 'replaced')
-      steps.push(
-        `Restore the data files of ${name}. If they are lost, restart it with --rebuild --join HOST:PORT while all other nodes are up.`,
-      );
-    else if (health?.storageProblem === 'read-only')
-      steps.push(`Repair and remount the file system of ${name}, then restart the node.`);
-    else if (health?.storageProblem) steps.push(`Check the disk of ${name}.`);
-  }
+  steps.push(...nodes.flatMap((each) => storageAdvice(each) ?? []));
   if (steps.length === 0) return undefined;
   if (spareNodes(cluster) === 0)
     steps.push('Until then, another node failure may cause an outage.');
   return steps.join(' ');
+}
+
+function storageAdvice({ name, health }: ObservedNode): string | undefined {
+  const problem = health?.storageProblem;
+  if (problem === 'replaced')
+    return `Restore the data files of ${name}. If they are lost, restart it with --rebuild --join HOST:PORT while all other nodes are up.`;
+  if (problem === 'read-only')
+    return `Repair and remount the file system of ${name}, then restart the node.`;
+  return problem ? `Check the disk of ${name}.` : undefined;
 }
 
 /** A node keeps reading its deleted files until it stops. */
