@@ -125,13 +125,14 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
     const outcome = await Promise.race([cluster.start(), stopRequested]);
     if (outcome !== 'stop') {
       showsAllLogs = true;
-      for (const line of banner(replicas, args.mode, {
+      const lines = banner(replicas, args.mode, {
         command: invocation(),
         membership: zookeeper.description,
         storage,
         security,
-      }))
-        print(line);
+      });
+      // One write, so that a program that waits for one line also has the others.
+      print(lines.join('\n'));
       keyboard = new Keyboard(cluster, announce);
       await stopRequested;
     }
