@@ -228,7 +228,7 @@ function remedy(cluster: ObservedCluster): string | undefined {
     steps.push(...reconnection(down, mayRebuild));
   }
   if (!mayRebuild) steps.push(salvageAdvice(nodes));
-  if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
+  if (full.length > 0) steps.push(`Free some space for ${listAll(full)}.`);
   steps.push(...nodes.flatMap((each) => storageAdvice(each) ?? []));
   if (steps.length === 0) return undefined;
   if (spareNodes(cluster) === 0)
@@ -247,9 +247,9 @@ function storageAdvice({ name, health }: ObservedNode): string | undefined {
 
 /** A node keeps reading its deleted files until it stops. */
 function lastCopyAdvice(replaced: readonly ObservedNode[], down: readonly ObservedNode[]): string {
-  const start = down.length === 0 ? '' : `, bring back ${list(down)} without a rebuild`;
+  const start = down.length === 0 ? '' : `, bring back ${listAll(down)} without a rebuild`;
   return [
-    `Do not stop ${list(replaced)}: the files that are still open may hold the only copy of some keys.`,
+    `Do not stop ${listAll(replaced)}: the files that are still open may hold the only copy of some keys.`,
     'Run quorate export FILE now; if that fails, run quorate salvage FILE -s with the addresses of all running nodes.',
     `Then put the data files back if you can${start}, wait for any running rebuild, and run status again.`,
     `If this advice remains, stop the applications, save the keys again and import them into a new cluster: see ${salvageGuide}.`,
@@ -261,7 +261,7 @@ function reconnection(absent: readonly ObservedNode[], mayRebuild: boolean): rea
   const known = [...new Set(absent.flatMap((each) => each.remedy ?? []))];
   const rest = absent.filter((each) => each.remedy === undefined);
   if (rest.length === 0) return known;
-  const named = known.length > 0 || !mayRebuild ? list(rest) : undefined;
+  const named = known.length > 0 || !mayRebuild ? listAll(rest) : undefined;
   const [them, their] = rest.length === 1 ? ['it', 'its'] : ['them', 'their'];
   const start = `Start ${named ?? them} again`;
   if (!mayRebuild) return [...known, `${start} with ${their} data, or fix ${their} network.`];
@@ -322,8 +322,11 @@ function allWell(cluster: ObservedCluster): HealthSummary {
 }
 
 function list(nodes: readonly ObservedNode[]): string {
+  return nodes.length > 3 ? `${nodes.length} nodes` : listAll(nodes);
+}
+
+function listAll(nodes: readonly ObservedNode[]): string {
   const names = nodes.map(({ name }) => name);
-  if (names.length > 3) return `${names.length} nodes`;
   return [names.slice(0, -1).join(', '), names.at(-1)].filter(Boolean).join(' and ');
 }
 

@@ -79,7 +79,10 @@ it('saves the keys, as status advises, when the files of all running nodes are d
   const assertSaves = async (command: string) => {
     const file = join(cluster.folder.path, command);
     assert.equal((await run(`${command} ${file}`)).code, 0);
-    assert.match(readFileSync(file, 'utf8'), /precious/);
+    const successor = await TestCluster.start({ nodes: 1 });
+    t.after(() => successor.stop());
+    await runLine(allCommands, `import ${file} -s ${successor.address('replica0')}`);
+    assert.equal(await (await successor.connect()).get('key'), 'precious');
   };
   const client = cluster.client('replica0', { consistency: 'ALL', timeoutMs: 20_000 });
   await client.put('key', { kind: 'text', text: 'precious' });

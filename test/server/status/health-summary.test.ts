@@ -267,16 +267,19 @@ describe('the health summary', () => {
   it('advises an export instead of a rebuild if too few replicas have their files', () => {
     const replica0 = { ...full, health: { failing: [], storageProblem: 'replaced' as const } };
     const two = { replica0, replica1: replica0 };
-    for (const cluster of [
-      seen({ replica0 }, { count: 1 }),
-      seen({ replica0 }, { copies: 1 }),
-      seen({ replica0, replica1: down }),
-      seen({ replica0, replica1: rebuilding }),
-      seen(two),
-      seen({ ...two, replica2: replica0 }, { count: 3 }),
-    ]) {
+    const three = { ...two, replica2: replica0 };
+    for (const [cluster, names] of [
+      [seen({ replica0 }, { count: 1 }), 'replica0'],
+      [seen({ replica0 }, { copies: 1 }), 'replica0'],
+      [seen({ replica0, replica1: down }), 'replica0'],
+      [seen({ replica0, replica1: rebuilding }), 'replica0'],
+      [seen(two), 'replica0 and replica1'],
+      [seen(three, { count: 3 }), 'replica0, replica1 and replica2'],
+      [seen({ ...three, replica3: replica0 }), 'replica0, replica1, replica2 and replica3'],
+    ] as const) {
       const { advice = '' } = summarizeHealth(cluster);
-      assert.match(advice, /^Do not stop replica0.* quorate export FILE now; .* quorate salvage/);
+      assert.equal(advice.split(':')[0], `Do not stop ${names}`);
+      assert.match(advice, / quorate export FILE now; .* quorate salvage/);
       assert.doesNotMatch(advice, /--rebuild/);
     }
     for (const cluster of [
