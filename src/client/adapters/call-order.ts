@@ -12,7 +12,6 @@ import {
   type Failures,
   limitWait,
   type ProbedClient,
-  type QueuedCall,
 } from './queue-failures.ts';
 
 /** The full keys that a call reads or writes, or all keys of the store. */
@@ -23,7 +22,6 @@ type Settled = Promise<Failures | undefined>;
 
 /** A write that has not settled. */
 interface Write {
-  readonly call: QueuedCall;
   readonly sequence: number;
   readonly group: string | undefined;
   /** The writes that this one waits for; `undefined` once they have settled. */
@@ -88,7 +86,6 @@ export class CallOrder {
     const last = this.#lastWrites.get(key);
     if (last?.batch !== undefined && this.canMerge(key, kind)) {
       last.batch.items.push(item);
-      last.call.mergedAtMs = this.#context.clock.monotonicMs();
       return last.batch.result as Promise<Result>;
     }
     const items = [item];
@@ -134,7 +131,7 @@ export class CallOrder {
       },
     );
     const settled = concurrent === undefined ? own : allOf([own, concurrent]);
-    const write: Write = { call, sequence, group: ownGroup, earlier, settled };
+    const write: Write = { sequence, group: ownGroup, earlier, settled };
     this.#track(keys, write);
     // A new promise, because the handler above would hide an unhandled rejection from Node.js.
     return { write, result: result.then() };

@@ -2,8 +2,8 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { AnyValue } from '../keys/codec.ts';
 import type { UntypedValue } from '../keys/deprecated.ts';
-import { warnOfIgnoredOptions } from './ignored-options.ts';
 import { type KeyvClient, KeyvEntries } from './keyv-entries.ts';
+import { warnOfIgnoredOptions } from './warnings.ts';
 
 /**
  * Creates a store for one Keyv instance. Keys may have up to 1,024 bytes, namespace included.

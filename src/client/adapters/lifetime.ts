@@ -1,5 +1,5 @@
 import { ttlMsMax } from '../../base/limits.ts';
-import { warnOnce } from './ignored-options.ts';
+import { warnOnce } from './warnings.ts';
 
 /**
  * Converts a host library's lifetime to a TTL. Returns 0 if it has already passed, and `undefined`

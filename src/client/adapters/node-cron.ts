@@ -1,6 +1,6 @@
 import type { QuorateClient } from '../quorate-client.ts';
-import { warnOfIgnoredOptions } from './ignored-options.ts';
 import { ttlOf } from './lifetime.ts';
+import { warnOfIgnoredOptions } from './warnings.ts';
 
 /** Entry point of `quorate/node-cron`: runs each scheduled job in only one process. */
 

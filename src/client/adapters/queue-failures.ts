@@ -9,6 +9,7 @@ import { timeoutMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { QuorateClient } from '../quorate-client.ts';
+import { warnOnce } from './warnings.ts';
 
 /** A rate limit store accepts a client without `get`, and then makes no probes. */
 export type ProbedClient = Partial<Pick<QuorateClient, 'get'>>;
@@ -24,18 +25,17 @@ export interface Failures {
 }
 
 /** A call that waits for earlier writes. */
-export interface QueuedCall {
+interface QueuedCall {
   /** `undefined` for a call on all keys. */
   readonly key: string | undefined;
   /** When the store accepted the call. */
   readonly atMs: number;
-  /** When a later call was last merged into this one. */
-  mergedAtMs?: number;
   readonly isWrite: boolean;
 }
 
 /** The shortest probe, and the shortest run of failures that counts as an outage. */
 const waitMsMin = 250;
+const longWait = `a call waited ${timeoutMsMax} ms for its store's earlier writes`;
 
 /** Counts a failed write. @returns `undefined` if its error is no sign of an outage. */
 export function addFailure(
@@ -55,20 +55,20 @@ export function addFailure(
   };
 }
 
-/** Resolves if a call may start. @throws QuorateError as not applied: OVERLOADED, or the outage's code. */
+/** Resolves if a call may start. @throws QuorateError as not applied, with the outage's code. */
 export async function admit(
   { client, clock }: { readonly client: ProbedClient; readonly clock: Clock },
   call: QueuedCall,
   failures: Failures | undefined,
 ): Promise<void> {
-  const { key = failures?.key, atMs, mergedAtMs = atMs, isWrite } = call;
-  const nowMs = clock.monotonicMs();
+  const { key = failures?.key, atMs, isWrite } = call;
+  const waitedMs = clock.monotonicMs() - atMs;
   if (failures === undefined || failures.totalMs < waitMsMin) {
-    if (nowMs - mergedAtMs < timeoutMsMax) return;
-    throw waitedTooLong();
+    if (waitedMs >= timeoutMsMax) warnOnce('QUORATE_WRITE_BACKLOG', longWait);
+    return;
   }
   const { count, lastError, longestMs } = failures;
-  const leftMs = Math.max(longestMs, waitMsMin) - (nowMs - atMs);
+  const leftMs = Math.max(longestMs, waitMsMin) - waitedMs;
   // Another key may have other replicas, so it takes one more failure to refuse it untried.
   const isOutageCertain = count > (key === failures.key ? 1 : 2);
   if (isWrite && isOutageCertain && leftMs <= 0) throw notSent(lastError);
@@ -88,14 +88,9 @@ export async function admit(
 /** Waits for earlier writes that might never settle. @throws QuorateError OVERLOADED */
 export function limitWait<T>(clock: Clock, earlier: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = clock.schedule(timeoutMsMax, () => reject(waitedTooLong()));
+    const timer = clock.schedule(timeoutMsMax, () => reject(QuorateError.overloaded({}, longWait)));
     earlier.then(resolve, reject).finally(() => timer.cancel());
   });
-}
-
-function waitedTooLong(): QuorateError {
-  const message = `the call waited ${timeoutMsMax} ms for this store's earlier writes`;
-  return QuorateError.overloaded({}, message);
 }
 
 /** Whether the cluster was unavailable, as opposed to rejecting this particular call. */

@@ -3,11 +3,11 @@ import { dateAt } from '../../runtime/format-time.ts';
 import { type AnyValue, text } from '../keys/codec.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { CallOrder } from './call-order.ts';
-import { warnOfIgnoredOptions, warnOfNonTextPrefix } from './ignored-options.ts';
 import { configuredTtlOf } from './lifetime.ts';
 import { orderedSet } from './ordered-set.ts';
 import type { WithView } from './prefix-view.ts';
 import { type OnChange, watchStorage } from './unstorage-watch.ts';
+import { warnOfIgnoredOptions, warnOfNonTextPrefix } from './warnings.ts';
 
 /** Entry point of `quorate/unstorage`: a driver for unstorage, as used by Nitro and Nuxt. */
 

@@ -267,7 +267,27 @@ it('orders the calls that a wrapper makes after its write has settled', async (t
   assert.deepEqual(done, [20, 10]);
 });
 
-it('keeps a backlog after brief failures, and refuses writes that have waited for 30 s', async (test) => {
+it('runs the calls behind a long clear or backlog in order, and warns once', async (test) => {
+  const { time, client, outcomes } = await start(test);
+  const warnings = test.mock.method(process, 'emitWarning', () => undefined).mock;
+  const order = new CallOrder(client, new SimulatedHost(time));
+  let done = 0;
+  const work = (ms: number) => () => time.sleep(ms).then(() => done++);
+  for (const queue of [
+    () => [order.write('all', work(40_000)), order.merge('a', 'set', 1, work(1))],
+    () => times(1_000, () => order.write(['a'], work(40))),
+  ]) {
+    done = 0;
+    const results = await outcomes(...queue(), order.read(['a'], work(1)));
+    assert.deepEqual(results, [...results.keys()]);
+  }
+  assert.deepEqual(
+    warnings.calls.map((call) => call.arguments[1]),
+    [{ code: 'QUORATE_WRITE_BACKLOG' }],
+  );
+});
+
+it('keeps a backlog after brief failures', async (test) => {
   const { time, client } = await start(test);
   const order = new CallOrder(client, new SimulatedHost(time));
   const write = (ms: number, end: () => unknown) =>
@@ -277,7 +297,6 @@ it('keeps a backlog after brief failures, and refuses writes that have waited fo
     write(500, succeed),
     write(40, uncertain),
     write(40, uncertain),
-    write(30_000, succeed),
     write(1, succeed),
   ];
   assert.deepEqual(await time.settle(Promise.all(writes)), [
@@ -285,7 +304,6 @@ it('keeps a backlog after brief failures, and refuses writes that have waited fo
     'WRITE_TIMEOUT',
     'WRITE_TIMEOUT',
     'done',
-    'OVERLOADED',
   ]);
 });
 

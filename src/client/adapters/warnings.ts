@@ -1,14 +1,16 @@
 /**
- * Process warnings for settings that an adapter cannot apply. Unlike the client, adapters do not
- * reject such settings, because programs written against earlier releases pass them.
+ * The process warnings of adapters. Unlike the client, adapters do not reject settings that they
+ * cannot apply, because programs written against earlier releases pass them.
  */
+
+type WarningCode = 'QUORATE_OPTION_IGNORED' | 'QUORATE_TTL_IGNORED' | 'QUORATE_WRITE_BACKLOG';
 
 const warned = new Set<string>();
 /** Option names come from the caller, so the number of distinct messages needs a bound. */
 const warningsMax = 100;
 
 /** Emits each distinct warning once. Messages omit option values, which may be secrets. */
-export function warnOnce(code: `QUORATE_${'OPTION' | 'TTL'}_IGNORED`, message: string): void {
+export function warnOnce(code: WarningCode, message: string): void {
   if (warned.has(message) || warned.size === warningsMax) return;
   warned.add(message);
   process.emitWarning(message, { code });
