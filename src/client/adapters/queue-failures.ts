@@ -36,6 +36,8 @@ interface QueuedCall {
 /** The shortest probe, and the shortest run of failures that counts as an outage. */
 const waitMsMin = 250;
 const longWait = `a call waited ${timeoutMsMax} ms for its store's earlier writes`;
+const backlogAdvice =
+  'await the writes of a busy key, and run a long clear on a second store object';
 
 /** Counts a failed write. @returns `undefined` if its error is no sign of an outage. */
 export function addFailure(
@@ -63,10 +65,8 @@ export async function admit(
 ): Promise<void> {
   const { key = failures?.key, atMs, isWrite } = call;
   const waitedMs = clock.monotonicMs() - atMs;
-  if (failures === undefined || failures.totalMs < waitMsMin) {
-    if (waitedMs >= timeoutMsMax) warnOnce('QUORATE_WRITE_BACKLOG', longWait);
-    return;
-  }
+  if (waitedMs >= timeoutMsMax) warnOnce('QUORATE_WRITE_BACKLOG', `${longWait}: ${backlogAdvice}`);
+  if (failures === undefined || failures.totalMs < waitMsMin) return;
   const { count, lastError, longestMs } = failures;
   const leftMs = Math.max(longestMs, waitMsMin) - waitedMs;
   // Another key may have other replicas, so it takes one more failure to refuse it untried.

@@ -22,6 +22,7 @@ async function start(test: TestContext) {
   return {
     cluster,
     time,
+    clock,
     client,
     put: test.mock.method(client, 'put').mock,
     driver: unstorageDriver(client, ''),
@@ -267,24 +268,20 @@ it('orders the calls that a wrapper makes after its write has settled', async (t
   assert.deepEqual(done, [20, 10]);
 });
 
-it('runs the calls behind a long clear or backlog in order, and warns once', async (test) => {
-  const { time, client, outcomes } = await start(test);
-  const warnings = test.mock.method(process, 'emitWarning', () => undefined).mock;
-  const order = new CallOrder(client, new SimulatedHost(time));
-  let done = 0;
-  const work = (ms: number) => () => time.sleep(ms).then(() => done++);
-  for (const queue of [
-    () => [order.write('all', work(40_000)), order.merge('a', 'set', 1, work(1))],
-    () => times(1_000, () => order.write(['a'], work(40))),
-  ]) {
-    done = 0;
-    const results = await outcomes(...queue(), order.read(['a'], work(1)));
-    assert.deepEqual(results, [...results.keys()]);
-  }
-  assert.deepEqual(
-    warnings.calls.map((call) => call.arguments[1]),
-    [{ code: 'QUORATE_WRITE_BACKLOG' }],
+it('lets no queued save outlive its cookie', async (test) => {
+  const { time, clock, client, sessions, outcomes } = await start(test);
+  const save = (key: string, ms: number) =>
+    sessions.put(key, { cookie: { expires: new Date(clock.realtimeMs() + ms) } });
+  const exist = () => outcomes(client.exists('a'), client.exists('b'));
+  await outcomes(save('a', 60_000));
+  await outcomes(
+    sessions.deleteAll(() => time.sleep(20_000)),
+    save('a', 10_000),
+    save('b', 25_000),
   );
+  assert.deepEqual(await exist(), [false, true]);
+  await time.advance(6_000);
+  assert.deepEqual(await exist(), [false, false]);
 });
 
 it('keeps a backlog after brief failures', async (test) => {
