@@ -268,20 +268,23 @@ it('orders the calls that a wrapper makes after its write has settled', async (t
   assert.deepEqual(done, [20, 10]);
 });
 
-it('lets no queued save outlive its cookie', async (test) => {
+it('expires a queued save with its cookie, unless a later save renews it', async (test) => {
   const { time, clock, client, sessions, outcomes } = await start(test);
   const save = (key: string, ms: number) =>
     sessions.put(key, { cookie: { expires: new Date(clock.realtimeMs() + ms) } });
-  const exist = () => outcomes(client.exists('a'), client.exists('b'));
+  const exist = () => outcomes(...[...'abc'].map((key) => client.exists(key)));
   await outcomes(save('a', 60_000));
   await outcomes(
     sessions.deleteAll(() => time.sleep(20_000)),
     save('a', 10_000),
     save('b', 25_000),
+    save('c', 10_000),
+    sessions.update('c', sessionOf('ada')),
   );
-  assert.deepEqual(await exist(), [false, true]);
-  await time.advance(6_000);
-  assert.deepEqual(await exist(), [false, false]);
+  await time.advance(1_100);
+  assert.deepEqual(await exist(), [false, true, true]);
+  await time.advance(5_000);
+  assert.deepEqual(await exist(), [false, false, true]);
 });
 
 it('keeps a backlog after brief failures', async (test) => {
