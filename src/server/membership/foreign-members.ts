@@ -33,7 +33,8 @@ export class ForeignMembers {
     );
     if (unmet.length === 0) return 'none';
     // The server rounds an expiry up to its next tick, which is at most half a session timeout.
-    const expiredMs = Math.min(...this.#seenAtMs.values()) + 1.5 * sessionTimeoutMs;
+    // The leader of an ensemble also learns of a session's last activity up to half a tick late.
+    const expiredMs = Math.min(...this.#seenAtMs.values()) + 2 * sessionTimeoutMs;
     return nowMs < expiredMs ? 'undecided' : 'alive';
   }
 
