@@ -52,6 +52,6 @@ export function waitAdvice(
   if (isRebuilding) return `${waiting}; if they have left the cluster, ${seedAdvice}`;
   if (isRestoring) return `${waiting}; a restored cluster starts when all its nodes are connected`;
   return hasStoredCluster
-    ? `${waiting}, because it has no data and ZooKeeper already has a cluster under this root; if this node has run before, ${directoryAdvice}; to start an empty cluster, start all its nodes, or use another root`
+    ? `waiting for ${step.for.join(' or ')}, because it has no data and ZooKeeper already has a cluster under this root; if this node has run before, ${directoryAdvice}; to start an empty cluster, start all its nodes, or use another root`
     : `${waiting}; a new cluster starts when all nodes in the replicas file are connected`;
 }
