@@ -252,6 +252,28 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
     test: ['test/scenarios/cas/cas-races.slow.test.js', 'that their coordinator has missed'],
   },
   {
+    name: 'reports a lease as held after its timer has ended',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/loses-to.js',
+        find: 'leases?.isRunning(key, record) === true',
+        replace: 'true',
+      },
+    ],
+    test: ['test/scenarios/locks/leases.slow.test.js', 'goes to the first queued caller'],
+  },
+  {
+    name: 'runs a Paxos round for every attempt on a held lock',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/loses-to.js',
+        find: 'leases?.isRunning(key, record) === true',
+        replace: 'false',
+      },
+    ],
+    test: ['test/scenarios/locks/leases.slow.test.js', 'a burst of tryLock calls'],
+  },
+  {
     name: 'retries a member of a batch under the request id of the batch',
     edits: [
       {

@@ -356,7 +356,7 @@ function createRepairParts(
 
 function createRequestParts(
   { context, disk, options, onDeparting }: Wiring,
-  { clockMonitor, hybridClock, changes, bootstrap, failures }: ReplicaParts,
+  { clockMonitor, hybridClock, changes, leases, bootstrap, failures }: ReplicaParts,
   { links, replicas, healthMonitor }: ClusterParts,
 ): RequestParts {
   const { ring, storage, gcThresholds, backlog, writeGuard } = disk;
@@ -375,6 +375,7 @@ function createRequestParts(
     capabilities,
     hints: backlog.hints,
     dirty: backlog.dirty,
+    leases,
     storageHealth: healthMonitor,
   });
   const decommission = new Decommission(

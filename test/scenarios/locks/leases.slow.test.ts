@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { clockAtMs } from '../../../src/model/version.ts';
 import { connectClient } from '../../support/simulated-client.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+import { SimulatedHost } from '../../support/simulated-time.ts';
 
 const hourMs = 3_600_000;
 const holder = { holder: 'x'.repeat(100) };
@@ -44,6 +46,36 @@ async function start(nodes = 3) {
 }
 
 describe('a lease', () => {
+  it('is reported as held to a burst of tryLock calls, whatever their clock', async () => {
+    const { cluster, time, client } = await start();
+    const host = new SimulatedHost(time);
+    host.skewMs = -hourMs;
+    const connecting = Array.from({ length: 8 }, () => connectClient(cluster, {}, host));
+    const callers = await time.settle(Promise.all(connecting));
+    cluster.network.delayMs = () => 20;
+    const burst = (caller: QuorateClient) =>
+      Array.from({ length: 20 }, () => caller.tryLock('a', () => assert.fail('two holders')));
+    await time.settle(
+      client.lock('a', { ttlMs: 2_000 }, () => Promise.all(callers.flatMap(burst))),
+    );
+  });
+
+  it('that was abandoned before clocks were set back goes to the first queued caller', async () => {
+    const { time, connect, setClocks, take } = await start();
+    const client = await connect('replica0');
+    const { version } = await time.settle(client.put('other', 1));
+    await take('lock:a', 5_000);
+    await setClocks(-hourMs);
+    await time.advance(3_000);
+    const failing = client.delete('lock:a', { ifVersion: version });
+    const queued = [1, 2, 3].map((value) => client.put('lock:a', value, { ifAbsent: true }));
+    const results = await time.settle(Promise.all([failing, ...queued]));
+    assert.deepEqual(
+      results.map(({ applied }) => applied),
+      [false, true, false, false],
+    );
+  });
+
   for (const [nodes, stepMs, gapMs] of [
     [3, 40_000, 0],
     [3, 5_000, 10_000],

@@ -2,6 +2,7 @@ import { isLeaseKey } from '../../../model/lease.ts';
 import type { ConditionalRequest } from '../../../model/request.ts';
 import { compareVersions } from '../../../model/version.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
+import type { CoordinatorContext } from '../plan/context.ts';
 
 /**
  * Whether a request has lost a race to the write of `record`: it expects an older version, or an absent
@@ -9,6 +10,7 @@ import type { VersionedValue } from '../../../model/versioned-value.ts';
  * needs no Paxos round.
  */
 export function losesTo(
+  { leases }: Pick<CoordinatorContext, 'leases'>,
   { key, change, attempt, requestId, forcesPromise }: ConditionalRequest,
   record: VersionedValue | undefined,
 ): boolean {
@@ -19,6 +21,7 @@ export function losesTo(
   if (requestId !== undefined && record.origin?.requestId === requestId) return false;
   const { condition } = change;
   if (condition.kind === 'version') return compareVersions(record.version, condition.version) > 0;
-  // The replicas' timers decide whether a lease can be taken over, and only a prepare reports them.
-  return condition.kind === 'absent' && record.value !== undefined && !isLeaseKey(key);
+  if (condition.kind !== 'absent' || record.value === undefined) return false;
+  // After clocks are set back, an abandoned lease still reads as present, but its timer has ended.
+  return !isLeaseKey(key) || leases?.isRunning(key, record) === true;
 }

@@ -8,6 +8,7 @@ import type { NodeContext } from '../../protocol/node-context.ts';
 import type {
   DirtyTokenSink,
   HintSink,
+  Leases,
   ReplicaDirectory,
   StorageHealth,
   WriteGuard,
@@ -28,6 +29,8 @@ export interface CoordinatorContext extends NodeContext {
   readonly dirty: DirtyTokenSink;
   readonly writeGuard: WriteGuard;
   readonly readRepair: ReadRepair;
+  /** The local replica's lease timers. */
+  readonly leases?: Pick<Leases, 'isRunning'>;
   readonly storageHealth?: StorageHealth;
 }
 
