@@ -1,4 +1,3 @@
-import type { Version } from '../../../model/version.ts';
 import type { Proposer } from '../../paxos/proposer.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
 import type { Proposal, VoteRequest } from '../../protocol/paxos-messages.ts';
@@ -136,11 +135,11 @@ export class Acceptance {
   }
 
   #onReply(node: string, reply: ReplicaReply | undefined): void {
-    const { proposer, isOver, onOutdated } = this.#options;
+    const { acceptors, proposer, isOver, onOutdated } = this.#options;
     this.#hasReplySinceAsking = true;
     if (reply === undefined) return;
     this.#count(node, reply);
-    if (reply.outcome !== 'ok') proposer.addRejection(node, promisedIn(reply));
+    if (reply.outcome !== 'ok') proposer.addRejection(node, acceptors.ballotToExceed(reply));
     // The remaining replicas will never be asked under this ballot.
     if (isOver(reply)) for (const other of this.#unasked) this.#acceptances.fail(other);
     // After a later refusal, such as a failed fsync, another coordinator may have seen the proposal.
@@ -195,11 +194,6 @@ export class Acceptance {
     this.#repeated = { node: partner, reply: undefined };
     return [partner];
   }
-}
-
-/** The ballot that preempted the request, if any. */
-export function promisedIn(reply: ReplicaReply): Version | undefined {
-  return reply.outcome === 'preempted' ? reply.promised : undefined;
 }
 
 /** Whether the replica has certainly not accepted the request. */
