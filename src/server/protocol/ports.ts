@@ -84,6 +84,7 @@ export interface ClusterRegister {
   foreignPresence(absent: readonly string[]): Promise<ForeignPresence | undefined>;
   /**
    * Stores `proposed` if the register is empty. A restore replaces the contents, except for the lineage.
+   * While another cluster is registered, a restore returns the new contents without storing them.
    *
    * @returns the contents, or `undefined` if the register is unreachable or belongs to a cluster
    * other than the restored one.

@@ -272,6 +272,16 @@ describe('ZookeeperMembership', () => {
     assert.deepEqual(await agree('3'.repeat(32)), restored);
   });
 
+  it('keeps the ID of a running cluster when a copy of it is restored', async () => {
+    const { fixture } = await joinAll(undefined, '1'.repeat(32));
+    const { register } = join(fixture, 'replica0', 1n, 1, '').membership;
+    await fixture.time.advance(500);
+    const copy = { clusterId: '2'.repeat(16) + '1'.repeat(16), versionBaseline: 2n };
+    const agreed = register.agree(copy, { lineage: '1'.repeat(16) });
+    assert.deepEqual(await fixture.time.settle(agreed), copy);
+    assert.equal(await fixture.time.settle(register.ensure(copy)), '1'.repeat(32));
+  });
+
   it('is taken over by a cluster that was restored while it was unreachable', async () => {
     const fixture = new ZookeeperFixture();
     const start = async (node: string, digit: number) => {
