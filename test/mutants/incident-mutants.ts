@@ -28,6 +28,33 @@ export const incidentMutants: readonly Mutant[] = [
     },
   ),
   mutant(
+    'restores into the ZooKeeper root of a running cluster',
+    { ...three, incident: 'restore drill' },
+    {
+      file: 'src/server/membership/zookeeper-register.js',
+      find: "(await this.#context.foreignPresence([])) === 'none'",
+      replace: 'true',
+    },
+  ),
+  mutant(
+    'fails puts on the version bound of a fast clock',
+    { incident: 'two fast clocks' },
+    {
+      file: 'src/server/coordinator/quorum/write-operation.js',
+      find: 'isTooFarAhead(reply.version?.clock ?? 0n, timeMs)',
+      replace: 'false',
+    },
+  ),
+  mutant(
+    'waits to exceed the promise of a fast clock',
+    { replicationFactor: 3, incident: 'two fast clocks' },
+    {
+      file: 'src/server/coordinator/cas/acceptor-group.js',
+      find: 'isTooFarAhead(reply.promised.clock, timeMs + promiseWaitMsMax)',
+      replace: 'false',
+    },
+  ),
+  mutant(
     'votes after a peer has refused its data',
     { ...three, incident: 'old disk' },
     {

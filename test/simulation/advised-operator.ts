@@ -29,6 +29,8 @@ export class AdvisedOperator {
   readonly lostDisks = new Set<string>();
   /** The nodes that cannot start until the operator provides a new machine. */
   readonly lostMachines = new Set<string>();
+  /** A warning that the incident may leave behind, and that only time resolves. */
+  expectedWarning: RegExp | undefined;
   readonly #cluster: OperatedCluster;
   readonly #random: SeededRandom;
   readonly #rebuilding = new Set<string>();
@@ -95,7 +97,10 @@ export class AdvisedOperator {
     for (let actedAtMs = time.nowMs; ; ) {
       await time.advance(pollMs);
       const statuses = await this.#readStatuses();
-      const summaries = statuses.map(summarizeHealth);
+      const summaries = statuses.map((status) => {
+        const warnings = status.warnings.filter((text) => !this.expectedWarning?.test(text));
+        return summarizeHealth({ ...status, warnings });
+      });
       if (summaries.length > 0 && summaries.every(({ state }) => state === 'All is well'))
         return 'healthy';
       if (time.nowMs > untilMs) throw new Error(`a dead end: ${statuses.map(textOf).join('\n')}`);

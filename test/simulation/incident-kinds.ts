@@ -15,9 +15,12 @@ import { dataPath } from '../support/disk/simulated-disk.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import type { CallRecorder } from '../support/workloads/call-recorder.ts';
 import { AdvisedOperator, textOf } from './advised-operator.ts';
+import { takeSnapshots } from './backups.ts';
+import { fastClockProblems } from './fast-clocks.ts';
 import { keyOnToken } from './key-on-token.ts';
 import { levelProblems } from './level-checks.ts';
 import { OperatedCluster } from './operated-cluster.ts';
+import { placeSnapshots } from './restores.ts';
 
 interface Scene {
   readonly cluster: OperatedCluster;
@@ -43,6 +46,8 @@ export const incidents = {
   'aborted replacement': abortReplacement,
   'leave beside a lost node': leaveBesideLostNode,
   'second cluster': startSecondCluster,
+  'restore drill': restoreBesideOriginal,
+  'two fast clocks': startWithFastClocks,
 } as const;
 
 export type Incident = keyof typeof incidents;
@@ -153,13 +158,18 @@ async function leaveBesideLostNode(scene: Scene): Promise<void> {
   cluster.retire(replaced);
 }
 
+/** Other machines with the same node names and ZooKeeper root. */
+function clusterBeside({ cluster, nodes, random }: Scene): OperatedCluster {
+  const { partitioner, replicationFactor } = cluster.ring;
+  const options = { partitioner, replicationFactor, nodes: nodes.length, seed: random.below(1e9) };
+  return new OperatedCluster({ ...options, beside: cluster });
+}
+
 /** Starts an empty cluster with the same node names under the same ZooKeeper root. */
 async function startSecondCluster(scene: Scene): Promise<void> {
   const { cluster, nodes, operator, random } = scene;
-  const { ring, time } = cluster;
-  const { partitioner, replicationFactor } = ring;
-  const options = { partitioner, replicationFactor, nodes: nodes.length, seed: random.below(1e9) };
-  const staging = new OperatedCluster({ ...options, beside: cluster });
+  const { time } = cluster;
+  const staging = clusterBeside(scene);
   const colleague = new AdvisedOperator(staging, random);
   const startStaging = () => {
     operator.note(`start a second cluster under ${staging.zookeeperRoot}`);
@@ -195,4 +205,46 @@ async function startSecondCluster(scene: Scene): Promise<void> {
   await startStaging();
   assert.equal(staging.registered.length, nodes.length, 'the second cluster did not start');
   for (const node of nodes) staging.kill(node);
+}
+
+/** Restores snapshots on other machines, under the ZooKeeper root of the running original. */
+async function restoreBesideOriginal(scene: Scene): Promise<void> {
+  const { cluster, nodes, operator, random } = scene;
+  const { time } = cluster;
+  const snapshots = (await time.settle(takeSnapshots(cluster))) ?? assert.fail('no snapshots');
+  const copy = clusterBeside(scene);
+  const missing = random.fraction() < 0.3 ? random.pick(nodes) : undefined;
+  placeSnapshots(copy, { addresses: cluster.ring.addresses, snapshots }, missing);
+  const stopped = nodes.slice(0, random.pick([0, 0, 1, nodes.length - 1]));
+  for (const node of stopped) damage(scene, node, 'stop');
+  await time.advance(random.below(12_000));
+  const colleague = new AdvisedOperator(copy, random);
+  const startCopy = () => {
+    operator.note(`start a restored copy under ${copy.zookeeperRoot}`);
+    for (const node of nodes) colleague.start(node);
+    return time.advance(settleMs);
+  };
+  for (let starts = random.pick([1, 2]); starts > 0; starts--) {
+    await startCopy();
+    assert.deepEqual(copy.registered, [], 'a restored copy has taken a root that is in use');
+    assert.deepEqual(cluster.registered, cluster.joined, 'the original has lost its root');
+  }
+  const node = random.pick(nodes);
+  const advice = copy.exitMessages.get(node) ?? textOf(await time.settle(copy.status(node)));
+  assert.match(advice, /use another root/);
+  copy.zookeeperRoot = '/drill';
+  await startCopy();
+  assert.equal(copy.registered.length, nodes.length, 'the restored copy did not start');
+  for (const node of nodes) copy.kill(node);
+}
+
+async function startWithFastClocks({ cluster, nodes, operator, random }: Scene): Promise<void> {
+  const pair = nodes.slice(0, 2);
+  const aheadMs = random.pick([60_000, 7_200_000, 400 * 86_400_000]);
+  const restarts = random.fraction() < 0.5;
+  operator.note(`start ${pair.join(', ')} ${restarts ? 'twice' : 'once'}, ${aheadMs} ms ahead`);
+  assert.deepEqual(await fastClockProblems(cluster, { pair, aheadMs, restarts }), []);
+  operator.note('correct the clocks');
+  operator.expectedWarning = /^clocks were set back/;
+  for (const node of pair) cluster.host(node).skewMs = 0;
 }

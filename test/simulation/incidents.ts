@@ -62,12 +62,13 @@ export async function runIncidentSeed({ seed, profile: wanted }: RunOptions): Pr
 }
 
 function incidentProfileOf(seed: number, random: SeededRandom, incident: Incident): Profile {
-  const nodes = random.pick([3, 3, 4, 5, 5]);
+  // Two clocks are a minority only among five nodes.
+  const nodes = incident === 'two fast clocks' ? 5 : random.pick([3, 3, 4, 5, 5]);
   return {
     ...profileOf(seed, { bulkKeys: 0 }),
     nodes,
     replicationFactor: random.pick([3, nodes]),
-    hasZookeeper: random.fraction() < 0.4 || incident === 'second cluster',
+    hasZookeeper: random.fraction() < 0.4 || ['second cluster', 'restore drill'].includes(incident),
     isMixed: false,
     clients: 2,
     restMsMax: 1_500,

@@ -318,6 +318,16 @@ export const rarePathGroups: readonly Group[] = [
     paths: ['founding: root belongs to a running cluster'],
   },
   {
+    name: 'a restore drill',
+    run: incidents({ nodes: 3, incident: 'restore drill' }),
+    paths: ['restore: root is in use'],
+  },
+  {
+    name: 'two fast clocks',
+    run: incidents({ incident: 'two fast clocks' }),
+    paths: ['cas: promise is too far ahead', 'put: version bound is too far ahead'],
+  },
+  {
     name: 'a new address',
     isInCi: true,
     run: procedures({ nodes: 1 }, { sizes: [2], maintenance: ['lose-disk'], moveShare: 1 }),

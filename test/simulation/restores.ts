@@ -17,7 +17,7 @@ const retryMs = 50;
 /** Gives each node of the backup its snapshot, except `missing`. No node may have started yet. */
 export function placeSnapshots(
   cluster: OperatedCluster,
-  { addresses, snapshots }: SnapshotBackup,
+  { addresses, snapshots }: Pick<SnapshotBackup, 'addresses' | 'snapshots'>,
   missing?: string,
 ): void {
   for (const node of [...cluster.names]) cluster.retire(node);

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { fastClockProblems } from '../../simulation/fast-clocks.ts';
+import { OperatedCluster } from '../../simulation/operated-cluster.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 const survivors = ['replica0', 'replica1'];
@@ -41,4 +43,11 @@ describe('two replicas that restart while every other node is down', () => {
     for (const node of survivors)
       await assert.rejects(cluster.get(node, 7), { code: 'CLOCK_SKEW' });
   });
+});
+
+it('serves every kind of write after two of five nodes have run alone with fast clocks', async () => {
+  const cluster = new OperatedCluster({ nodes: 5 });
+  await cluster.time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+  const clocks = { pair: survivors, aheadMs: 7_200_000, restarts: true };
+  assert.deepEqual(await fastClockProblems(cluster, clocks), []);
 });
