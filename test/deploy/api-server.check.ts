@@ -78,6 +78,19 @@ describe(`kube-apiserver ${await kubernetesVersion()} with the restricted policy
     assert.match(await install([], '--dry-run=server', '-f', file), /image: "quorate:20261225"/);
   });
 
+  it('prefers separate machines by a rule that needs no zone labels', async () => {
+    const pod = (await render([])).find(({ kind }) => kind === 'StatefulSet')?.spec?.template;
+    const podAffinityTerm = {
+      topologyKey: 'kubernetes.io/hostname',
+      labelSelector: { matchLabels: pod?.metadata.labels },
+    };
+    assert.deepEqual(pod?.spec.affinity, {
+      podAntiAffinity: {
+        preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }],
+      },
+    });
+  });
+
   it('renders each readiness probe', async () => {
     const pathWith = async (value: string) => {
       const set = (await render([value])).find(({ kind }) => kind === 'StatefulSet');

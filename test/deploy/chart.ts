@@ -23,6 +23,7 @@ interface Container
 }
 
 export interface PodSpec {
+  readonly affinity?: unknown;
   readonly containers: [Container];
   readonly volumes: {
     name: string;
@@ -36,7 +37,7 @@ export interface Manifest {
   readonly metadata: { name: string };
   readonly data?: Record<string, string>;
   readonly spec?: {
-    template?: { spec: PodSpec };
+    template?: { metadata: { labels: Record<string, string> }; spec: PodSpec };
     jobTemplate?: Manifest;
     serviceName?: string;
     podManagementPolicy?: string;

@@ -66,7 +66,8 @@ zookeeper:
   # An existing ensemble instead: host:port[,host:port][/root].
   servers: ""
 
-# ScheduleAnyway also installs on a laptop. Use DoNotSchedule in production.
+# ScheduleAnyway also installs on a laptop. In production, set hosts to DoNotSchedule.
+# Do the same for zones only if the machines have the label topology.kubernetes.io/zone.
 spread:
   zones: ScheduleAnyway
   hosts: ScheduleAnyway

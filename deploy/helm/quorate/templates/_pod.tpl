@@ -18,6 +18,15 @@ spec:
       labelSelector:
         matchLabels: {{ $labels }}
     {{- end }}
+  # The scheduler ignores both spread preferences for a machine that has no zone label.
+  affinity:
+    podAntiAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+        - weight: 100
+          podAffinityTerm:
+            topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels: {{ $labels }}
   containers:
     - name: quorate
       {{- include "quorate.image" . | nindent 6 }}
