@@ -68,7 +68,7 @@ export class QuorateError extends Error {
     code: QuorateErrorCode,
     details: QuorateErrorDetails = {},
     message?: string,
-    options?: ErrorOptions,
+    options?: { cause?: unknown },
   ) {
     super(message ?? describe(code, details), options);
     this.code = code;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { checkout } from '../support/cli/installation.ts';
+import { checkout, outputOf } from '../support/cli/installation.ts';
 import { compareTypes } from './compare-types.ts';
 import { type Declarations, readDeclarations } from './declarations.ts';
 import { assertCompatible, recordedPath, releases } from './releases.ts';
@@ -22,6 +22,12 @@ describe('exported types', () => {
       );
     });
   }
+
+  it('compile for ES2020 without skipLibCheck', async () => {
+    const flags = '--ignoreConfig --noEmit --strict --module nodenext --target es2020 --types node';
+    const entries = Object.values(readDeclarations(checkout).entries);
+    await outputOf(checkout, ['node_modules/.bin/tsc', ...flags.split(' '), ...entries]);
+  });
 
   it('differ by removals, narrowed inputs and widened results, but not by additions', async () => {
     const differences = await compareTypes(
