@@ -1,9 +1,16 @@
 """Connects the examples to Quorate."""
 
 import socket
+import sys
 from pathlib import Path
 
 import grpc
+
+# gevent turns gRPC's background thread into a greenlet, which would block the whole process.
+if "gevent.monkey" in sys.modules and sys.modules["gevent.monkey"].is_module_patched("threading"):
+    from grpc.experimental.gevent import init_gevent
+
+    init_gevent()
 
 SERVICE_CONFIG = Path(__file__).resolve().parents[2] / "deploy/grpc/service-config.json"
 TRANSIENT = {

@@ -72,6 +72,31 @@ it('the Python program in docs/grpc.md prints the output in its last comment', a
   assert.equal(await outputOf(cwd, [program, '-c', source]), /# (.*)\n$/.exec(sample.text)?.[1]);
 });
 
+it('Python greenlets take turns with a lock under gevent', async (context) => {
+  const { program, cwd } = await python();
+  await outputOf(cwd, [program, '-m', 'pip', 'install', '--no-compile', 'gevent==26.9.0']);
+  const cluster = await startCluster({ nodes: 1 });
+  context.after(() => cluster.stop());
+  const source = `
+import faulthandler
+faulthandler.dump_traceback_later(60, exit=True)
+from gevent import joinall, monkey, sleep, spawn
+monkey.patch_all()
+from cluster import connect
+from lock import lock
+from quorate.v1.lock_pb2_grpc import LockServiceStub
+
+locks = LockServiceStub(connect(["${cluster.address('replica0')}"]))
+def work():
+    with lock(locks, "report", ttl=30):
+        print("(", end="")
+        sleep(0.05)
+        print(")", end="")
+joinall([spawn(work) for _ in range(3)], raise_error=True)
+`;
+  assert.equal(await outputOf(cwd, [program, '-c', source]), '()()()');
+});
+
 it('Go resends the pipelined calls that a stopping node did not execute', async (context) =>
   checkPipeline(context, (await go()).pipeline, 'SIGTERM'));
 
