@@ -102,7 +102,7 @@ export const packageHomes: Record<string, readonly string[]> = {
     'server/peers/transport/peer-stream',
     'runtime/grpc-resolver',
   ],
-  'fs-native-extensions': ['server/storage/directory/kernel-lock'],
+  'fs-native-extensions': ['runtime/native-files'],
   '@grpc/reflection': ['server/api/'],
   'grpc-health-check': ['server/api/'],
   '@node-rs/crc32': ['server/storage/'],

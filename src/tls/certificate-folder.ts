@@ -28,6 +28,12 @@ export interface CertificateStatus {
   readonly isNew: boolean;
 }
 
+interface Components {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly warn?: (message: string) => void;
+}
+
 const dayMs = 86_400_000;
 const authorityDays = 3_650;
 /** Browsers refuse more than 825 days. */
@@ -46,15 +52,11 @@ const backdateMs = 3_600_000;
  *     users/ada.pem       the same for a user
  */
 export class CertificateFolder {
-  readonly #components: { readonly clock: Clock; readonly random: Random };
+  readonly #components: Components;
   readonly #path: string;
   readonly #cluster: string;
 
-  constructor(
-    components: { readonly clock: Clock; readonly random: Random },
-    path: string,
-    cluster: string,
-  ) {
+  constructor(components: Components, path: string, cluster: string) {
     this.#components = components;
     this.#path = path;
     this.#cluster = cluster;
@@ -121,10 +123,10 @@ export class CertificateFolder {
       };
       return { authority, isNew: false };
     }
-    const { random } = this.#components;
+    const { random, warn } = this.#components;
     const authority = issueAuthority(random, this.#cluster, this.#validFor(authorityDays));
-    replaceFile(keyPath, authority.key, secretMode);
-    replaceFile(certificatePath, authority.certificate, 0o644);
+    replaceFile(keyPath, authority.key, secretMode, warn);
+    replaceFile(certificatePath, authority.certificate, 0o644, warn);
     return { authority, isNew: true };
   }
 
@@ -149,8 +151,9 @@ export class CertificateFolder {
       return this.#describe(kind, name, readTextFile(path), false);
     const fullName = { cluster: this.#cluster, kind, name };
     const validity = this.#validFor(certificateDays);
-    const issued = issueCertificate(this.#components.random, authority, fullName, hosts, validity);
-    replaceFile(path, issued.key + issued.certificate + authority.certificate, secretMode);
+    const { random, warn } = this.#components;
+    const issued = issueCertificate(random, authority, fullName, hosts, validity);
+    replaceFile(path, issued.key + issued.certificate + authority.certificate, secretMode, warn);
     return this.#describe(kind, name, issued.certificate, true);
   }
 

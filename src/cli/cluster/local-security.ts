@@ -40,11 +40,12 @@ export function prepareSecurity(
   dataDir: string | undefined,
   replicas: readonly NodeAddress[],
   clusterName: string,
+  warn: (message: string) => void,
 ): LocalSecurity {
   const { directory, users } = securityPaths(dataDir);
   const random = new SystemRandom();
   const certificates = new CertificateFolder(
-    { clock: new SystemClock(), random },
+    { clock: new SystemClock(), random, warn },
     directory,
     clusterName,
   );
@@ -52,9 +53,9 @@ export function prepareSecurity(
   const secretFile = join(directory, 'admin-secret.txt');
   if (!existsSync(users)) {
     const secret = makeSecret(random);
-    replaceFile(secretFile, `${secret}\n`, 0o600);
+    replaceFile(secretFile, `${secret}\n`, 0o600, warn);
     const admin = { name: adminName, roles: 'admin', secretHash: hashOf(secret) };
-    replaceFile(users, withUser('', users, admin), 0o644);
+    replaceFile(users, withUser('', users, admin), 0o644, warn);
   }
   return {
     users,

@@ -44,7 +44,11 @@ export const certificatesCommand = defineCommand({
   notes:
     'Run this command monthly: it creates missing certificates and renews those that expire within 60 days. Distribute the files in nodes/ and users/; nodes reload a changed certificate automatically. Keep the CA key, authority.key, private: it can issue any certificate.',
   run: ({ replicas, names = [], users, directory, clusterName, output }, session) => {
-    const components = { clock: new SystemClock(), random: new SystemRandom() };
+    const components = {
+      clock: new SystemClock(),
+      random: new SystemRandom(),
+      warn: warnTo(session),
+    };
     const folder = new CertificateFolder(components, directory, clusterName);
     folder.requireCluster();
     const nodes = readReplicas(replicas);

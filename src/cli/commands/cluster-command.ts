@@ -98,7 +98,12 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   const clock = new SystemClock();
   const zookeeper = await chooseZookeeper(clock, args.zookeeper, announce);
   const security = args.secure
-    ? prepareSecurity(args.dataDir, replicas, nodeFlags.clusterName.read(args.clusterName))
+    ? prepareSecurity(
+        args.dataDir,
+        replicas,
+        nodeFlags.clusterName.read(args.clusterName),
+        announce,
+      )
     : undefined;
   // Routine startup logs would bury the banner.
   let showsAllLogs = nodeFlags.logLevel.read(args.logLevel) === 'debug';

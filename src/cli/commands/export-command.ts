@@ -12,7 +12,7 @@ import { exitCodes } from '../framework/exit-code.ts';
 import { optional, targetFlags, toggle } from '../framework/flags.ts';
 import { paced } from '../framework/paced.ts';
 import { countOf, ProgressLine } from '../framework/progress-line.ts';
-import type { ClientArgs, Session } from '../framework/session.ts';
+import { type ClientArgs, type Session, warnTo } from '../framework/session.ts';
 
 /**
  * `quorate export`: the newest record of every key of the cluster in key order, one line of JSON
@@ -47,7 +47,7 @@ export const exportCommand = defineCommand({
       else await exportToFile(client, { ...args, file }, session);
     });
     if (file === '-') syncFile(process.stdout.fd);
-    if (metricsFile !== undefined) recordSuccess(metricsFile);
+    if (metricsFile !== undefined) recordSuccess(metricsFile, session);
     return exitCodes.ok;
   },
 });
@@ -76,13 +76,13 @@ async function exportToFile(client: NodeClient, args: FileArgs, session: Session
 }
 
 /** An alert on the age of this metric also catches backups that were killed or never started. */
-function recordSuccess(path: string): void {
+function recordSuccess(path: string, session: Session): void {
   const name = 'quorate_backup_last_success_timestamp_seconds';
   const seconds = Math.floor(new SystemClock().realtimeMs() / 1_000);
   const help = `# HELP ${name} Time of the last successful export.`;
   const text = `${help}\n# TYPE ${name} gauge\n${name} ${seconds}\n`;
   if (isStream(path)) appendFileSync(path, text);
-  else replaceFile(path, text, 0o644);
+  else replaceFile(path, text, 0o644, warnTo(session));
 }
 
 async function exportTo(

@@ -63,7 +63,7 @@ export const userCommand = defineCommand({
     if (action === 'revoke') {
       const revoked = readRevocable(name);
       if (!revocations.includes(revoked))
-        replaceFile(path, withRevocation(text, revoked), fileMode);
+        replaceFile(path, withRevocation(text, revoked), fileMode, warnTo(session));
       session.say(
         `quorate: revoked this and all earlier certificates of ${revoked.name.kind} ${revoked.name.name}; copy ${path} to every node, and delete ${name} so that it is not renewed`,
       );
@@ -72,13 +72,13 @@ export const userCommand = defineCommand({
     if (name === undefined)
       throw usageError(`the user name is missing: use quorate user ${action} NAME`);
     if (action === 'remove') {
-      replaceFile(path, withoutUser(text, path, name), fileMode);
+      replaceFile(path, withoutUser(text, path, name), fileMode, warnTo(session));
       session.say(`quorate: removed ${name} from ${path}`);
       return exitCodes.ok;
     }
     const secret = certificateOnly ? undefined : makeSecret(new SystemRandom());
     const user = { name, roles, secretHash: secret && hashOf(secret) };
-    replaceFile(path, withUser(text, path, user), fileMode);
+    replaceFile(path, withUser(text, path, user), fileMode, warnTo(session));
     session.say(
       `quorate: saved ${name} in ${path}${secret === undefined ? '' : '; the API token is'}`,
     );

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { certificatesCommand } from '../../../src/cli/commands/certificates-command.ts';
@@ -49,6 +49,18 @@ describe('quorate certificates', () => {
     writeFileSync(join(folder.path, 'replicas.txt'), 'replica1 127.0.0.1 9091\n');
     await run();
     assert.match(said.join('\n'), /^warning: .*replica0\.pem is not renewed: .*$/);
+  });
+
+  it('warns when a renewal replaces a symbolic link', async () => {
+    await run();
+    const path = join(folder.path, 'nodes/replica0.pem');
+    renameSync(path, join(folder.path, 'deployed.pem'));
+    symlinkSync('../deployed.pem', path);
+    await run();
+    assert.equal(said.length, 0);
+    writeFileSync(join(folder.path, 'replicas.txt'), 'replica0 127.0.0.2 9090\n');
+    await run();
+    assert.match(said.join('\n'), /warning: .*symbolic link .*replica0\.pem.*deployed\.pem/);
   });
 
   it('shows the files that the users file revokes, but not a later certificate', async () => {

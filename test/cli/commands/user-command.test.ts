@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { userCommand } from '../../../src/cli/commands/user-command.ts';
@@ -13,10 +13,12 @@ describe('quorate user', () => {
   let folder: ReturnType<typeof temporaryFolder>;
   let path: string;
   let printed: string[];
+  let messages: string[];
   beforeEach(() => {
     folder = temporaryFolder();
     path = join(folder.path, 'users.txt');
     printed = [];
+    messages = [];
   });
   afterEach(() => folder.remove());
 
@@ -29,7 +31,7 @@ describe('quorate user', () => {
         session: {
           ...commandLineSession,
           print: (text) => void printed.push(text),
-          say: () => undefined,
+          say: (text) => void messages.push(text),
         },
         settings: {},
         isConsole: false,
@@ -42,6 +44,15 @@ describe('quorate user', () => {
     assert.match(secret, /^[\w-]{32}$/);
     const text = readFileSync(path, 'utf8');
     assert.equal(text, `user ops admin sha256:${hashOf(secret)}\n`);
+  });
+
+  it('warns when it replaces a symbolic link, whose target keeps the user', async () => {
+    writeFileSync(join(folder.path, 'deployed.txt'), 'user ops admin\nuser bob admin\n');
+    symlinkSync('deployed.txt', path);
+    assert.equal(await run('remove bob'), 0);
+    assert.match(messages.splice(0).join('\n'), /warning: .*symbolic link .*deployed\.txt/);
+    await run('add ada');
+    assert.doesNotMatch(messages.join('\n'), /symbolic link/);
   });
 
   it('preserves the rest of the file', async () => {

@@ -44,6 +44,15 @@ describe('an old glibc', () => {
   });
 });
 
+it('replaces a users file and keeps its mode without the addon that copies ACLs', async () => {
+  const path = join(folder.path, 'users.txt');
+  writeFileSync(path, 'user ops admin\nuser bob admin\n', { mode: 0o600 });
+  const options = withoutModule('fs-native-extensions', 'no build for musl');
+  const { code, stderr } = await runCli(['user', 'remove', 'bob'], options);
+  assert.equal(code, 0, stderr);
+  assert.equal(statSync(path).mode & 0o777, 0o600);
+});
+
 describe('compaction without kernel locks', () => {
   const options = withoutModule('fs-native-extensions', 'no build for musl');
   const directory = join(folder.path, 'data');

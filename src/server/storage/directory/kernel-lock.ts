@@ -5,8 +5,8 @@
  * The native module has no build for some platforms, such as musl.
  */
 import { closeSync, constants, fchmodSync, fchownSync, openSync, statSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
+import { nativeFiles } from '../../../runtime/native-files.ts';
 
 export interface LockedFile {
   readonly descriptor: number;
@@ -38,10 +38,7 @@ function inheritOwner(descriptor: number, folder: string): void {
 /** Locks an open file, unless another descriptor holds a lock on any part of it. */
 export function tryLock(descriptor: number): 'acquired' | 'held' | 'unsupported' {
   try {
-    const locks: { tryLock(descriptor: number): boolean } = createRequire(import.meta.url)(
-      'fs-native-extensions',
-    );
-    return locks.tryLock(descriptor) ? 'acquired' : 'held';
+    return nativeFiles().tryLock(descriptor) ? 'acquired' : 'held';
   } catch (error: unknown) {
     const { code = '' } = error as NodeJS.ErrnoException;
     if (unsupported.includes(code)) return 'unsupported';
@@ -50,4 +47,4 @@ export function tryLock(descriptor: number): 'acquired' | 'held' | 'unsupported'
 }
 
 /** The errors of a platform without the module, and of a file system without locks. */
-const unsupported = ['ADDON_NOT_FOUND', 'CANNOT_LOAD', 'EINVAL', 'ENOLCK', 'ENOSYS', 'ENOTSUP'];
+const unsupported = ['EINVAL', 'ENOLCK', 'ENOSYS', 'ENOTSUP'];
