@@ -106,9 +106,11 @@ export class ConsoleSession implements Session {
   /** Connects to the coordinator and identifies it. @returns the error if it is unreachable. */
   async meet(): Promise<QuorateError | undefined> {
     try {
-      const client = await this.#coordinator.connect(connectMsMax);
+      await this.#coordinator.connect(connectMsMax);
       if (!this.#isIdentified) {
-        const { node, nodes } = await client.describeCluster();
+        const { node, nodes } = await this.#coordinator.useOnce(connectMsMax, (client) =>
+          client.describeCluster(),
+        );
         this.#node = node;
         this.#isIdentified = true;
         this.#addresses = new Map(nodes.map((each) => [each.name, formatHostPort(each)]));
@@ -163,9 +165,9 @@ export class ConsoleSession implements Session {
     return this.#coordinator.use(timeout, (client) => call(client.within(timeout)));
   }
 
-  async askOne<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result> {
+  askOne<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result> {
     if (givenTarget(args) !== undefined) return this.#components.commandLine.askOne(args, call);
-    return call((await this.#coordinator.connect(args.timeout)).within(args.timeout));
+    return this.#coordinator.useOnce(args.timeout, (client) => call(client.within(args.timeout)));
   }
 
   async list(lines: AsyncIterable<string>): Promise<boolean> {
@@ -195,8 +197,8 @@ export class ConsoleSession implements Session {
       const name = node.name ?? nodes.find(([, address]) => address === node.address)?.[0];
       return name === undefined ? node : { ...node, name };
     };
+    this.#node = named(to).name ?? (to.address === this.#address ? this.#node : undefined);
     this.#address = to.address;
-    this.#node = named(to).name;
     this.#isIdentified = false;
     if (failed.length === 0) return;
     this.notify(

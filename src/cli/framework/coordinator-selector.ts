@@ -35,6 +35,8 @@ type Connectable = Pick<NodeClient, 'connect' | 'close'>;
 const reconnectMsMax = 500;
 /** Minimum timeout per node, even if earlier attempts used up the deadline. */
 const connectMsMin = 100;
+/** A firewall or VPN may drop an idle connection without closing it. */
+const idleMsMax = 5_000;
 
 /**
  * Sends requests through one coordinator at a time: the first reachable node, then the next if it
@@ -49,6 +51,8 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
   #nodes: readonly Seed[] = [];
   #current: { readonly node: Seed; readonly client: Client } | undefined;
   #connecting: Promise<Client> | undefined;
+  /** When the connection was opened, or its last successful request began. */
+  #workedAtMs = 0;
   #isClosed = false;
   /** The nodes that failed since a coordinator was last selected. */
   #failures: FailedNode[] = [];
@@ -81,9 +85,10 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
    */
   async use<Result>(timeoutMs: number, call: (client: Client) => Promise<Result>): Promise<Result> {
     for (let attempt = 1; ; attempt++) {
+      this.#closeIfIdle();
       const client = await this.connect(timeoutMs);
       try {
-        return await call(client);
+        return await this.#run(client, call);
       } catch (thrown: unknown) {
         const error = QuorateError.from(thrown);
         const canFailOver = isNodeSpecific(error);
@@ -91,6 +96,15 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
         if (!canFailOver || error.mayHaveApplied || attempt >= this.#nodes.length) throw error;
       }
     }
+  }
+
+  /** Runs a request on the coordinator, without retrying. @throws QuorateError as {@link use} */
+  async useOnce<Result>(
+    timeoutMs: number,
+    call: (client: Client) => Promise<Result>,
+  ): Promise<Result> {
+    this.#closeIfIdle();
+    return this.#run(await this.connect(timeoutMs), call);
   }
 
   /** Returns a client connected to the coordinator. @throws QuorateError as {@link use} */
@@ -106,6 +120,24 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
   close(): void {
     this.#isClosed = true;
     this.#current?.client.close();
+  }
+
+  async #run<Result>(client: Client, call: (client: Client) => Promise<Result>): Promise<Result> {
+    // The end would prove nothing: an interrupted watch also succeeds on a dead connection.
+    const startMs = this.#components.clock.monotonicMs();
+    const result = await call(client);
+    this.#workedAtMs = startMs;
+    return result;
+  }
+
+  /** Makes the next request reconnect, because a write on a dead connection cannot be retried. */
+  #closeIfIdle(): void {
+    if (this.#current === undefined || this.#connecting !== undefined) return;
+    if (this.#components.clock.monotonicMs() - this.#workedAtMs < idleMsMax) return;
+    const { node, client } = this.#current;
+    client.close();
+    this.#current = undefined;
+    this.#nodes = [node, ...this.#nodes.filter(({ address }) => address !== node.address)];
   }
 
   async #connect(timeoutMs: number): Promise<Client> {
@@ -150,6 +182,7 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
         this.#markFailed(client, QuorateError.from(error));
         continue;
       }
+      this.#workedAtMs = clock.monotonicMs();
       const failures = this.#failures.splice(0);
       this.#onMoved(this.hasOtherNodes ? failures : [], node, this.hasOtherNodes);
       return client;

@@ -25,6 +25,7 @@ const nodes = [node('replica0', 9090), node('replica1', 9091)];
 
 /** A session with scripted responses that records its output, requests and connections. */
 function startSession(told: Partial<NodeClient> = {}, target = '127.0.0.1:9090') {
+  const time = new SimulatedTime();
   const printed: string[] = [];
   const said: string[] = [];
   const calls: unknown[][] = [];
@@ -56,7 +57,7 @@ function startSession(told: Partial<NodeClient> = {}, target = '127.0.0.1:9090')
     {
       open: (to, onMoved) => {
         const seeds = { list: async () => to.split(',').map((address) => ({ address })) };
-        const clock = new SimulatedHost(new SimulatedTime());
+        const clock = new SimulatedHost(time);
         return new CoordinatorSelector({ clock, seeds, open }, onMoved);
       },
       credentials: {},
@@ -64,7 +65,7 @@ function startSession(told: Partial<NodeClient> = {}, target = '127.0.0.1:9090')
     },
     target,
   );
-  return { session, printed, said, calls, targets };
+  return { session, printed, said, calls, targets, time };
 }
 
 const quorum = { consistency: 'QUORUM', explain: false };
@@ -354,5 +355,36 @@ describe('a console', () => {
     for (const verb of ['get', 'put', 'delete', 'status', 'hints', 'display', 'use', 'exit']) {
       assert.match(printed.join('\n'), new RegExp(`^  ${verb} `, 'm'));
     }
+  });
+});
+
+describe('a console whose connection may have been dropped', () => {
+  const args = { server: undefined, zookeeper: undefined, timeout: 2_000 };
+  for (const method of ['ask', 'askOne'] as const) {
+    it(`silently reconnects to the same node before ${method}, unless it is busy`, async () => {
+      const { session, said, targets, time } = startSession({}, 'vpn:9090,vpn:9091');
+      const connectionsAfter = async (seconds: number) => {
+        for (let second = 0; second < seconds; second++) {
+          // The prompt's check sends nothing, so it must not count as activity.
+          await session.meet();
+          await time.advance(1_000);
+        }
+        return session[method](args, async () => targets.length);
+      };
+      for (let round = 0; round < 3; round++) assert.equal(await connectionsAfter(3), 1);
+      assert.equal(await connectionsAfter(6), 2);
+      assert.deepEqual([targets, said], [['vpn:9090', 'vpn:9090'], []]);
+      assert.match(session.prompt, /^replica0@vpn:9090/);
+    });
+  }
+
+  it('reconnects after a long stream, and after requests that keep failing', async () => {
+    const { session, targets, time } = startSession();
+    await session.ask(args, () => time.advance(60_000));
+    for (let round = 0; round < 4; round++) {
+      await assert.rejects(session.askOne(args, () => Promise.reject(new Error('timed out'))));
+      await time.advance(2_000);
+    }
+    assert.equal(targets.length, 3);
   });
 });
