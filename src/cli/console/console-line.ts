@@ -22,6 +22,12 @@ import { consoleCommands } from './console-commands.ts';
 import type { ConsoleSession } from './console-session.ts';
 import { splitWords } from './console-words.ts';
 
+interface LineSource {
+  readonly isMarked?: boolean;
+  /** The line of a script on which the command starts. */
+  readonly lineNumber?: number;
+}
+
 /**
  * Runs one command, whose values may span lines. Never throws. Doubtful quoting is an error in a
  * marked paste or a value of several lines, and otherwise a warning at the prompt.
@@ -31,7 +37,7 @@ import { splitWords } from './console-words.ts';
 export async function runLine(
   session: ConsoleSession,
   line: string,
-  isMarked = false,
+  { isMarked = false, lineNumber }: LineSource = {},
 ): Promise<ExitCode> {
   try {
     if (line.length > commandLengthMax) {
@@ -47,7 +53,9 @@ export async function runLine(
     return await session.run(() => runConsoleWords(session, words));
   } catch (thrown: unknown) {
     const error = QuorateError.from(thrown);
-    for (const text of describeConsoleError(error, session)) session.say(text);
+    const [cause = '', ...advice] = describeConsoleError(error, session);
+    session.say(lineNumber === undefined ? cause : `${cause} (script line ${lineNumber})`);
+    for (const text of advice) session.say(text);
     return exitCodeOf(error);
   }
 }

@@ -59,6 +59,12 @@ describe('the console in a pipe', () => {
     assert.match(stderr, /Did you mean put\?/);
   });
 
+  it('names the line on which each failed command starts', async () => {
+    const lines = ['# note\r', '', 'putt 1 [', '2]', 'put 1 "open', 'level', 'bogus'];
+    const { stderr } = await runConsole(lines, '--keep-going');
+    assert.deepEqual(stderr.match(/(?<=\(script line )\d+/g), ['3', '5', '7']);
+  });
+
   it('continues after an error when configured to', async () => {
     const { code, stdout } = await runConsole(['put 300 --json {', 'level'], '--keep-going');
     assert.deepEqual({ code, stdout }, { code: 2, stdout: 'QUORUM\n' });
