@@ -24,6 +24,7 @@ export const rpcCommand = defineCommand({
     ['$0 rpc ClusterService/ListEntries', 'a stream: one JSON document per message'],
   ],
   notes: () => ['Methods:', ...dynamicMethods().map((name) => `  ${name}`)].join('\n'),
+  uncertainAdvice: 'check its effect before you repeat the call',
   run: ({ method, request, ...args }, session) =>
     session.askOne(args, async ({ target, credentials }) => {
       const call = { ...credentials, target, timeoutMs: args.timeout };

@@ -19,6 +19,7 @@ export const snapshotCommand = defineCommand({
   examples: [['$0 snapshot /backup/replica0 -s 127.0.0.1:9090', 'snapshot the node on port 9090']],
   notes:
     'To restore a whole cluster, start every node once on its own snapshot with --restore. Never roll a single node back to a snapshot: use --rebuild --join HOST:PORT instead.',
+  uncertainAdvice: 'look for "snapshot written" in the log of that node',
   run: (args, session) =>
     session.askOne(args, async (client) => {
       const { directory } = args;

@@ -14,6 +14,7 @@ import {
   type ExitCode,
   exitCodeOf,
   exitCodes,
+  nextStep,
   usageError,
 } from '../framework/exit-code.ts';
 import { visible } from '../framework/terminal.ts';
@@ -161,9 +162,7 @@ function describeConsoleError(error: QuorateError, session: ConsoleSession): rea
     const reason = visible(String(details['reason'] ?? error.message));
     return [
       `${session.coordinator} is not responding (${reason})`,
-      error.mayHaveApplied
-        ? 'the write may have been applied; read the key before you write it again.'
-        : 'nothing was changed.',
+      error.mayHaveApplied ? nextStep(error) : 'nothing was changed.',
       session.isMoving
         ? 'the next command will go through another node.'
         : 'the console reconnects automatically; "use" switches to another coordinator.',

@@ -1,4 +1,5 @@
 import { Execution } from '../../base/execution.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
 import type { Settings } from '../../server/config/settings.ts';
 import type { Command, Word } from './command.ts';
 import { readArguments } from './command-arguments.ts';
@@ -74,7 +75,10 @@ async function runCommand(
   try {
     return await command.run(values, session, execution);
   } catch (thrown: unknown) {
-    throw execution.mayHaveApplied ? execution.errorFor(thrown) : thrown;
+    const { code, details, message, cause, mayHaveApplied } = execution.errorFor(thrown);
+    if (!mayHaveApplied) throw thrown;
+    const advice = command.uncertainAdvice;
+    throw new QuorateError(code, { ...details, ...(advice && { advice }) }, message, { cause });
   }
 }
 

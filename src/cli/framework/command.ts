@@ -88,6 +88,8 @@ export interface Command {
   readonly notes: string | (() => string);
   /** Settings of other commands that users may expect to apply here, with the advice to print. */
   readonly ignoredSettings?: Readonly<Record<string, string>>;
+  /** What to do after an unknown outcome, if the command changes something other than a key. */
+  readonly uncertainAdvice?: string;
   /**
    * Returns the exit code. The caller reports thrown errors to the user.
    *
@@ -104,7 +106,7 @@ type NoFlags = Readonly<Record<never, Flag>>;
 
 interface CommandDefinition<Positionals extends Flags, Options extends Flags>
   extends Pick<Command, 'names' | 'describe'>,
-    Partial<Pick<Command, 'examples' | 'notes' | 'ignoredSettings'>> {
+    Partial<Pick<Command, 'examples' | 'notes' | 'ignoredSettings' | 'uncertainAdvice'>> {
   readonly positionals?: Positionals;
   readonly flags?: Options;
   readonly run: (

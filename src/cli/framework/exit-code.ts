@@ -56,14 +56,16 @@ export function describeError(error: QuorateError): readonly string[] {
 }
 
 /** Details that the next-step line already conveys, or that only programs use. */
-const hiddenDetails = ['mayHaveApplied', 'missing', 'attempt'];
+const hiddenDetails = ['mayHaveApplied', 'missing', 'attempt', 'advice'];
 
 /** Connection failures that only a running server causes. */
 const listeningServer = /TLS handshake|connection limit|(its|the) certificate /;
 
-function nextStep(error: QuorateError): string {
+/** What the user should do after an error. */
+export function nextStep(error: QuorateError): string {
   if (error.mayHaveApplied) {
-    return 'the write may have been applied; read the key before you write it again.';
+    const { advice = 'read the key before you write it again' } = error.details;
+    return `the write may have been applied; ${advice}.`;
   }
   if (error.details['cause'] === 'UNAUTHENTICATED')
     return 'replace the certificate, then run the command again.';

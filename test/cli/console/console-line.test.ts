@@ -388,3 +388,13 @@ describe('a console whose connection may have been dropped', () => {
     assert.equal(targets.length, 3);
   });
 });
+
+it('points to the ring, not to a key, if a ring change has an unknown outcome', async () => {
+  for (const code of ['INVALID_ARGUMENT', 'CONNECTION_FAILED'] as const) {
+    const error = new QuorateError(code, { mayHaveApplied: true });
+    const { session, said } = startSession({ changeRing: () => Promise.reject(error) });
+    assert.equal(await runLine(session, 'ring join replica4 --commit abc'), 5);
+    assert.match(said.join(), /may have been applied; check `quorate ring status`/);
+    assert.doesNotMatch(said.join(), /read the key|advice/);
+  }
+});
