@@ -455,7 +455,7 @@ export class QuorateClient implements AsyncDisposable {
    * @throws QuorateError if the first write fails. The client then does not renew the key.
    */
   async register(key: string, value: AnyValue, options?: RegisterOptions): Promise<Registration> {
-    const checked = checkOptions(options ?? {}, rules.registerOptions, '{ ttlMs: 10_000 }');
+    const checked = checkOptions(options ?? {}, rules.registerOptions);
     const registering = register(this.#recipes, key, value, checked, this.#options.timeoutMs);
     return this.#recipes.openWork.add(registering);
   }

@@ -185,10 +185,10 @@ export const connectOptions: OptionRules = withSharedOptions<ConnectOptions>({
 export function checkOptions<Options extends object>(
   options: Options,
   rules: OptionRules,
-  example = "{ consistency: 'ONE' }",
+  example?: string,
 ): Options {
   if (typeof options !== 'object' || options === null) {
-    throw invalid('options', options, { form: `an object such as ${example}` });
+    throw invalid('options', options, { form: `an object such as ${example ?? exampleOf(rules)}` });
   }
   let checked = options;
   for (const [name, value] of Object.entries(options)) {
@@ -201,6 +201,11 @@ export function checkOptions<Options extends object>(
     }
   }
   return checked;
+}
+
+function exampleOf(rules: OptionRules): string {
+  if ('consistency' in rules) return "{ consistency: 'ONE' }";
+  return 'ttlMs' in rules ? '{ ttlMs: 10_000 }' : '{ signal }';
 }
 
 function ruleFor(name: string, rules: OptionRules): Rule | 'ignored' {

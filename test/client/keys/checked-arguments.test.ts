@@ -90,6 +90,12 @@ describe('invalid arguments', () => {
     ['watch', [{ prefix: 7 }], 'prefix is 7: it must be text or a Uint8Array'],
     ['watch', [{}, { timeoutMs: 5 }], 'unknown option "timeoutMs": use signal, onProblem'],
     ['watch', [{ key: 'a', prefix: 'b' }], 'watch either a key or a prefix, not both'],
+    ['watch', [{}, 5], 'options is 5: it must be an object such as { signal }'],
+    [
+      'lock',
+      ['a', 5000, () => 1],
+      'options is 5000: it must be an object such as { ttlMs: 10_000 }',
+    ],
     ['lock', ['a', {}], 'work is {}: it must be a function'],
     ['lock', [() => 1], 'name is [Function (anonymous)]: it must be text'],
     [
