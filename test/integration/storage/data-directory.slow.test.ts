@@ -235,6 +235,17 @@ describe('a data directory', () => {
     await (await open(directory)).close();
   });
 
+  it('names the command that changes the replication factor', async () => {
+    const ring = (factor: number) =>
+      `epoch=1 partitioner=hash replication-factor=${factor} owners=0-127:a,128-255:b`;
+    const opened = await open(copy());
+    await opened.bindToRing(ring(1));
+    await assert.rejects(
+      opened.bindToRing(ring(2)),
+      /start with --replication-factor 1; .*ring replicas 2/,
+    );
+  });
+
   it('is refused if its data belongs to a different ring', async () => {
     const directory = copy();
     const first = await open(directory);

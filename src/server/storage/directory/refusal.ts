@@ -107,9 +107,14 @@ export function later(directory: string): QuorateError {
 }
 
 export function otherRing(directory: string, found: string, expected: string): QuorateError {
-  const [stored, wanted] = [found, expected].map((text) => ringOfOrigin(text)?.partitioner.name);
-  if (stored !== wanted) {
-    const problem = `holds keys that were placed with --partitioner ${stored}, not ${wanted}, and a cluster cannot switch partitioners: omit the flag; to change it, export all keys, start all nodes with new directories (--data-dir), and import them.`;
+  const [stored, wanted] = [found, expected].map(ringOfOrigin);
+  if (stored?.partitioner.name !== wanted?.partitioner.name) {
+    const problem = `holds keys that were placed with --partitioner ${stored?.partitioner.name}, not ${wanted?.partitioner.name}, and a cluster cannot switch partitioners: omit the flag; to change it, export all keys, start all nodes with new directories (--data-dir), and import them.`;
+    return refusal('foreign', directory, problem);
+  }
+  const [from, to] = [stored?.replicationFactor, wanted?.replicationFactor];
+  if (from !== to && stored?.nodes.join() === wanted?.nodes.join()) {
+    const problem = `belongs to a cluster that was created with --replication-factor ${from}, not ${to}: start with --replication-factor ${from}; to change the factor, run \`quorate ring replicas ${to}\` once the cluster is up.`;
     return refusal('foreign', directory, problem);
   }
   const problem = `holds records that were placed by the ring ${found}, not by ${expected}: start with the replicas file, --partitioner and --replication-factor that they were written with, or ${elsewhere}.`;
