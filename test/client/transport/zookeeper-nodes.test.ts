@@ -144,7 +144,7 @@ describe('ZooKeeper discovery', () => {
       assertMissing(
         await list(fixture),
         'zookeeper',
-        /cannot connect to ZooKeeper at fake:1: is it/,
+        /cannot connect to ZooKeeper at fake:1: is it.*maxClientCnxns/,
       );
       assert.ok(fixture.clock.monotonicMs() - startMs <= 2_000, state);
       assert.equal(fixture.clock.timerCount, 0, state);
