@@ -27,6 +27,7 @@ import type { TLSSocket } from 'node:tls';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import type { Proof } from '../../tls/proof.ts';
 import type { OverloadListener } from '../status/recent-refusals.ts';
 import { detectProtocol, type Protocol, peerAlpn } from './detect-protocol.ts';
@@ -67,7 +68,7 @@ const idleCheckMs = 50;
  */
 export class ClientListener {
   readonly #clock: Clock;
-  readonly #logger: Logger;
+  readonly #warnings: RepeatedWarnings;
   readonly #connectionsMax: number;
   readonly #onOverload: OverloadListener | undefined;
   readonly #grpc: Server;
@@ -84,8 +85,6 @@ export class ClientListener {
   readonly #tunnelsFromWorkers = new Set<Socket>();
   /** The HTTP/2 session of each TLS connection, for {@link drain}. Tunnels have no entry. */
   readonly #sessions = new WeakMap<Proof, Http2Session>();
-  /** Set while connections are being refused, so that the warning is logged only once. */
-  #isFull = false;
   /** The sockets whose protocol is not yet known. */
   readonly #detecting = new Set<Socket>();
 
@@ -94,7 +93,7 @@ export class ClientListener {
     const components = { ...given, onRequest: redirectingPlaintext(given) };
     const { clock, logger, server, onRequest } = components;
     this.#clock = clock;
-    this.#logger = logger;
+    this.#warnings = new RepeatedWarnings(components);
     this.#connectionsMax = components.connectionsMax ?? Number.POSITIVE_INFINITY;
     this.#onOverload = given.onOverload;
     this.#grpc = server;
@@ -222,7 +221,6 @@ export class ClientListener {
       this.#rejectOverLimit(socket);
       return false;
     }
-    this.#isFull = false;
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
     return true;
@@ -255,11 +253,9 @@ export class ClientListener {
   #rejectOverLimit(socket: Socket): void {
     socket.destroy();
     this.#onOverload?.('connections');
-    if (this.#isFull) return;
-    this.#isFull = true;
     const message =
       'connection limit reached; raise the open file limit or check clients for leaks';
-    this.#logger.warn(message, { connections: this.#sockets.size });
+    this.#warnings.warn(message, { connections: this.#sockets.size });
   }
 }
 

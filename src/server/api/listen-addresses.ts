@@ -1,5 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
+import { FailureCauses } from '../../runtime/failure-causes.ts';
 import type { HostResolver } from '../../runtime/host-resolver.ts';
 import type { Logger } from '../../runtime/logger.ts';
 
@@ -25,7 +26,7 @@ export async function listenAddresses(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const deadlineMs = clock.monotonicMs() + waitMsMax;
-  let loggedReason: string | undefined;
+  const causes = new FailureCauses(clock);
   while (!signal.aborted) {
     try {
       const found = await resolver.resolve(host, retryMs);
@@ -36,10 +37,9 @@ export async function listenAddresses(
         const message = `cannot listen: ${reason}. Correct the name, or pass an IP address with --host`;
         throw new QuorateError('CONFIGURATION', { host }, message, { cause });
       }
-      if (reason !== loggedReason) {
+      if (causes.add(reason)) {
         logger.warn("waiting for this node's host name to resolve", { reason });
       }
-      loggedReason = reason;
       await sleep(clock, retryMs);
     }
   }

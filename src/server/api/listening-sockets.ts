@@ -6,6 +6,7 @@ import { formatEndpoint, formatHostPort } from '../../model/node-address.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { systemResolver } from '../../runtime/host-resolver.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import { httpIdleMsMax } from './http2-keepalive.ts';
 import {
   bindAll,
@@ -80,7 +81,8 @@ export class ListeningSockets {
   }
 
   #listenOn(ip: string, port: number): Promise<number> {
-    const { logger, onConnection, onRequest, pauseOnConnect } = this.#components;
+    const { onConnection, onRequest, pauseOnConnect } = this.#components;
+    const warnings = new RepeatedWarnings(this.#components);
     const options = {
       keepAlive: true,
       keepAliveInitialDelay: probeAfterMs,
@@ -98,7 +100,7 @@ export class ListeningSockets {
       listener.listen(port, ip, () => {
         this.#serveHttp1 ??= (socket) => serveHttp1?.call(listener, socket);
         listener.off('error', reject).on('error', (error) => {
-          logger.warn('cannot accept a connection', { reason: error.message });
+          warnings.warn('cannot accept a connection', { reason: error.message });
         });
         const address = listener.address();
         resolve(typeof address === 'object' && address !== null ? address.port : port);

@@ -1,5 +1,6 @@
 import { type NodeAddress, peerPortOf } from '../../model/node-address.ts';
 import type { Timer } from '../../runtime/clock.ts';
+import { FailureCauses } from '../../runtime/failure-causes.ts';
 import type { HostResolver } from '../../runtime/host-resolver.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
 import type { LinkSet } from '../peers/link-set.ts';
@@ -28,6 +29,7 @@ export class AddressWarnings {
   /** Timed separately, because a restarted peer calls just before it is called back. */
   readonly #calling: LastingConditions;
   readonly #calledAtMs = new Map<string, number>();
+  readonly #causes = new Map<string, FailureCauses>();
   #current: readonly string[] = [];
   /** The peers in the current warnings that are known to run. */
   #running: readonly string[] = [];
@@ -79,12 +81,19 @@ export class AddressWarnings {
       .map((peer) => ({ ...peer, isCalling: calling.includes(peer.name) }));
     const running = unconnected.filter((peer) => peer.isCalling || peer.refusal === 'no-callback');
     this.#running = running.map(({ name }) => name);
-    const messages = this.#adviceFor(unconnected);
-    for (const reason of messages) {
+    for (const name of this.#causes.keys()) if (!lasting.includes(name)) this.#causes.delete(name);
+    for (const reason of this.#adviceFor(unconnected.filter((peer) => this.#addCause(peer)))) {
       if (!this.#current.includes(reason))
         this.#components.logger.warn('an address keeps nodes from connecting', { reason });
     }
-    this.#current = messages;
+    this.#current = this.#adviceFor(unconnected);
+  }
+
+  /** @returns whether to log the advice for this peer. */
+  #addCause(peer: UnconnectedPeer): boolean {
+    const causes = this.#causes.get(peer.name) ?? new FailureCauses(this.#components.clock);
+    this.#causes.set(peer.name, causes);
+    return causes.add(this.#adviceFor([peer]).join());
   }
 
   #adviceFor(peers: readonly UnconnectedPeer[]): readonly string[] {

@@ -6,9 +6,11 @@
  * every node to found the cluster. Before a node serves clients, the new addresses that it knows
  * are committed to the ring.
  */
+
 import { QuorateError } from '../../base/quorate-error.ts';
 import { everyHost, formatHostPort } from '../../model/node-address.ts';
 import { sleep } from '../../runtime/clock.ts';
+import { FailureCauses } from '../../runtime/failure-causes.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { nextEpoch } from '../ring/ring-change.ts';
@@ -58,6 +60,7 @@ export class ClusterRestore {
   /** Commits the new addresses to the ring, retrying until that succeeds or the node stops. */
   async commit(engine: Engine, isStopping: () => boolean): Promise<void> {
     const { addresses, clock, logger, marker } = this.#context;
+    const causes = new FailureCauses(clock);
     while (!isStopping() && marker.isSet) {
       try {
         await engine.parts.ringChanges.decide((ring) =>
@@ -66,9 +69,8 @@ export class ClusterRestore {
         if (addresses.hasRelocations || isStopping()) continue;
         return await marker.clear();
       } catch (error: unknown) {
-        logger.warn('the restore is not complete yet', {
-          reason: QuorateError.from(error).message,
-        });
+        const reason = QuorateError.from(error).message;
+        if (causes.add(reason)) logger.warn('the restore is not complete yet', { reason });
         await sleep(clock, retryMs);
       }
     }

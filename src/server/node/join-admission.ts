@@ -14,6 +14,7 @@ import { tokenCount } from '../../model/partitioner.ts';
 import { Ring } from '../../model/ring.ts';
 import { parseZoneName } from '../../model/zones.ts';
 import { sleep } from '../../runtime/clock.ts';
+import { FailureCauses } from '../../runtime/failure-causes.ts';
 import { shortId } from '../../runtime/random.ts';
 import { isNodeName } from '../config/replicas-file.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
@@ -58,9 +59,11 @@ const moveCheckMs = 100;
  */
 export class JoinAdmission {
   readonly #components: AdmissionComponents;
+  readonly #refusals: FailureCauses;
 
   constructor(components: AdmissionComponents) {
     this.#components = components;
+    this.#refusals = new FailureCauses(components.clock);
   }
 
   async admit(
@@ -77,10 +80,12 @@ export class JoinAdmission {
       const refusal =
         mismatch ?? unreachable ?? (await this.#addToRing(address, request, certificate));
       if (refusal !== undefined) {
-        logger.warn('join request refused', { node: name, reason: refusal });
+        if (this.#refusals.add(`${name} ${refusal}`))
+          logger.warn('join request refused', { node: name, reason: refusal });
         const addressFault = unreachable ? AddressFault.NO_CALLBACK : undefined;
         return { refusal, addressFault, ring: '', clusterId: '' };
       }
+      this.#refusals.clear();
       logger.info('a node has joined the ring', { node: name, address: formatHostPort(address) });
       // The ring of a restored cluster may still have the addresses from the snapshot.
       const located = new Ring({ ...ring.current, addresses: addresses.all });

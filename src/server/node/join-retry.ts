@@ -2,9 +2,11 @@
  * Retries a join while DNS catches up. Orchestrators publish a name some time after its container
  * starts, and resolvers cache the previous address. Failures at IP addresses are reported at once.
  */
+
 import { isIP } from 'node:net';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { sleep } from '../../runtime/clock.ts';
+import { FailureCauses } from '../../runtime/failure-causes.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { JoinParams } from './joining.ts';
 
@@ -24,7 +26,8 @@ export async function retryJoin<Result>(
   attempt: () => Promise<Result>,
 ): Promise<Result> {
   const deadlineMs = clock.monotonicMs() + waitMsMax;
-  for (let loggedReason = ''; ; await sleep(clock, retryMs)) {
+  const causes = new FailureCauses(clock);
+  for (; ; await sleep(clock, retryMs)) {
     try {
       return await attempt();
     } catch (error: unknown) {
@@ -34,8 +37,7 @@ export async function retryJoin<Result>(
           ? !isMember && isHostName(addresses.through.replace(/:\d+$/, ''))
           : isTransientRefusal(reason, addresses);
       if (!isTransient || clock.monotonicMs() >= deadlineMs) throw error;
-      if (reason !== loggedReason) logger.warn('cannot join yet; retrying', { reason });
-      loggedReason = reason;
+      if (causes.add(reason)) logger.warn('cannot join yet; retrying', { reason });
     }
   }
 }

@@ -2,6 +2,7 @@ import { capacityOf } from '../../base/capacity-limits.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
 import { ConnectFailureLog } from '../../runtime/connect-failure-log.ts';
+import { FailureCauses } from '../../runtime/failure-causes.ts';
 import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -65,6 +66,7 @@ export class PeerLink {
   readonly #requests: OpenRequests;
   readonly #warnings: RepeatedWarnings;
   readonly #connectFailures: ConnectFailureLog;
+  readonly #refusalCauses: FailureCauses;
   /** The streams that the peer has yet to confirm. */
   readonly #toConfirm = new Map<bigint, (isOwn: boolean) => void>();
   #state: LinkState = { name: 'idle', problem: 'not connected yet' };
@@ -82,6 +84,7 @@ export class PeerLink {
     this.#requests = new OpenRequests(capacityOf(context));
     this.#warnings = new RepeatedWarnings(context);
     this.#connectFailures = new ConnectFailureLog(context, 'cannot connect to peer');
+    this.#refusalCauses = new FailureCauses(context.clock);
     this.#options = options;
   }
 
@@ -377,6 +380,7 @@ export class PeerLink {
     this.sendRingIfNewer();
     this.#refusal = undefined;
     this.#connectFailures.connected();
+    this.#refusalCauses.clear();
     this.#backoffMs = backoffMsMin;
     if (state.name === 'connecting') this.ping();
     this.#options.listener.onWelcome(welcome, replaced);
@@ -397,7 +401,7 @@ export class PeerLink {
   }
 
   #refuse(refusal: Refusal): void {
-    if (this.#refusal?.message !== refusal.message) {
+    if (this.#refusalCauses.add(refusal.message)) {
       this.#context.logger.error('peer refused', { peer: this.#options.peer, ...refusal });
     }
     this.#refusal = refusal;

@@ -1,5 +1,6 @@
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { FailureCauses } from '../../runtime/failure-causes.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { FailingTasks } from './failing-tasks.ts';
 
@@ -29,7 +30,7 @@ export type Pause = Pick<BackgroundTask, 'sleep' | 'isStopped'>;
  *
  * Every task has the same error policy. A failed assertion or a TypeError is a bug, and is left
  * uncaught so that the process exits. Any other error, such as a full disk, is logged and the job
- * continues on its schedule. Consecutive identical errors are logged once, and lasting ones
+ * continues on its schedule. Each error is logged once until a step succeeds, and lasting ones
  * appear in status.
  */
 export class BackgroundTask {
@@ -41,13 +42,14 @@ export class BackgroundTask {
   #isStopped = false;
   #running: Promise<void> | undefined;
   #interrupt: (() => void) | undefined;
-  #lastFailure: string | undefined;
+  readonly #causes: FailureCauses;
 
   constructor({ clock, logger, failingTasks }: TaskContext, job: Job) {
     this.#failingTasks = failingTasks;
     this.#clock = clock;
     this.#logger = logger;
     this.#job = job;
+    this.#causes = new FailureCauses(clock);
   }
 
   get isStopped(): boolean {
@@ -112,14 +114,13 @@ export class BackgroundTask {
     this.#state = 'stepping';
     try {
       await this.#job.step();
-      this.#lastFailure = undefined;
+      this.#causes.clear();
       this.#failingTasks?.clear(this.#job.name);
     } catch (error: unknown) {
       rethrowIfBug(error);
       const reason = error instanceof Error ? error.message : String(error);
-      if (reason !== this.#lastFailure)
+      if (this.#causes.add(reason))
         this.#logger.warn(`${this.#job.name} failed; retrying`, { reason });
-      this.#lastFailure = reason;
       this.#failingTasks?.noteFailure(this.#job.name, reason);
     }
   }

@@ -36,7 +36,7 @@ async function warningsAfter(
   await cluster.time.advance(16_000);
   for (const message of warnings.current) assert.ok(logged.includes(message));
   assert.equal(new Set(logged).size, logged.length, 'each message is logged once');
-  return { cluster, warnings, text: warnings.current.join('\n') };
+  return { cluster, logged, warnings, text: warnings.current.join('\n') };
 }
 
 function killPeers(cluster: SimulatedCluster): void {
@@ -80,6 +80,24 @@ describe('a node that cannot connect to its peers', () => {
       void cluster.boot('replica1');
     });
     assert.match(text, /replica0 listens at db0:19090 \(10.0.0.1\), but replica1 cannot reach/);
+  });
+
+  it('stops logging a problem whose text alternates or keeps changing', async (context) => {
+    const { cluster, logged } = await warningsAfter(killPeers);
+    const link = cluster.engine('replica0').parts.links.linkTo('replica2');
+    assert.ok(link);
+    let variants = 2;
+    context.mock.getter(
+      link,
+      'problem',
+      () => `${Math.floor(cluster.time.nowMs / 1_000) % variants}`,
+    );
+    logged.length = 0;
+    await cluster.time.advance(30_000);
+    assert.equal(logged.length, 2);
+    variants = 1_000;
+    await cluster.time.advance(30_000);
+    assert.ok(logged.length <= 8);
   });
 
   it('suspects a firewall only after a restarted peer has called for 5 s', async (context) => {

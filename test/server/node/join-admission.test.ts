@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { NodeAddress } from '../../../src/model/node-address.ts';
+import { silentLogger } from '../../../src/runtime/logger.ts';
 import { AddressBook } from '../../../src/server/handlers/address-book.ts';
 import { AddressPublisher } from '../../../src/server/node/address-publisher.ts';
 import { JoinAdmission } from '../../../src/server/node/join-admission.ts';
@@ -17,9 +18,11 @@ async function seeded(nodes: number, file: readonly NodeAddress[] = []) {
   await cluster.time.settle(parts.ringChanges.decide((ring) => nextEpoch(ring, {})));
   const addresses = new AddressBook({ current: file }, context.ring);
   const identity = { clusterName: 'quorate', clusterId: 'own' };
+  const logged: string[] = [];
   const admission = new JoinAdmission({
     ...{ ...context, ...parts, ...identity, addresses },
     publisher: new AddressPublisher({ ...context, ...parts, addresses }),
+    logger: { ...silentLogger, warn: (event) => logged.push(event) },
     ownData: { clusterId: 'own' },
     isDurable: true,
     isRestoring: () => false,
@@ -29,6 +32,7 @@ async function seeded(nodes: number, file: readonly NodeAddress[] = []) {
   return {
     cluster,
     addresses,
+    logged,
     announce: async () =>
       (await cluster.time.settle(admission.admit(joinRequestOf(params, moved, ''), undefined)))
         .refusal,
@@ -50,6 +54,12 @@ describe('a member that announces a new address', () => {
     await cluster.time.advance(10_000);
     assert.match(await announce(), /a node named replica1 already exists/);
     assert.equal(hostInRing(), 'replica1');
+  });
+
+  it('is logged once if it keeps being refused', async () => {
+    const { announce, logged } = await seeded(3);
+    for (let attempt = 0; attempt < 3; attempt++) await announce();
+    assert.deepEqual(logged, ['join request refused']);
   });
 
   it('updates the ring although the replicas file of the seed has the address', async () => {

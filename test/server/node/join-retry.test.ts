@@ -44,6 +44,11 @@ describe('a join', () => {
     );
   });
 
+  it('logs alternating causes once each', async () => {
+    const { logged } = await joinAfter(Array(9).fill([unreachable, callbackFailure]).flat());
+    assert.equal(logged.length, 2);
+  });
+
   it('fails with the cause after two minutes', async () => {
     const { result, attempts } = await joinAfter(Array(500).fill(unreachable));
     assert.deepEqual([result, attempts], [unreachable, 121]);

@@ -250,6 +250,12 @@ describe('LinkSet', () => {
     assert.equal(old.channel.isClosed, true);
   });
 
+  it('logs the refusals of two alternating callers once each', () => {
+    void links.start();
+    for (const node of 'xyxyxy') call(hello(node));
+    assert.deepEqual(warnings, ['node refused', 'node refused']);
+  });
+
   it('logs a repeated refusal once, and again after the node has been accepted', () => {
     void links.start();
     const wrong = { ...hello('b'), ringOrigin: 'another ring' };

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
+import { silentLogger } from '../../../src/runtime/logger.ts';
 import { PeerLink } from '../../../src/server/peers/peer-link.ts';
 import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
@@ -11,6 +12,7 @@ describe('PeerLink', () => {
   let dialer: FakeDialer;
   let link: PeerLink;
   let events: string[];
+  let errors: string[];
   let chance: number;
   let isWelcome: boolean;
   let ownCluster: string;
@@ -20,12 +22,14 @@ describe('PeerLink', () => {
     clock = new SimulatedHost(time);
     dialer = new FakeDialer(() => time.nowMs);
     events = [];
+    errors = [];
+    const logger = { ...silentLogger, error: (event: string) => errors.push(event) };
     chance = 0.999_999;
     isWelcome = true;
     ownCluster = 'cluster';
     const random = { fraction: () => chance, uint64: () => 7n };
     link = new PeerLink(
-      { ...contextOf(clock), random },
+      { ...contextOf(clock), logger, random },
       {
         dialer,
         peer: 'b',
@@ -58,6 +62,15 @@ describe('PeerLink', () => {
     assert.deepEqual(events, []);
     await time.advance(101);
     assert.equal(link.problem, 'the handshake timed out');
+  });
+
+  it('logs alternating refusals once each', async () => {
+    link.start();
+    for (const message of 'xyxyxy') {
+      dialer.answer({ kind: 'refusal', refusal: { reason: 'ring', message } });
+      await time.advance(1_000);
+    }
+    assert.deepEqual(errors, ['peer refused', 'peer refused']);
   });
 
   it('sends a hello first and is live after the welcome', () => {

@@ -93,6 +93,16 @@ describe('BackgroundTask', () => {
     ]);
   });
 
+  it('logs alternating errors once each', async () => {
+    let attempts = 0;
+    const { time, task, warnings } = taskOf(() => {
+      throw new Error(attempts++ % 2 === 0 ? 'refused' : 'reset');
+    });
+    task.start();
+    await time.advance(650);
+    assert.equal(warnings.length, 2);
+  });
+
   const bugs = {
     'failed assertion': () => invariant(false, 'broken'),
     TypeError: () => JSON.stringify(1n),
