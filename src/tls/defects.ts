@@ -1,8 +1,12 @@
+import type { X509Certificate } from 'node:crypto';
 import { parseCertificateTime } from '../runtime/format-time.ts';
 import { unusableFile } from './pem.ts';
 import { chainExpiryMs, chainsToTrustedCa, type TlsIdentity } from './tls-identity.ts';
 
 const usageIds = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
+
+/** The only defect that the members of a cluster tolerate in each other. */
+export const expiryDefect = 'the certificate or its CA has expired';
 
 /** Lists the reasons why a peer that trusts the same CAs would reject the own certificate. */
 export function defectsOf(identity: TlsIdentity, nowMs: number): readonly string[] {
@@ -14,19 +18,20 @@ export function defectsOf(identity: TlsIdentity, nowMs: number): readonly string
       'the certificate does not chain to a trusted CA; add the missing intermediate or CA',
     );
   }
-  // Despite its name, `keyUsage` lists extended key usages. Without that extension all are allowed.
-  const usages: readonly string[] | undefined = certificate.keyUsage;
-  for (const [usage, id] of Object.entries(usageIds)) {
-    const isNeeded = name?.kind === 'node' || usage === 'clientAuth';
-    if (isNeeded && usages?.includes(id) === false) {
-      defects.push(`the certificate needs the extended key usage ${usage}`);
-    }
-  }
+  defects.push(...usageDefects(certificate, name?.kind === 'node'));
   if (parseCertificateTime(certificate.validFrom) > nowMs)
     defects.push('the certificate is not valid yet');
-  if ((chainExpiryMs(identity) ?? nowMs) < nowMs)
-    defects.push('the certificate or its CA has expired');
+  if ((chainExpiryMs(identity) ?? nowMs) < nowMs) defects.push(expiryDefect);
   return defects;
+}
+
+/** Lists the extended key usages that the certificate of a node or user lacks. */
+export function usageDefects(certificate: X509Certificate, isNode: boolean): readonly string[] {
+  // Despite its name, `keyUsage` lists extended key usages. Without that extension all are allowed.
+  const usages: readonly string[] | undefined = certificate.keyUsage;
+  return Object.entries(usageIds)
+    .filter(([usage, id]) => (isNode || usage === 'clientAuth') && usages?.includes(id) === false)
+    .map(([usage]) => `the certificate needs the extended key usage ${usage}`);
 }
 
 /**

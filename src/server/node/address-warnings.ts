@@ -5,12 +5,14 @@ import type { HostResolver } from '../../runtime/host-resolver.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { PeerLink } from '../peers/peer-link.ts';
+import type { PeerIdentity } from '../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { addressAdvice, type UnconnectedPeer } from './address-advice.ts';
 import { LastingConditions } from './lasting-conditions.ts';
 
 interface AddressComponents extends NodeContext {
   readonly addresses: AddressBook;
+  readonly identity?: PeerIdentity | undefined;
   readonly links: LinkSet;
   /** The peer port on which this node listens. */
   readonly listening: Pick<NodeAddress, 'host' | 'port'>;
@@ -109,12 +111,13 @@ export class AddressWarnings {
   }
 
   #peers(): readonly UnconnectedPeer[] {
-    const { addresses, links, resolver } = this.#components;
+    const { addresses, identity, links, resolver } = this.#components;
     return addresses.all.flatMap((inUse) => {
       const address = addresses.inFile(inUse.name) ?? inUse;
       const { name, host } = address;
       const link = links.linkTo(name);
       if (link === undefined || link.welcome !== undefined) return [];
+      if (identity?.defectRemedyFor(name) !== undefined) return [];
       const isCalling = this.#isCalling(name, link);
       // A refused peer has exited, and its address was right.
       if (links.hasRefusedData(name) && !isCalling) return [];

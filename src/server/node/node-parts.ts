@@ -131,13 +131,14 @@ export function createNodeParts(
 }
 
 function createAddressWarnings(
-  { context, addresses }: NodeResources,
+  { context, addresses, identity }: NodeResources,
   options: QuorateNodeOptions,
   { parts: { links } }: Engine,
 ): AddressWarnings {
   const own = addresses.of(context.node);
   const listening = { host: options.host ?? own.host, port: options.peerPort ?? peerPortOf(own) };
-  return new AddressWarnings({ ...context, addresses, links, listening, resolver: systemResolver });
+  const resolver = systemResolver;
+  return new AddressWarnings({ ...context, addresses, identity, links, listening, resolver });
 }
 
 function createServers(

@@ -1,8 +1,11 @@
+import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { formatCertificateName } from '../../../model/certificate-name.ts';
 import type { Clock } from '../../../runtime/clock.ts';
+import { SystemClock } from '../../../runtime/system-clock.ts';
+import { defectsOf, expiryDefect, usageDefects } from '../../../tls/defects.ts';
 import { connectWithTls, NoTls, type Proof } from '../../../tls/proof.ts';
 import { SecureCredentials } from '../../../tls/secure-credentials.ts';
 import type { UsersView } from '../../api/auth/users.ts';
@@ -22,6 +25,8 @@ interface RevocationSource {
 }
 
 const revocationCheckMs = 500;
+/** An unconnected peer that is running completes a TLS handshake at least this often. */
+const handshakeAgeMsMax = 6_000;
 
 /**
  * Mutual TLS between nodes. Certificates identify a node by name rather than by address, so nodes
@@ -36,6 +41,10 @@ export class PeerIdentity {
   readonly #revocation: RevocationSource | undefined;
   /** The certificate that each member presented when this node last connected to it. */
   readonly #presented = new Map<string, Proof>();
+  /** The last handshake with each member in which this node accepted its certificate. */
+  readonly #accepted = new Map<string, { certificate: X509Certificate; atMs: number }>();
+  /** The clock by which OpenSSL judges certificates. */
+  readonly #clock = new SystemClock();
 
   constructor(tls: PortTls, cluster: string, revocation?: RevocationSource) {
     this.#revocation = revocation;
@@ -62,7 +71,22 @@ export class PeerIdentity {
     const proof = this.#presented.get(node);
     if (this.isRevoked(proof)) return revokedRemedy(node);
     const problem = proof && this.#verifyPeer(proof, node);
-    return problem && `Check the certificate and the address of ${node}: ${problem}.`;
+    if (problem === undefined) return this.defectRemedyFor(node);
+    return `Check the certificate and the address of ${node}: ${problem}.`;
+  }
+
+  /**
+   * The remedy if a member is reachable, but one of the two nodes rejects the other's certificate when
+   * it calls. The caller is not told why: its connection just closes.
+   */
+  defectRemedyFor(node: string): string | undefined {
+    const last = this.#accepted.get(node);
+    if (!last || this.#clock.monotonicMs() - last.atMs > handshakeAgeMsMax) return undefined;
+    const { current } = this.tls.identity;
+    const own = defectsOf(current, this.#clock.realtimeMs()).find((each) => each !== expiryDefect);
+    const defect = own ?? usageDefects(last.certificate, true)[0];
+    const owner = own === undefined ? node : current.own?.name?.name;
+    return defect && `Fix the certificate of ${owner}, which its peers reject: ${defect}.`;
   }
 
   /** Credentials that accept only `node` as the server, or any node of the cluster if omitted. */
@@ -84,10 +108,13 @@ export class PeerIdentity {
     const { remoteAddress: host = '', remotePort: port = 0 } = socket;
     try {
       let presented: Proof | undefined;
-      const verify = (proof: Proof) => {
+      const verify = (proof: Proof, certificate: X509Certificate | undefined) => {
         presented = proof;
         if (node !== undefined) this.#presented.set(node, proof);
-        return this.#verifyPeer(proof, node);
+        const problem = this.#verifyPeer(proof, node);
+        if (node !== undefined && certificate !== undefined && problem === undefined)
+          this.#accepted.set(node, { certificate, atMs: this.#clock.monotonicMs() });
+        return problem;
       };
       const { current } = this.tls.identity;
       const secure = await connectWithTls(socket, current, verify, serverName, protocols);
