@@ -186,13 +186,22 @@ groups:
 
       # Every node reports the warnings of all nodes. The excluded kinds are fully covered by other alerts.
       - alert: QuorateStatusWarning
-        expr: max by (job, namespace, kind) (quorate_warning{kind!~"certificate|gc|overload"}) == 1
+        expr: max by (job, namespace, kind) (quorate_warning{kind!~"certificate|gc|missing-users|overload"}) == 1
         for: 15m
         labels:
           severity: warning
         annotations:
           summary: "The cluster has a warning of kind {{ $labels.kind }}."
           action: Run `quorate status` against any node, which names the cause and the remedy.
+
+      - alert: QuorateNodeWithoutUsers
+        expr: max by (job, namespace) (quorate_warning{kind="missing-users"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A node runs without --users while others have users, so it serves all data to anyone.
+          action: Run `quorate status` to find the node, and restart it with --users. If you are turning users on or off, finish the restarts.
 
       - alert: QuorateOverloaded
         expr: rate(quorate_overload_refusals_total{cause!="responses"}[5m]) > 0

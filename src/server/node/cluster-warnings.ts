@@ -3,7 +3,7 @@ import type { HeartbeatStats, OperatorReport } from '../protocol/heartbeat-stats
 import type { NodeContext } from '../protocol/node-context.ts';
 import { printable, type Warning, warningsOf } from '../status/warning.ts';
 
-interface Components extends Pick<NodeContext, 'node' | 'ring'> {
+interface Components extends Pick<NodeContext, 'logger' | 'node' | 'ring'> {
   readonly users: UsersView | undefined;
   readonly ownWarnings: () => readonly Warning[];
   /** The latest heartbeat of a peer; `undefined` unless the peer is live. */
@@ -26,15 +26,18 @@ const warningsPerNodeMax = 16;
  */
 export class ClusterWarnings {
   readonly #components: Components;
+  #wasMissingUsers = false;
 
   constructor(components: Components) {
     this.#components = components;
   }
 
-  /** This node's report for its peers. */
+  /** This node's report for its peers. Heartbeats ask for it, so it also drives the log. */
   report(): OperatorReport {
     const { users } = this.#components;
-    const own = this.#own(this.#peers()).slice(0, warningsPerNodeMax);
+    const peers = this.#peers();
+    if (users === undefined) this.#logMissingUsers(peers);
+    const own = this.#own(peers).slice(0, warningsPerNodeMax);
     return {
       warnings: own.map(({ message }) => printable(message)),
       warningKinds: own.map(({ kind }) => kind),
@@ -51,7 +54,20 @@ export class ClusterWarnings {
         .slice(0, warningsPerNodeMax)
         .map((message, index) => ({ kind: report?.warningKinds[index] ?? 'access', message })),
     );
-    return [...this.#own(peers), ...reported];
+    // These also keep the kind `access`, on which existing alerts rely.
+    const missingUsers = warningsOf('missing-users', this.#missingUsers(peers));
+    return [...this.#own(peers), ...missingUsers, ...reported];
+  }
+
+  #logMissingUsers(peers: readonly Peer[]): void {
+    const peer = peers.find(({ hasUsers }) => hasUsers)?.name;
+    if (peer !== undefined && !this.#wasMissingUsers) {
+      this.#components.logger.error(
+        'this node runs without --users while a peer has users, so anyone who can reach it can read and write everything: use --users on all nodes or on none',
+        { peer },
+      );
+    }
+    this.#wasMissingUsers = peer !== undefined;
   }
 
   #own(peers: readonly Peer[]): readonly Warning[] {

@@ -9,6 +9,7 @@ export const warningKinds = [
   'data',
   'disk',
   'gc',
+  'missing-users',
   'open-access',
   'overload',
   'zookeeper',

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { silentLogger } from '../../../src/runtime/logger.ts';
 import { Users } from '../../../src/server/api/auth/users.ts';
 import { Revocations } from '../../../src/server/config/revocations.ts';
 import { parseUsers } from '../../../src/server/config/users-file.ts';
@@ -26,6 +27,7 @@ function statusOf(
   const empty = { hasUsers: false, usersDigest: '', warningKinds: [], warnings: [] };
   const heartbeat = report === undefined ? {} : { operatorReport: { ...empty, ...report } };
   const warnings = new ClusterWarnings({
+    logger: silentLogger,
     node: 'a',
     ring: keeperOf(ringOf('a', 'b', 'c')),
     users: usersText === undefined ? undefined : { current: usersOf(usersText) },
@@ -46,6 +48,36 @@ it('warns of a missing users file only if a peer has one', () => {
   assert.equal(warningsOf(undefined, { hasUsers: false }), '');
   assert.match(warningsOf(undefined, { hasUsers: true }), /^a runs without --users/);
   assert.match(warningsOf(undefined, undefined, true), /^a runs without --users/);
+});
+
+it('reports a missing users file once on both nodes, under two kinds', () => {
+  for (const status of [statusOf(undefined, { hasUsers: true }), statusOf(admin, {})]) {
+    assert.deepEqual(
+      [status.warnings.length, status.warningKinds],
+      [1, ['access', 'missing-users']],
+    );
+  }
+});
+
+it('logs one error when a node without users finds that a peer has them', (context) => {
+  const error = context.mock.fn();
+  const operatorReport = { hasUsers: false, usersDigest: '', warningKinds: [], warnings: [] };
+  const warnings = new ClusterWarnings({
+    logger: { ...silentLogger, error },
+    node: 'a',
+    ring: keeperOf(ringOf('a', 'b')),
+    users: undefined,
+    ownWarnings: () => [],
+    heartbeatOf: (peer) => (peer === 'b' ? { operatorReport } : undefined),
+    olderPeerHasUsers: () => undefined,
+  });
+  const counts = [false, true, true, false, true].map((hasUsers) => {
+    operatorReport.hasUsers = hasUsers;
+    warnings.report();
+    return error.mock.callCount();
+  });
+  assert.deepEqual(counts, [0, 1, 1, 1, 2]);
+  assert.match(error.mock.calls[0]?.arguments[0], /runs without --users/);
 });
 
 it('warns of an older release that is known to lack a users file', () => {
