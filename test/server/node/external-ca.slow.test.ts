@@ -17,7 +17,7 @@ import { loadClientIdentity } from '../../../src/tls/client-identity.ts';
 import { expiryWarning } from '../../../src/tls/expiry.ts';
 import { type IdentityFiles, readIdentity } from '../../../src/tls/identity-files.ts';
 import { tlsOptions } from '../../../src/tls/tls-identity.ts';
-import { freePorts, temporaryFolder } from '../../support/processes.ts';
+import { freePorts, temporaryFolder, until } from '../../support/processes.ts';
 import { ExternalCa, skipWithoutOpenssl } from '../../support/security/external-ca.ts';
 
 const uri = (path: string) => `URI:quorate://${path}`;
@@ -91,6 +91,39 @@ describe('certificates from an external CA', { skip: skipWithoutOpenssl }, () =>
       await client.put('key', name);
       assert.equal(await client.get('key'), name);
     }
+  });
+
+  it('are blamed by both nodes if one lacks clientAuth, until it is replaced', async (context) => {
+    const ports = await freePorts(2);
+    const replicas = ['good', 'web'].map((name, index) => ({
+      name,
+      host: '127.0.0.1',
+      port: ports[index] ?? 0,
+    }));
+    const events: string[] = [];
+    const logger: Logger = { ...silentLogger, warn: (event) => events.push(event) };
+    const starts = replicas.map(async ({ name: node }) => {
+      const own = ca.issue(
+        node,
+        uri(`quorate/node/${node}`),
+        node === 'web' ? { usages: 'serverAuth' } : {},
+      );
+      const tls = { ...own, isRequired: true };
+      const opened = await QuorateNode.open({ logger }, { node, replicas, tls, mode: 'BOTH' });
+      context.after(() => opened.kill());
+      await opened.start();
+    });
+    await until('the failure lasts', () => events.includes('cannot connect to peer'));
+    const user = ca.issue('ops', uri('quorate/user/ops'));
+    for (const port of ports) {
+      const client = new NodeClient(`127.0.0.1:${port}`, { ...user, timeoutMs: 20_000 });
+      const { nodes, warnings } = await client.describeCluster().finally(() => client.close());
+      assert.match(nodes.map(({ remedy }) => remedy).join(), /certificate of web.* clientAuth/);
+      assert.doesNotMatch(warnings.join(), /firewall/);
+    }
+    ca.issue('web', uri('quorate/node/web'));
+    await Promise.all(starts);
+    assert.ok(!events.includes('an address keeps nodes from connecting'));
   });
 
   it('are checked for cluster and issuer, with SNI', async (context) => {
