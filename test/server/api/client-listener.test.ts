@@ -122,6 +122,22 @@ describe('the client listener', () => {
     }
   });
 
+  it('logs its connection limit once while clients come and go', async (context) => {
+    const warn = context.mock.method(silentLogger, 'warn');
+    const held = await Promise.all(Array.from({ length: 10 }, dial));
+    for (let round = 0; round < 3; round++) {
+      const refused = await dial();
+      await once(refused.resume(), 'end');
+      refused.destroy();
+      const leaving = held.shift();
+      assert.ok(leaving);
+      await once(leaving.resume().end(), 'close');
+      held.push(await dial());
+    }
+    for (const socket of held) socket.destroy();
+    assert.equal(warn.mock.callCount(), 1);
+  });
+
   it('serves requests that arrive byte by byte', async () => {
     const socket = await dial();
     socket.setNoDelay();
