@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { takeSnapshots } from '../../simulation/backups.ts';
+import { OperatedCluster } from '../../simulation/operated-cluster.ts';
+import { placeSnapshots } from '../../simulation/restores.ts';
+
+const bootAll = (cluster: OperatedCluster) =>
+  cluster.time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+
+for (const missing of [undefined, 'replica0']) {
+  it(`a restore takes the root of a crashed cluster, with ${missing ? 'two' : 'three'} snapshots`, async () => {
+    const original = new OperatedCluster({ nodes: 3, hasZookeeper: true });
+    const { names, time, zookeeper, zookeeperRoot } = original;
+    await bootAll(original);
+    const snapshots = (await time.settle(takeSnapshots(original))) ?? assert.fail();
+    const restored = new OperatedCluster({ nodes: 3, seed: 2, beside: original });
+    placeSnapshots(restored, { addresses: original.ring.addresses, snapshots }, missing);
+    for (const node of names) original.kill(node);
+    assert.ok(zookeeper?.incarnationOf(zookeeperRoot, 'replica0'), 'the old session remains');
+    await bootAll(restored);
+    await time.until(() => restored.registered.length === names.length, 10_000, 100);
+  });
+}
