@@ -8,11 +8,13 @@ import type { CoordinatorContext } from '../plan/context.ts';
  * Whether a request has lost a race to the write of `record`: it expects an older version, or an absent
  * key. If a linearizable read returned that record, the request can fail with the read's result, and
  * needs no Paxos round.
+ *
+ * @param leases the local lease timers. Without them, an attempt to take a lease never counts as lost.
  */
 export function losesTo(
-  { leases }: Pick<CoordinatorContext, 'leases'>,
   { key, change, attempt, requestId, forcesPromise }: ConditionalRequest,
   record: VersionedValue | undefined,
+  leases: CoordinatorContext['leases'],
 ): boolean {
   if (change.kind !== 'write' || record === undefined) return false;
   // A retry may already have been applied. `forcesPromise` asks for a Paxos round, not for an answer.
