@@ -17,7 +17,7 @@ Reflect.defineProperty(globalThis, globalName, { value: shared, configurable: tr
 
 /** Every `QuorateClient`. Anything else that an adapter receives is a wrapper or a fake. */
 export const knownClients: WeakSet<object> = shared.clients;
-/** Each unsettled write, with the client or wrapper of its adapter. */
+/** Each unsettled write, with its adapter's client, or with another object if that is wrapped. */
 export const acceptedWrites: Map<object, object> = shared.writes;
 
 const pollMs = 5;

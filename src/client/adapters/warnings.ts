@@ -3,7 +3,12 @@
  * cannot apply, because programs written against earlier releases pass them.
  */
 
-type WarningCode = 'QUORATE_OPTION_IGNORED' | 'QUORATE_TTL_IGNORED' | 'QUORATE_WRITE_BACKLOG';
+type WarningCode =
+  | 'QUORATE_BARE_KEY'
+  | 'QUORATE_OPTION_IGNORED'
+  | 'QUORATE_SHARED_PREFIX'
+  | 'QUORATE_TTL_IGNORED'
+  | 'QUORATE_WRITE_BACKLOG';
 
 const warned = new Set<string>();
 /** Option names come from the caller, so the number of distinct messages needs a bound. */
