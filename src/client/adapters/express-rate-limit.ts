@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { keyBytesMax } from '../../base/limits.ts';
 import { type CounterClient, HitCounters, type Hits } from './hit-counters.ts';
 import { configuredTtlOf } from './lifetime.ts';
-import { warnOfIgnoredOptions, warnOfNonTextPrefix } from './warnings.ts';
+import { warnOfIgnoredOptions, warnOfNonTextPrefix, warnOnce } from './warnings.ts';
 
 /**
  * Entry point of `quorate/express-rate-limit`: rate limits shared by all processes of a service.
@@ -24,6 +24,7 @@ export function rateLimitStore(client: CounterClient, prefix = 'limit:') {
     prefix,
     init: ({ windowMs }: { readonly windowMs: number }): void => {
       counters.ttlMs = configuredTtlOf("express-rate-limit's windowMs", Math.max(windowMs, 1));
+      warnOfSharedPrefix(Object(client), String(prefix), counters.ttlMs);
     },
     get: (key: string): Promise<Hits | undefined> => counters.get(counterKey(prefix, key)),
     increment: (key: string): Promise<Hits> => counters.increment(counterKey(prefix, key)),
@@ -31,6 +32,22 @@ export function rateLimitStore(client: CounterClient, prefix = 'limit:') {
     resetKey: (key: string): Promise<void> => counters.reset(counterKey(prefix, key)),
     resetAll: (): Promise<void> => counters.resetAll(prefix),
   };
+}
+
+/** The window of the first limiter of each client and prefix. */
+const windowsByClient = new WeakMap<object, Map<string, number | undefined>>();
+/** A program may create a limiter for each of its tenants. */
+const prefixesMax = 1_000;
+
+function warnOfSharedPrefix(client: object, prefix: string, windowMs: number | undefined): void {
+  const windows = windowsByClient.get(client) ?? new Map<string, number | undefined>();
+  windowsByClient.set(client, windows);
+  if (!windows.has(prefix)) {
+    if (windows.size < prefixesMax) windows.set(prefix, windowMs);
+  } else if (windows.get(prefix) !== windowMs) {
+    const message = `rate limiters with different windows share the prefix ${JSON.stringify(prefix)}, so one can reset the other's counters: give each its own, with rateLimitStore(client, prefix)`;
+    warnOnce('QUORATE_SHARED_PREFIX', message);
+  }
 }
 
 /** Key generators often return request data such as a bearer token, which may not fit in a key. */

@@ -1,5 +1,6 @@
 import { afterEffect } from '../../base/execution.ts';
 import { dateAt } from '../../runtime/format-time.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { CallOrder } from './call-order.ts';
 import { type OptionalView, prefixView } from './prefix-view.ts';
@@ -7,7 +8,9 @@ import type { ProbedClient } from './queue-failures.ts';
 import { UnmergedChanges } from './unmerged-changes.ts';
 
 /** The client methods that a rate limit store calls. */
-export type CounterClient = Pick<QuorateClient, 'increment' | 'delete'> & OptionalView;
+export type CounterClient = Pick<QuorateClient, 'increment' | 'delete'> &
+  Partial<Pick<QuorateClient, 'expire'>> &
+  OptionalView;
 
 /** A counter as express-rate-limit expects it. */
 export interface Hits {
@@ -34,12 +37,13 @@ export class HitCounters {
   /** The length of a window. */
   ttlMs: number | undefined = 60_000;
   readonly #client: CounterClient;
+  readonly #clock = new SystemClock();
   readonly #order: CallOrder;
   readonly #unmerged: UnmergedChanges | undefined;
 
   constructor(client: CounterClient & ProbedClient) {
     this.#client = client;
-    this.#order = new CallOrder(client);
+    this.#order = new CallOrder(client, this.#clock);
     this.#unmerged = this.#order.isWrapped ? new UnmergedChanges(this.#order) : undefined;
   }
 
@@ -104,7 +108,17 @@ export class HitCounters {
   }
 
   async #add(key: string, by: number): Promise<Hits> {
-    return hitsOf(await this.#client.increment(key, by, { ttlMs: this.ttlMs, consistency }));
+    const { ttlMs } = this;
+    const hits = hitsOf(await this.#client.increment(key, by, { ttlMs, consistency }));
+    if (hits.resetTime !== undefined || ttlMs === undefined) return hits;
+    // An increment sets a TTL only on a new counter, so one that a plain put wrote would never reset.
+    try {
+      if (await this.#client.expire?.(key, ttlMs, { consistency }))
+        hits.resetTime = dateAt(this.#clock.realtimeMs() + ttlMs);
+    } catch {
+      // The hit has been counted, and the next one tries again.
+    }
+    return hits;
   }
 }
 

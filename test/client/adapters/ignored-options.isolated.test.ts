@@ -138,3 +138,23 @@ it('remembers a cron run for a day, or for a longer distributedLease', async (te
   assert.equal(await minutesAfter(shouldRun('a', 30_000), 'once:cron:a'), 1_440);
   assert.equal(await minutesAfter(shouldRun('b', 2 * 86_400_000), 'once:cron:b'), 2_880);
 });
+
+it("warns once if a client's limiters with different windows share a prefix", async (test) => {
+  const { client, warnings } = await start(test);
+  rateLimitStore(client, 'api:').init({ windowMs: 1_000 });
+  rateLimitStore(client, 'api:').init({ windowMs: 1_000 });
+  rateLimitStore(client, 'login:').init({ windowMs: 2_000 });
+  rateLimitStore(untyped({}), 'api:').init({ windowMs: 2_000 });
+  assert.deepEqual(warnings(), []);
+  for (const windowMs of [2_000, 3_000]) rateLimitStore(client, 'api:').init({ windowMs });
+  assert.equal(warnings().length, 1);
+  assert.match(warnings().join(), /share the prefix "api:"/);
+});
+
+it('shows the right call if sessionStore does not receive express-session', () => {
+  for (const host of [{ client: {} }, undefined])
+    assert.throws(
+      () => sessionStore(untyped(host), untyped({})),
+      /sessionStore\(session, client\)/,
+    );
+});
