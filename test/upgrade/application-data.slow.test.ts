@@ -7,7 +7,7 @@ import { Keyv } from 'keyv';
 import { createStorage } from 'unstorage';
 import { rateLimitStore } from '../../src/client/adapters/express-rate-limit.ts';
 import { sessionStore } from '../../src/client/adapters/express-session.ts';
-import { keyvStore } from '../../src/client/adapters/keyv.ts';
+import { keyvStore, migrateKeyvKeys } from '../../src/client/adapters/keyv.ts';
 import { runCoordinator } from '../../src/client/adapters/node-cron.ts';
 import { unstorageDriver } from '../../src/client/adapters/unstorage.ts';
 import { bytes, json, QuorateClient } from '../../src/client/index.ts';
@@ -121,6 +121,8 @@ async function checkKeyv(client: QuorateClient): Promise<void> {
     Buffer.from([0, 255]),
   ]);
   assert.equal(await open('').get('size'), 'large');
+  for (const namespace of ['cleared', 'plain'])
+    await migrateKeyvKeys(client, ['legacy-entry'], namespace);
   assert.equal(await open('cleared', false).get('legacy-entry'), undefined);
   const plain = open('plain', false);
   assert.deepEqual(await plain.get(['colour', 'legacy-entry']), ['blue', 'old']);

@@ -3,8 +3,9 @@ import { QuorateError } from '../../base/quorate-error.ts';
 /**
  * Tracks the namespaces of the Keyv instances that use one store, and maps their keys.
  *
- * Keyv normally prepends `namespace:` itself. Keys without it (`useKeyPrefix: false`, or no
- * namespace) get a prefix from the store, so that `clear` finds them.
+ * Keyv 5 normally prepends `namespace:` itself. Keys without it (`useKeyPrefix: false`, or no
+ * namespace) get a prefix from the store, so that `clear` finds them. So do all keys of Keyv 6, which
+ * never sets this store's namespace.
  */
 export class KeyvNamespaces {
   readonly #all = new Set<string | undefined>();
@@ -52,7 +53,7 @@ export function keyvLayout(namespace: string | undefined): {
   readonly prefix: string;
   /** Prefix of the keys that Keyv passed without the namespace. */
   readonly unprefixed: string;
-  /** Present once `clear` has hidden the keys that earlier releases stored without any prefix. */
+  /** Written by `clear`, so that the migration and adapters up to 0.6.0 ignore the raw keys of 0.1.0. */
   readonly clearedKey: string;
 } {
   const prefix = namespace ? `${namespace}:` : 'keyv#';

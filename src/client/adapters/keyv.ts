@@ -5,6 +5,8 @@ import type { UntypedValue } from '../keys/deprecated.ts';
 import { type KeyvClient, KeyvEntries } from './keyv-entries.ts';
 import { warnOfIgnoredOptions } from './warnings.ts';
 
+export { migrateKeyvKeys } from './migrate-keyv-keys.ts';
+
 /**
  * Creates a store for one Keyv instance. Keys may have up to 1,024 bytes, namespace included.
  *
@@ -17,12 +19,13 @@ export function keyvStore(client: KeyvClient) {
   const { namespaces } = entries;
   /** Only the latest listener is kept, because a program may create a Keyv for each request. */
   let onError: unknown;
-  /** By default, Keyv turns a failed get into a miss without emitting an error of its own. */
+  /** By default, Keyv 5 turns a failed get into a miss without emitting an error of its own. */
   const report = (error: unknown): never => {
     if (typeof onError === 'function' && QuorateError.from(error).retryable) onError(error);
     throw error;
   };
   // Keyv's adapter type lets each caller choose the type of a result, which `unknown` does not satisfy.
+  // Do not add `hasMany` and `setMany`: Keyv 6 would then pass different keys, and miss stored entries.
   const store = {
     get namespace(): string | undefined {
       return namespaces.current;

@@ -12,8 +12,11 @@ import { keyvStore } from '../../../src/client/adapters/keyv.ts';
 import { unstorageDriver } from '../../../src/client/adapters/unstorage.ts';
 import type { QuorateClient } from '../../../src/client/index.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
+import { loadKeyv6 } from '../../support/client/keyv-suite.ts';
 import { fc } from '../../support/fast-check.ts';
 import { isLong } from '../../support/long-suite.ts';
+
+const { Keyv: Keyv6 } = await loadKeyv6();
 
 let cluster: TestCluster;
 /** A client and a wrapper of it, which adapters treat differently. */
@@ -43,6 +46,8 @@ interface Subject<Host, Input> {
   readonly writes: Operations<Host, Input>;
   /** Always awaited, because a read may see a later write. */
   readonly reads: Operations<Host, Input>;
+  /** The names of the writes that are always awaited. */
+  readonly awaited?: readonly string[];
   readonly state: (host: Host) => Promise<unknown>;
 }
 
@@ -50,7 +55,7 @@ interface Subject<Host, Input> {
 async function compare<Host, Input>(
   create: (client: QuorateClient, prefix: string) => Promise<[reference: Host, adapter: Host]>,
   input: fc.Arbitrary<Input>,
-  { writes, reads, state }: Subject<Host, Input>,
+  { writes, reads, state, awaited = [] }: Subject<Host, Input>,
 ): Promise<void> {
   const operations = { ...writes, ...reads };
   const names = [...Object.keys(writes), ...Object.keys(operations)];
@@ -70,7 +75,9 @@ async function compare<Host, Input>(
         results.push(result);
         if (name === 'touch') touches.push(result);
         // Lets the host's own promises pass the call to the store, without any I/O.
-        await (isAwaited || name in reads ? result : new Promise((done) => process.nextTick(done)));
+        await (isAwaited || name in reads || awaited.includes(name)
+          ? result
+          : new Promise((done) => process.nextTick(done)));
       }
       return { results: await Promise.all(results), state: await state(host) };
     };
@@ -151,25 +158,37 @@ async function entriesOf(keyv: Keyv): Promise<string[]> {
   return entries.sort();
 }
 
-for (const options of [{}, { useKeyPrefix: false }, { ttl: hourMs }, { namespace: '' }]) {
-  it(`Keyv with ${JSON.stringify(options)} matches a Map for each namespace`, () => {
+const keyvOptions = [{}, { useKeyPrefix: false }, { ttl: hourMs }, { namespace: '' }];
+const keyvs = [Keyv, Keyv6].flatMap((Host) => keyvOptions.map((options) => ({ Host, options })));
+
+for (const { Host, options } of keyvs) {
+  // The release check replaces the installed Keyv with the newest one.
+  const isKeyv5 = 'useKeyPrefix' in Host.prototype;
+  if (!isKeyv5 && 'useKeyPrefix' in options) continue;
+  const name = Host === Keyv ? 'the installed Keyv' : 'Keyv 6';
+  it(`${name} with ${JSON.stringify(options)} matches a Map`, () => {
     const ttl = fc.constantFrom(undefined, 0, hourMs + 0.5, centuryMs, Infinity, -1_000);
     const side = fc.constantFrom<0 | 1>(0, 1);
     type Pair = [Keyv, Keyv];
     const pair = async (store: () => object): Promise<Pair> => {
       const shared = { throwOnErrors: true, namespace: 'left', ...options };
       const both: Pair = [
-        new Keyv({ ...shared, store: store() }),
-        new Keyv({ ...shared, namespace: 'right', store: store() }),
+        new Host({ ...shared, store: store() }),
+        new Host({ ...shared, namespace: 'right', store: store() }),
       ];
       for (const keyv of both) await keyv.clear();
       return both;
     };
     return compare(
-      async (client): Promise<[Pair, Pair]> => [
-        await pair(() => new Map()),
-        await pair(() => keyvStore(client)),
-      ],
+      async (client): Promise<[Pair, Pair]> => {
+        // In Keyv 6, an instance without a namespace includes all namespaces of its storage.
+        const [map, store] = [new Map(), keyvStore(client)];
+        const shares = !isKeyv5 && 'namespace' in options;
+        return [
+          await pair(() => (shares ? map : new Map())),
+          await pair(() => (shares ? store : keyvStore(client))),
+        ];
+      },
       fc.record({ side, key, value, ttl }),
       {
         writes: {
@@ -180,7 +199,11 @@ for (const options of [{}, { useKeyPrefix: false }, { ttl: hourMs }, { namespace
               { key: 'b', value },
             ]),
           delete: (keyv, { side, key }) => keyv[side].delete(key),
-          deleteMany: (keyv, { side, key }) => keyv[side].deleteMany([key, 'b']),
+          // An intended difference: Keyv 6 repeats the store's single result for each key.
+          deleteMany: async (keyv, { side, key }) => {
+            const deleted = await keyv[side].deleteMany([key, 'b']);
+            return isKeyv5 ? deleted : [deleted].flat().every(Boolean);
+          },
           clear: (keyv, { side }) => keyv[side].clear(),
         },
         reads: {
@@ -193,6 +216,8 @@ for (const options of [{}, { useKeyPrefix: false }, { ttl: hourMs }, { namespace
           has: (keyv, { side, key }) => keyv[side].has(key),
           iterator: (keyv, { side }) => entriesOf(keyv[side]),
         },
+        // An intended difference: Keyv 6 splits these into consecutive calls of the store.
+        awaited: isKeyv5 ? [] : ['setMany', 'clear'],
         state: (both) => Promise.all(both.map(entriesOf)),
       },
     );

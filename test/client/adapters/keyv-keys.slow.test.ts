@@ -1,0 +1,100 @@
+/** The keys that a Keyv store uses, beside other programs' keys and with limited permissions. */
+import assert from 'node:assert/strict';
+import { after, before, it, mock } from 'node:test';
+import { Keyv } from 'keyv';
+import { keyvStore } from '../../../src/client/adapters/keyv.ts';
+import { type QuorateClient, QuorateError } from '../../../src/client/index.ts';
+import { TestCluster } from '../../../src/testing/index.ts';
+import { loadKeyv6 } from '../../support/client/keyv-suite.ts';
+
+const { Keyv: Keyv6 } = await loadKeyv6();
+const warnings = mock.method(process, 'emitWarning', () => undefined).mock;
+const countWarnings = (text: string) =>
+  warnings.calls.filter((call) => String(call.arguments[0]).includes(text)).length;
+
+let cluster: TestCluster;
+let client: QuorateClient;
+
+before(async () => {
+  cluster = await TestCluster.start({ nodes: 1 });
+  client = await cluster.connect({ timeoutMs: 10_000 });
+});
+after(() => cluster.stop());
+
+const layouts = [
+  [Keyv, { namespace: '' }, 'keyv##unprefixed:'],
+  [Keyv, { namespace: 'cache', useKeyPrefix: false }, 'cache:#unprefixed:'],
+  [Keyv6, {}, 'keyv##unprefixed:'],
+  [Keyv6, { namespace: 'cache' }, 'keyv##unprefixed:cache::'],
+] as const;
+
+for (const [Host, options, prefix] of layouts) {
+  it(`Keyv ${Host === Keyv ? 5 : 6} stays under ${prefix}`, async () => {
+    const keyv = new Host({ ...options, store: keyvStore(client), throwOnErrors: true });
+    const keys = ['user:1', 'lock:job'];
+    await client.put('user:1', '{"value":"resembles an entry"}');
+    await client.lock('job', { ttlMs: 600_000 }, async () => {
+      const foreign = await client.getMany(keys);
+      assert.deepEqual(await keyv.getMany(keys), [undefined, undefined]);
+      for (const key of keys) {
+        assert.equal(await keyv.delete(key), false);
+        await keyv.set(key, 1);
+        assert.equal(await client.get(prefix + key), '{"value":1}');
+      }
+      await keyv.clear();
+      assert.deepEqual(await keyv.hasMany(keys), [false, false]);
+      await keyv.deleteMany(keys);
+      assert.deepEqual(await client.getMany(keys), foreign);
+    });
+    assert.equal(countWarnings('keyvStore()'), 0);
+  });
+}
+
+it('uses the bare key if the prefixed one is too long, and warns once', async () => {
+  const store = keyvStore(client);
+  await assert.rejects(store.set('x'.repeat(1_025), 1), { code: 'INVALID_KEY' });
+  assert.equal(countWarnings('too long'), 0);
+  const key = 'x'.repeat(1_024);
+  await store.set(key, 1);
+  assert.deepEqual(
+    [await store.get(key), await client.get(key), await store.get('user:1')],
+    [1, 1, undefined],
+  );
+  assert.equal(await store.delete(key), true);
+  assert.equal(countWarnings('too long'), 1);
+});
+
+/** A client that may read and write only under the given prefixes. */
+function restrictedClient(read: string, write: string): QuorateClient {
+  const methodOf =
+    (name: string) =>
+    (key: string | { prefix: string }, ...rest: unknown[]) => {
+      const allowed = ['put', 'delete'].includes(name) ? write : read;
+      if (!(typeof key === 'string' ? key : key.prefix).startsWith(allowed))
+        throw new QuorateError('PERMISSION_DENIED', { mayHaveApplied: false });
+      return Reflect.get(client, name).call(client, key, ...rest);
+    };
+  return new Proxy(client, { get: (_, name: string) => methodOf(name) });
+}
+
+for (const [read, write] of [
+  ['app:', 'app:'],
+  ['', 'app:'],
+  ['keyv#', 'keyv#'],
+] as const) {
+  it(`serves a Keyv 6 namespace to a user who reads "${read}" and writes "${write}"`, async () => {
+    const open = () =>
+      new Keyv6({ store: keyvStore(restrictedClient(read, write)), namespace: 'app' });
+    const keyv = open();
+    await keyv.set('a', 1);
+    assert.equal(await keyv.get('a'), 1);
+    await open().clear();
+    assert.equal(await keyv.get('a'), undefined);
+    assert.equal(countWarnings('not permitted'), 1);
+  });
+}
+
+it('fails the clear of a namespace that the user may not read', async () => {
+  const keyv = new Keyv6({ store: keyvStore(restrictedClient('x', 'x')), namespace: 'app' });
+  await assert.rejects(keyv.clear(), { code: 'PERMISSION_DENIED' });
+});
