@@ -72,6 +72,7 @@ export const stages = [
       ...check('power/power-cuts.check'),
     ],
   },
+  { name: 'hosts', lane: 'light', command: () => [node, 'scripts/test-newest-hosts.js'] },
   { name: 'pack', lane: 'light', command: () => [node, 'dist/tools/pack-release.js'] },
   { ...tests('scenarios'), lane: 'background' },
   { ...tests('mutants'), lane: 'background' },
