@@ -2,6 +2,7 @@ import { reached } from '../../base/rare-paths.ts';
 import { firstEpoch, type RingKeeper } from '../../model/ring.ts';
 import { laterClock } from '../../model/version.ts';
 import type { Timer } from '../../runtime/clock.ts';
+import { FailureCauses } from '../../runtime/failure-causes.ts';
 import { drawId, shortId } from '../../runtime/random.ts';
 import { foundedBy, lineageOf, withLineage } from '../protocol/cluster-lineage.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
@@ -66,11 +67,12 @@ export class ClusterJoining {
   #laterMember = { node: '', atMs: Number.NEGATIVE_INFINITY };
   #isBusy = false;
   #isStopped = false;
-  #lastWarning = '';
+  readonly #obstacles: FailureCauses;
   #warnedAtMs = 0;
 
   constructor(context: ClusterJoiningContext) {
     this.#context = context;
+    this.#obstacles = new FailureCauses(context.clock);
     this.#firstDirectory = new FirstDirectory(context.ownData, context.register);
   }
 
@@ -320,8 +322,7 @@ export class ClusterJoining {
     const obstacle = this.obstacle();
     const nowMs = this.#context.clock.monotonicMs();
     if (obstacle === undefined || this.#waitedMs < warnAfterMs) return;
-    if (obstacle === this.#lastWarning || nowMs - this.#warnedAtMs < warnAfterMs) return;
-    this.#lastWarning = obstacle;
+    if (nowMs - this.#warnedAtMs < warnAfterMs || !this.#obstacles.add(obstacle)) return;
     this.#warnedAtMs = nowMs;
     this.#context.logger.warn(notJoinedWarning(obstacle));
   }
