@@ -21,13 +21,13 @@ describe('the Keyv entries of 0.1.0', { skip: skipWithoutRelease(commit) }, () =
     const load = (path: string) => import(new URL(`../client/${path}.js`, program).href);
     cluster = await TestCluster.start({ nodes: 1 });
     client = await cluster.connect({ timeoutMs: 10_000, consistency: 'ONE' });
-    oldClient = await (await load('index')).QuorateClient.connect(cluster.connectionString, {
+    oldClient = await (await load('typed/index')).QuorateClient.connect(cluster.connectionString, {
       timeoutMs: 10_000,
     });
     oldKeyvStore = (await load('adapters/keyv')).keyvStore;
   });
   after(async () => {
-    await oldClient.close();
+    await oldClient?.close();
     await cluster.stop();
   });
 

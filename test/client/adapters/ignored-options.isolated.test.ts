@@ -51,9 +51,10 @@ const hosts: Record<
   limit: {
     minute: '60000',
     write: (client, id, windowMs) => {
-      const store = rateLimitStore(client);
+      // Limiters with different windows need their own prefixes.
+      const store = rateLimitStore(client, `limit:${id}`);
       store.init({ windowMs });
-      return store.increment(id);
+      return store.increment('');
     },
   },
 };
