@@ -98,19 +98,35 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
     }
   }
 
-  /** Runs a request on the coordinator, without retrying. @throws QuorateError as {@link use} */
+  /**
+   * Runs a request on the coordinator, without retrying. The request may concern that node itself, so
+   * replacing an idle connection never moves it to another node.
+   *
+   * @throws QuorateError as {@link use}
+   */
   async useOnce<Result>(
     timeoutMs: number,
     call: (client: Client) => Promise<Result>,
   ): Promise<Result> {
-    this.#closeIfIdle();
-    return this.#run(await this.connect(timeoutMs), call);
+    const client = await this.connect(timeoutMs);
+    const idleNode = this.#closeIfIdle();
+    if (idleNode === undefined) return this.#run(client, call);
+    const reconnect = async (): Promise<Client> => {
+      const replacement = await this.#connectToFirst([idleNode], timeoutMs);
+      if (replacement === undefined) throw unreachable(this.#failures.slice(-1), [idleNode]);
+      return replacement;
+    };
+    return this.#run(await this.#shareAttempt(reconnect), call);
   }
 
   /** Returns a client connected to the coordinator. @throws QuorateError as {@link use} */
   connect(timeoutMs: number): Promise<Client> {
-    // Concurrent callers share one connection attempt.
-    this.#connecting ??= this.#connect(timeoutMs).finally(() => {
+    return this.#shareAttempt(() => this.#connect(timeoutMs));
+  }
+
+  /** Lets concurrent callers share one connection attempt. */
+  #shareAttempt(attempt: () => Promise<Client>): Promise<Client> {
+    this.#connecting ??= attempt().finally(() => {
       this.#connecting = undefined;
     });
     return this.#connecting;
@@ -130,14 +146,19 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
     return result;
   }
 
-  /** Makes the next request reconnect, because a write on a dead connection cannot be retried. */
-  #closeIfIdle(): void {
-    if (this.#current === undefined || this.#connecting !== undefined) return;
-    if (this.#components.clock.monotonicMs() - this.#workedAtMs < idleMsMax) return;
+  /**
+   * Makes the next request reconnect, because a write on a dead connection cannot be retried.
+   *
+   * @returns the node whose connection was closed.
+   */
+  #closeIfIdle(): Seed | undefined {
+    if (this.#current === undefined || this.#connecting !== undefined) return undefined;
+    if (this.#components.clock.monotonicMs() - this.#workedAtMs < idleMsMax) return undefined;
     const { node, client } = this.#current;
     client.close();
     this.#current = undefined;
     this.#nodes = [node, ...this.#nodes.filter(({ address }) => address !== node.address)];
+    return node;
   }
 
   async #connect(timeoutMs: number): Promise<Client> {

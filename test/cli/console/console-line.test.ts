@@ -378,6 +378,20 @@ describe('a console whose connection may have been dropped', () => {
     });
   }
 
+  it("does not move a node's own command to another node if the reconnection fails", async () => {
+    const connect = async () => {
+      if (targets.length === 2) throw new QuorateError('CONNECTION_FAILED');
+    };
+    const { session, targets, time } = startSession({ connect }, 'vpn:9090,vpn:9091');
+    await session.meet();
+    await time.advance(6_000);
+    await assert.rejects(
+      session.askOne(args, async () => 'sent'),
+      { code: 'CONNECTION_FAILED' },
+    );
+    assert.deepEqual(targets, ['vpn:9090', 'vpn:9090']);
+  });
+
   it('reconnects after a long stream, and after requests that keep failing', async () => {
     const { session, targets, time } = startSession();
     await session.ask(args, () => time.advance(60_000));
