@@ -18,6 +18,10 @@ for (const missing of [undefined, 'replica0']) {
     for (const node of names) original.kill(node);
     assert.ok(zookeeper?.incarnationOf(zookeeperRoot, 'replica0'), 'the old session remains');
     await bootAll(restored);
+    if (missing === undefined) {
+      const { warnings } = await time.settle(restored.status('replica1'));
+      assert.match(warnings.join(), /replica1 is not registered in ZooKeeper yet/);
+    }
     await time.until(() => restored.registered.length === names.length, 10_000, 100);
   });
 }
