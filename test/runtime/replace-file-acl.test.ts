@@ -69,9 +69,9 @@ describe('the ACL of a replaced file', { skip: skipWithoutLinux || skipWithoutAc
     for (const mode of [0o644, 0o600]) assert.deepEqual(accessAfter(mode), [0o640, oneReader]);
   });
 
-  it("gains no reader from the directory's default ACL", () => {
+  it("is the directory's default ACL if the replaced file had none", () => {
     grant(directory, 'default');
-    assert.deepEqual(accessAfter(0o600), [0o640, null]);
+    assert.deepEqual(accessAfter(0o600), [0o640, oneReader]);
   });
 
   it("is the directory's default ACL if the file is new", () => {
