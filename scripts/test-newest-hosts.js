@@ -9,9 +9,9 @@ import { fail, readJson, root, runNpm } from './process.js';
 
 const hosts = ['express-rate-limit', 'express-session', 'keyv', 'node-cron', 'unstorage'];
 const tests = [
-  ['dist/test/client/adapters/reference-stores.slow.test.js'],
+  'dist/test/client/adapters/reference-stores.slow.test.js',
   // node-cron has no store of its own to compare with.
-  ['--test-name-pattern=node-cron', 'dist/test/integration/client/adapters.slow.test.js'],
+  'dist/test/integration/client/node-cron.slow.test.js',
 ];
 
 const folder = join(root, 'node_modules', '.cache', 'newest-hosts');
@@ -33,8 +33,8 @@ for (const name of hosts)
 for (const path of ['package.json', 'dist'])
   cpSync(join(root, path), join(folder, path), { recursive: true });
 const env = { ...process.env, QUORATE_TEST_LONG: 'release' };
-for (const args of tests) {
+for (const test of tests) {
   const options = { cwd: folder, env, stdio: 'inherit' };
-  if (spawnSync(process.execPath, ['--test-reporter=spec', ...args], options).status !== 0)
+  if (spawnSync(process.execPath, ['--test-reporter=spec', test], options).status !== 0)
     process.exitCode = 1;
 }

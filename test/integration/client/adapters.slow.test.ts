@@ -8,12 +8,10 @@ import express from 'express';
 import { rateLimit } from 'express-rate-limit';
 import session from 'express-session';
 import { Keyv } from 'keyv';
-import cron from 'node-cron';
 import { createStorage, type Driver, type Storage } from 'unstorage';
 import { rateLimitStore } from '../../../src/client/adapters/express-rate-limit.ts';
 import { sessionStore } from '../../../src/client/adapters/express-session.ts';
 import { keyvStore } from '../../../src/client/adapters/keyv.ts';
-import { runCoordinator } from '../../../src/client/adapters/node-cron.ts';
 import { unstorageDriver } from '../../../src/client/adapters/unstorage.ts';
 import type { QuorateClient } from '../../../src/client/index.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
@@ -160,28 +158,6 @@ describe('a limit of express-rate-limit', () => {
     assert.equal((await store.increment('a')).totalHits, 1);
     while ((await client.get('window:a')) !== undefined) await client.get('window:a');
     assert.equal((await store.increment('a')).totalHits, 1);
-  });
-});
-
-describe('a job of node-cron', () => {
-  it('runs in exactly one process each time it is due', async () => {
-    const ran: string[] = [];
-    const tasks = ['p', 'q', 'r'].map((process) =>
-      cron.schedule('* * * * * *', ({ dateLocalIso }) => void ran.push(dateLocalIso), {
-        name: 'clean-up',
-        distributed: true,
-        runCoordinator: runCoordinator(client),
-        logger: {
-          info() {},
-          warn() {},
-          debug() {},
-          error: (reason) => assert.fail(`${process}: ${reason}`),
-        },
-      }),
-    );
-    while (ran.length < 3) await new Promise((resolve) => setTimeout(resolve, 100));
-    await Promise.all(tasks.map((task) => task.destroy()));
-    assert.equal(new Set(ran).size, ran.length);
   });
 });
 
