@@ -8,9 +8,10 @@ import type { ProbedClient } from './queue-failures.ts';
 import { UnmergedChanges } from './unmerged-changes.ts';
 
 /** The client methods that a rate limit store calls. */
-export type CounterClient = Pick<QuorateClient, 'increment' | 'delete'> &
-  Partial<Pick<QuorateClient, 'expire'>> &
-  OptionalView;
+export type CounterClient = Pick<QuorateClient, 'increment' | 'delete'> & {
+  /** Optional, and untyped because released wrappers may declare it differently. */
+  readonly expire?: unknown;
+} & OptionalView;
 
 /** A counter as express-rate-limit expects it. */
 export interface Hits {
@@ -111,9 +112,13 @@ export class HitCounters {
     const { ttlMs } = this;
     const hits = hitsOf(await this.#client.increment(key, by, { ttlMs, consistency }));
     if (hits.resetTime !== undefined || ttlMs === undefined) return hits;
+    // A replaced `increment` may have changed the key, which the original `expire` would not do.
+    if (Object.hasOwn(this.#client, 'increment') && !Object.hasOwn(this.#client, 'expire'))
+      return hits;
     // An increment sets a TTL only on a new counter, so one that a plain put wrote would never reset.
+    const client = this.#client as Partial<Pick<QuorateClient, 'expire'>>;
     try {
-      if (await this.#client.expire?.(key, ttlMs, { consistency }))
+      if (await client.expire?.(key, ttlMs, { consistency }))
         hits.resetTime = dateAt(this.#clock.realtimeMs() + ttlMs);
     } catch {
       // The hit has been counted, and the next one tries again.

@@ -7,11 +7,11 @@ import { keyvLayout } from './keyv-namespaces.ts';
 
 /**
  * Copies entries that the 0.1.0 adapter stored without a prefix to the current layout, with their expiry
- * times. Run it once, before the new adapter serves. It overwrites and deletes nothing, and copies
- * nothing if the namespace has been cleared since 0.2.0.
+ * times. Run it once, before the new adapter serves. It overwrites and deletes nothing. If a `clear` has
+ * marked the namespace's raw keys as removed, it warns and copies nothing.
  *
- * @param keys the raw keys that belong to the cache.
- * @param namespace the `namespace` of the store after Keyv has received it; omit it if there is none.
+ * @param keys the raw keys that belong to the cache, as Quorate lists them.
+ * @param namespace the namespace of Keyv 5. Omit it for Keyv 6, or if the cache has none.
  * @returns the number of copied entries.
  */
 export async function migrateKeyvKeys(
@@ -25,7 +25,11 @@ export async function migrateKeyvKeys(
     throw QuorateError.invalid('namespace', 'namespace must be a string');
   const { prefix, unprefixed, clearedKey } = keyvLayout(namespace);
   const consistency = 'QUORUM';
-  if ((await client.get(clearedKey, { consistency })) !== undefined) return 0;
+  if ((await client.get(clearedKey, { consistency })) !== undefined) {
+    const message = `migrateKeyvKeys() copied nothing, because a cache under ${JSON.stringify(prefix)} has been cleared: if the entries are still valid, delete the key ${JSON.stringify(clearedKey)} and run it again`;
+    process.emitWarning(message);
+    return 0;
+  }
   return Execution.of(async (execution) => {
     let copied = 0;
     for (const key of keys) {

@@ -70,8 +70,10 @@ function restrictedClient(read: string, write: string): QuorateClient {
     (name: string) =>
     (key: string | { prefix: string }, ...rest: unknown[]) => {
       const allowed = ['put', 'delete'].includes(name) ? write : read;
-      if (!(typeof key === 'string' ? key : key.prefix).startsWith(allowed))
-        throw new QuorateError('PERMISSION_DENIED', { mayHaveApplied: false });
+      if (!(typeof key === 'string' ? key : key.prefix).startsWith(allowed)) {
+        const denial = new QuorateError('PERMISSION_DENIED', { mayHaveApplied: false });
+        return Promise.reject(denial);
+      }
       return Reflect.get(client, name).call(client, key, ...rest);
     };
   return new Proxy(client, { get: (_, name: string) => methodOf(name) });
@@ -97,4 +99,22 @@ for (const [read, write] of [
 it('fails the clear of a namespace that the user may not read', async () => {
   const keyv = new Keyv6({ store: keyvStore(restrictedClient('x', 'x')), namespace: 'app' });
   await assert.rejects(keyv.clear(), { code: 'PERMISSION_DENIED' });
+});
+
+it('neither iterates over nor clears the unused bare keys of a Keyv 6 namespace', async () => {
+  const keyv = new Keyv6({ store: keyvStore(client), namespace: 'shop' });
+  await client.put('shop::a', '{"value":"old"}');
+  await client.put('shop::foreign', 'not JSON');
+  await keyv.set('a', 'new');
+  const entries = [];
+  for await (const entry of keyv.iterator?.(undefined) ?? []) entries.push(entry);
+  assert.deepEqual(entries, [['a', 'new']]);
+  await keyv.clear();
+  assert.equal(await client.get('shop::foreign'), 'not JSON');
+});
+
+it('reports a miss if the bare key is not readable', async () => {
+  const store = keyvStore(restrictedClient('keyv#', 'app:'));
+  await store.set('app:a', 1);
+  assert.equal(await store.get('other'), undefined);
 });
