@@ -748,7 +748,7 @@ export interface ImportEntriesRequest {
   asNew: boolean;
   /** With `as_new`, also replaces existing values. */
   overwrite: boolean;
-  /** With `as_new`, reports each record's outcome without storing anything. */
+  /** Reports each record's outcome without storing anything. Refused without `as_new`. */
   dryRun: boolean;
   /** Treats every record as another cluster's, whatever its `cluster_id`. */
   foreign?: boolean | undefined;

@@ -12,6 +12,7 @@ import {
 import { assert } from '../../base/assert.ts';
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { Execution } from '../../base/execution.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import type { CallContext } from '../../model/request.ts';
 import { isThresholdVersion } from '../../model/version.ts';
@@ -49,6 +50,8 @@ async function importBatch(batch: Batch, clusterId: string): Promise<ImportEntri
   const records = request.entries.map(entryFromWire);
   const hasRepeats = new Set(records.map(({ key }) => bytesToMapKey(key))).size < records.length;
   if (request.asNew) return { outcomes: await importAsNew(batch, records, hasRepeats) };
+  if (request.dryRun)
+    throw QuorateError.invalid('dry_run', 'dry_run needs as_new: a restore has no preview');
   const sourceOf = (named: string | undefined): RecordSource => {
     if (request.foreign === true) return 'foreign';
     if (!named) return 'unknown';
