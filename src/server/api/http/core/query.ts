@@ -44,6 +44,13 @@ function decode(piece: string): string {
   }
 }
 
+/** Drops empty parameters and `ttl=never`, which ask for nothing on routes that accept any parameter. */
+export function withoutDefaults(query: Query): Query {
+  return new Map(
+    [...query].filter(([name, text]) => text !== '' && `${name}=${text}` !== 'ttl=never'),
+  );
+}
+
 /** Parses the `consistency` parameter. @throws QuorateError INVALID_CONSISTENCY */
 export function levelIn(query: Query): ConsistencyLevel {
   const text = query.get('consistency');

@@ -13,6 +13,7 @@ import { parseJsonBody } from '../core/json-body.ts';
  * their decoders and handlers.
  */
 export type ContractMethod = KindOfMethod & {
+  readonly isWrite: boolean;
   /** @throws QuorateError naming the invalid field. */
   readonly decode: (message: Buffer, isJson: boolean) => unknown;
   readonly encode: (response: unknown, isJson: boolean) => Uint8Array;
@@ -35,6 +36,7 @@ export function contractMethods(handlers: Handlers): ReadonlyMap<string, Contrac
       : method.requestDeserialize;
     const encode = method.responseSerialize as (response: unknown) => Buffer;
     known.set(method.path, {
+      isWrite: method.isWrite,
       decode: (message, isJson) => decode(isJson ? fromJson(jsonMethod, message) : message),
       encode: (response, isJson) => {
         const bytes = encode(response);

@@ -9,6 +9,7 @@ import { endOfStream, envelope, messageIn } from '../../request/envelopes.ts';
 import { errorToConnect } from '../core/connect-error.ts';
 import { connectErrorResponse, refusal } from '../core/errors.ts';
 import type { HttpRequest, HttpResponse, PostType, Route } from '../core/route.ts';
+import { checkRestOptions, type WriteMessage } from './check-rest-options.ts';
 import { type ContractMethod, contractMethods } from './contract-method.ts';
 
 interface ContractComponents {
@@ -70,7 +71,7 @@ async function callMethod(
   if (method.isStream) {
     // Decode first, so that the stream does not retain the body.
     const responses = await messageIn(body, headers, requestBytesMax)
-      .then((message) => method.decode(message, isJson))
+      .then((message) => decodeChecked(method, message, isJson, request))
       .then(
         (query) => envelopes(method, query, { context, onDeadline, retain }, isJson, logger),
         (thrown: unknown) => failedStream(thrown, logger, context),
@@ -79,11 +80,22 @@ async function callMethod(
   }
   try {
     checkVersion(headers['connect-protocol-version']);
-    const response = await method.handle(method.decode(body, isJson), context);
+    const response = await method.handle(decodeChecked(method, body, isJson, request), context);
     return { status: 200, headers: contentType, body: method.encode(response, isJson) };
   } catch (thrown: unknown) {
     return connectErrorResponse(toHandlerError(thrown, logger, context.execution));
   }
+}
+
+function decodeChecked(
+  method: ContractMethod,
+  bytes: Buffer,
+  isJson: boolean,
+  request: HttpRequest,
+): unknown {
+  const message = method.decode(bytes, isJson);
+  if (method.isWrite) checkRestOptions(request, message as WriteMessage);
+  return message;
 }
 
 function checkVersion(version: string | string[] | undefined): void {

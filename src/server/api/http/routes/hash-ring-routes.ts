@@ -2,18 +2,32 @@ import { decodeText, encodeText } from '../../../../base/bytes.ts';
 import { parseIfRounded, stringifyExact } from '../../../../base/exact-json.ts';
 import { requestBytesMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
-import { defaultConsistencyLevel } from '../../../../model/consistency-level.ts';
+import {
+  type ConsistencyLevel,
+  defaultConsistencyLevel,
+  requiredAcks,
+} from '../../../../model/consistency-level.ts';
 import type { ReadResult } from '../../../../model/request.ts';
 import type { Value } from '../../../../model/versioned-value.ts';
 import { keyFromWire, spellingToWire, type WireKeySpelling } from '../../../../wire/key-proto.ts';
 import { valueFromJsonText, valueFromWire } from '../../../../wire/value-proto.ts';
+import type { Handlers } from '../../request/engine.ts';
 import { refusal } from '../core/errors.ts';
 import { parseJsonBody } from '../core/json-body.ts';
-import { type HttpResponse, jsonResponse, jsonTextResponse, type Route } from '../core/route.ts';
-import type { KeyHandlers } from './key-routes.ts';
+import { levelIn, withoutDefaults } from '../core/query.ts';
+import {
+  type HttpRequest,
+  type HttpResponse,
+  jsonResponse,
+  jsonTextResponse,
+  type Route,
+} from '../core/route.ts';
+import { type KeyHandlers, withExpiry, writeKey } from './key-routes.ts';
 
-/** `/put`, `/get` and `/delete`: a minimal JSON interface. All use QUORUM. */
-export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
+type PlainHandlers = KeyHandlers & Pick<Handlers, 'locateKey'>;
+
+/** `/put`, `/get` and `/delete`: a minimal JSON interface that never goes below QUORUM. */
+export function hashRingRoutes(handlers: PlainHandlers): readonly Route[] {
   const summary = 'minimal JSON interface at QUORUM';
   return [
     {
@@ -23,13 +37,18 @@ export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
       responses: { 200: 'The key and the value.' },
       bodyBytesMax: requestBytesMax,
       bodySchema: pairSchema,
-      handle: async ({ body, context }) => {
-        const { key, value } = parsePair(body);
-        const put = { ...baseOf(key), value: storedValue(value, body) };
-        await handlers.put({ kind: 'put', ...put }, context);
+      handle: async (request) => {
+        const { key, value } = parsePair(request.body);
+        const written = withExpiry(
+          storedValue(value, request.body),
+          withoutDefaults(request.query),
+        );
+        const base = { ...baseOf(key), level: await writeLevel(handlers, request, key) };
+        const response = await writeKey(handlers, request, { kind: 'put', ...base, ...written });
+        if (response.status === 412) return response;
         return typeof value === 'string'
           ? jsonResponse(200, { key, value })
-          : pairResponse(key, put.value);
+          : pairResponse(key, written.value);
       },
     },
     {
@@ -48,12 +67,17 @@ export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
       method: 'DELETE',
       path: '/delete',
       summary,
-      parameters: ['key'],
+      parameters: ['key', 'consistency'],
       responses: { 200: 'The key.' },
-      handle: async ({ query, context }) => {
-        const key = query.get('key') ?? '';
-        await handlers.delete({ kind: 'delete', ...baseOf(key), value: undefined }, context);
-        return jsonResponse(200, { key });
+      handle: async (request) => {
+        const key = request.query.get('key') ?? '';
+        const base = { ...baseOf(key), level: await writeLevel(handlers, request, key) };
+        const response = await writeKey(handlers, request, {
+          kind: 'delete',
+          ...base,
+          value: undefined,
+        });
+        return response.status === 412 ? response : jsonResponse(200, { key });
       },
     },
   ];
@@ -69,6 +93,26 @@ const pairSchema = {
 function baseOf(key: WireKeySpelling) {
   const bytes = keyFromWire(spellingToWire(key));
   return { key: bytes, level: defaultConsistencyLevel, isExplained: false };
+}
+
+/**
+ * The weakest linearizable level that waits for as many replicas as `consistency` asks for. Programs
+ * that pass a weaker level have always had QUORUM on these routes, and may depend on it.
+ */
+async function writeLevel(
+  handlers: PlainHandlers,
+  { query, context }: HttpRequest,
+  key: WireKeySpelling,
+): Promise<ConsistencyLevel> {
+  const level = levelIn(withoutDefaults(query));
+  if (level === 'ALL') return level;
+  if (level === 'ONE' || level === 'QUORUM') return 'QUORUM';
+  const { preferenceList } = await handlers.locateKey({ keyForm: spellingToWire(key) }, context);
+  const replicas = preferenceList.length;
+  const required = requiredAcks(level, replicas);
+  // The coordinator refuses a level that the ring cannot satisfy.
+  if (required > replicas) return level;
+  return required > requiredAcks('QUORUM', replicas) ? 'ALL' : 'QUORUM';
 }
 
 function storedValue(value: unknown, body: Buffer): Value {

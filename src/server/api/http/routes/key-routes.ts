@@ -17,7 +17,7 @@ import { valueFromJsonText } from '../../../../wire/value-proto.ts';
 import { clampTime } from '../../../../wire/version-proto.ts';
 import type { Handlers } from '../../request/engine.ts';
 import { refusal } from '../core/errors.ts';
-import { expireTimeIn, keyIn, levelIn, ttlIn } from '../core/query.ts';
+import { expireTimeIn, keyIn, levelIn, type Query, ttlIn } from '../core/query.ts';
 import type { HttpRequest, HttpResponse, Route } from '../core/route.ts';
 import { conditionsIn, etagOf, listsVersion } from './conditions.ts';
 
@@ -52,8 +52,8 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
         204: 'The value is stored. `ETag` is its version.',
       },
       handle: (request) => {
-        const value = expiringValue(valueIn(request), expireTimeIn(request.query));
-        return write(handlers, 'put', request, { value, ttlMs: ttlIn(request.query) });
+        const written = withExpiry(valueIn(request), request.query);
+        return writeKey(handlers, request, { kind: 'put', ...baseOf(request), ...written });
       },
     },
     {
@@ -70,21 +70,28 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
       method: 'DELETE',
       parameters: ['consistency', 'key'],
       responses: { 204: 'The key is deleted, or was absent.' },
-      handle: (request) => write(handlers, 'delete', request, { value: undefined }),
+      handle: (request) =>
+        writeKey(handlers, request, { kind: 'delete', ...baseOf(request), value: undefined }),
     },
   ];
 }
 
-async function write(
+/** Applies the `ttl` or `expire-time` parameter to a value. @throws QuorateError INVALID_TTL */
+export function withExpiry(value: Value, query: Query): Pick<WriteRequest, 'value' | 'ttlMs'> {
+  return { value: expiringValue(value, expireTimeIn(query)), ttlMs: ttlIn(query) };
+}
+
+/** Puts or deletes a key under the request's precondition headers. Responds with 412 if one fails. */
+export async function writeKey(
   handlers: KeyHandlers,
-  kind: 'put' | 'delete',
   request: HttpRequest,
-  written: Pick<WriteRequest, 'value' | 'ttlMs'>,
+  write: Omit<WriteRequest, 'timeoutMs'> & { readonly kind: 'put' | 'delete' },
 ): Promise<HttpResponse> {
-  const base = baseOf(request);
+  const { kind, key, level, isExplained, ...written } = write;
+  const base = { key, level, isExplained };
   const conditions = conditionsIn(request);
   if (conditions === undefined) {
-    const result = await handlers[kind]({ kind, ...base, ...written }, request.context);
+    const result = await handlers[kind](write, request.context);
     return { status: 204, headers: { etag: etagOf((result as WriteResult).version) } };
   }
   checkLevel(base.level);
