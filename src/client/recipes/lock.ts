@@ -1,4 +1,6 @@
+import { QuorateError } from '../../base/quorate-error.ts';
 import { lockTtlMsDefault } from '../../locks/grant.ts';
+import { waitersSuffix } from '../../model/queue-state.ts';
 import { type HeldLock, Lease } from './lease.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
 
@@ -32,6 +34,15 @@ export async function lock<T>(
   work: LockWork<T>,
 ): Promise<T> {
   const options = { ttlMs, signal, label, retryForMs, isFair: true };
-  const lease = await Lease.acquire(context, `lock:${name}`, options);
+  const lease = await Lease.acquire(context, lockKey(name), options);
   return lease.hold(work);
+}
+
+/** The key of a lock. @throws QuorateError INVALID_ARGUMENT if that key holds another lock's queue. */
+export function lockKey(name: string): string {
+  if (!name.endsWith(waitersSuffix)) return `lock:${name}`;
+  throw QuorateError.invalid(
+    'name',
+    `name ends with ${waitersSuffix}, which is reserved for lock queues`,
+  );
 }

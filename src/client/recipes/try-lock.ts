@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { lockTtlMsDefault } from '../../locks/grant.ts';
 import { Lease } from './lease.ts';
-import type { LockOptions, LockWork } from './lock.ts';
+import { type LockOptions, type LockWork, lockKey } from './lock.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
 import type { Run } from './run-once.ts';
 
@@ -19,10 +19,8 @@ export async function tryLock<T>(
   const options = { ttlMs, signal, label, ...once };
   // A copy of the context gets its own contender. A shared one could report a read that preceded this call.
   const ownContext = { ...context };
-  const lease = await Lease.acquire(ownContext, `lock:${name}`, options).catch(
-    (thrown: unknown) => {
-      if (thrown !== held) throw thrown;
-    },
-  );
+  const lease = await Lease.acquire(ownContext, lockKey(name), options).catch((thrown: unknown) => {
+    if (thrown !== held) throw thrown;
+  });
   return lease ? { ran: true, value: await lease.hold(work) } : { ran: false };
 }
