@@ -12,7 +12,7 @@ import {
 } from './keys/checked-arguments.ts';
 import { ClientKeyView, type ClientKeyViewInit } from './keys/client-key-view.ts';
 import { type AnyValue, anyKind, type Codec } from './keys/codec.ts';
-import { type UntypedValue, warnOfIgnoredTtl } from './keys/deprecated.ts';
+import { type UntypedValue, warnOfSharedOptions } from './keys/deprecated.ts';
 import { increment } from './keys/increment.ts';
 import type {
   CallOptions,
@@ -80,6 +80,7 @@ export class QuorateClient implements AsyncDisposable {
       consistency: options.consistency ?? defaultConsistencyLevel,
       timeoutMs: options.timeoutMs ?? timeoutMsDefault,
       numberKeys: options.numberKeys,
+      coordinator: options.coordinator,
     };
     this.#values = this.#view(anyKind, {});
     const openWork = new OpenWork();
@@ -119,7 +120,7 @@ export class QuorateClient implements AsyncDisposable {
   view<T>(codec: Codec<T>, options: ViewOptions = {}): ExpiringKeyView<T> {
     checkCodec(codec);
     const checked = checkOptions(options, viewOptions);
-    warnOfIgnoredTtl('view', options);
+    warnOfSharedOptions('view', options, viewOptions, this.#options);
     return this.#view(codec, checked);
   }
 

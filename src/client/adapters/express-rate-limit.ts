@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
 import { keyBytesMax } from '../../base/limits.ts';
+import { warnOnce } from '../keys/warn-once.ts';
 import { type CounterClient, HitCounters, type Hits } from './hit-counters.ts';
 import { configuredTtlOf } from './lifetime.ts';
-import { warnOfIgnoredOptions, warnOfNonTextPrefix, warnOnce } from './warnings.ts';
+import { warnOfIgnoredOptions, warnOfNonTextPrefix } from './warnings.ts';
 
 /**
  * Entry point of `quorate/express-rate-limit`: rate limits shared by all processes of a service.

@@ -1,5 +1,5 @@
 import { ttlMsMax } from '../../base/limits.ts';
-import { warnOnce } from './warnings.ts';
+import { warnOnce } from '../keys/warn-once.ts';
 
 /**
  * Converts a host library's lifetime to a TTL. Returns 0 if it has already passed, and `undefined`

@@ -26,10 +26,16 @@ import {
   updateOptions,
 } from './checked-arguments.ts';
 import { anyKind, type Codec } from './codec.ts';
-import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
+import { type Conditions, conditionalOf, isConditional } from './conditions.ts';
+import {
+  type DeprecatedConnectOptions,
+  encodeNumberKey,
+  warnOfSharedOptions,
+} from './deprecated.ts';
 import { errorWithKey } from './error-with-key.ts';
 import type {
   CallOptions,
+  ConnectOptions,
   DeleteCondition,
   ExpiringKeyView,
   ExplainOptions,
@@ -50,6 +56,7 @@ import { update } from './update.ts';
 /** A view's codec, key prefix and defaults. */
 export interface ClientKeyViewInit<T>
   extends DeprecatedConnectOptions,
+    Pick<ConnectOptions, 'coordinator'>,
     Pick<ViewOptions, 'onInvalidValue'> {
   readonly codec: Codec<T>;
   readonly prefix: string;
@@ -62,12 +69,6 @@ type ViewCalls = Pick<Calls, 'make' | 'follow' | 'clock' | 'random'> &
 
 /** Converts a response. `key` includes the view's prefix. */
 type Reader<Result> = (response: CallResponse, key: Key) => Result;
-
-interface Conditions {
-  readonly ifAbsent?: true | undefined;
-  readonly ifPresent?: true | undefined;
-  readonly ifVersion?: string | undefined;
-}
 
 /** The `KeyView` implementation. Validates and encodes arguments before anything is sent. */
 export class ClientKeyView<T> implements ExpiringKeyView<T> {
@@ -119,7 +120,7 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
     change: (value: T | undefined) => T | Promise<T>,
     given: UpdateOptions = {},
   ): Promise<Written & { readonly value: T }> {
-    const options = checkOptions(given, updateOptions);
+    const options = this.#checkOptions('update', given, updateOptions);
     checkOneExpiry(options);
     checkKey(key);
     const { consistency = this.#init.consistency, timeoutMs = this.#init.timeoutMs } = options;
@@ -130,7 +131,7 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
   }
 
   async getMany(keys: readonly Key[], given: GetManyOptions = {}): Promise<(T | undefined)[]> {
-    const { consistent, ...options } = checkOptions(given, getManyOptions);
+    const { consistent, ...options } = this.#checkOptions('get', given, getManyOptions);
     // A copy would lose inherited options.
     const each = Object.hasOwn(given, 'consistent') ? options : given;
     if (!consistent) return mapInBatches(keys, (key) => this.get(key, each));
@@ -198,11 +199,9 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
   ): Promise<Result> {
     try {
       checkKey(key);
-      const options = checkOptions(given, rules);
+      const options = this.#checkOptions(kind, given, rules);
       const { consistency, timeoutMs } = this.#init;
-      const conditional = isConditional(options) ? { version: options.ifVersion } : undefined;
-      // Treating `ifVersion: undefined` as unconditional would silently overwrite the value.
-      if (conditional === undefined && 'ifVersion' in options) throw noVersion();
+      const conditional = conditionalOf(options);
       checkOneExpiry(options);
       const fullKey = this.#fullKey(encodeNumberKey(key, this.#init));
       let outgoing = outgoingRequest(kind, fullKey, value, consistency, options, conditional);
@@ -214,6 +213,17 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
     } catch (error: unknown) {
       return Promise.reject(error);
     }
+  }
+
+  #checkOptions<Options extends object>(
+    method: string,
+    given: Options,
+    rules: OptionRules,
+  ): Options {
+    const options = checkOptions(given, rules);
+    // Ignored options are removed from a copy, so most calls skip the search for them.
+    if (options !== given) warnOfSharedOptions(method, given, rules, this.#init);
+    return options;
   }
 
   #fullKey(spelling: Key): Key {
@@ -266,15 +276,6 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
   #decodeEntry(entry: GetResult, key: Key): KeyEntry<T> {
     return { ...entry, value: this.#decode(entry.value, key) };
   }
-}
-
-function isConditional({ ifAbsent, ifPresent, ifVersion }: Conditions): boolean {
-  return (ifAbsent ?? ifPresent ?? ifVersion) !== undefined;
-}
-
-function noVersion(): QuorateError {
-  const message = 'ifVersion is undefined: it must be a version that was read, or left out';
-  return QuorateError.invalid('ifVersion', message);
 }
 
 function readWritten(response: CallResponse): Written {

@@ -1,6 +1,7 @@
 /** Shims that keep programs written against the first release working. */
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { WireKeySpelling } from '../../wire/key-proto.ts';
+import { warnOnce } from './warn-once.ts';
 
 /**
  * The type of a value read without a type argument. The first release returned `string` and the
@@ -28,17 +29,32 @@ export const sharedOptions = {
   hedging: 'ignored',
 } as const;
 
-const warnedMethods = new Set<string>();
+/** The shared options that change what a call does, with the consequence of ignoring each. */
+const consequences = {
+  ttlMs: 'so it sets no expiry: pass ttlMs to each put or update',
+  prefix: 'so it adds nothing to keys: use client.view(codec, { prefix })',
+  signal: 'so an abort cancels nothing: pass signal to each call',
+  coordinator: 'so another node may coordinate: pass coordinator to connect',
+} as const;
 
 /**
- * Warns, once per method, that `ttlMs` sets no default TTL. Applying it would expire keys that
- * existing programs expect to keep.
+ * Warns, once per method and option, of the shared options that `rules` ignore. Applying them would
+ * move or expire the keys of existing programs.
+ *
+ * @param inEffect the options of the client or view. Repeating one of them is harmless.
  */
-export function warnOfIgnoredTtl(method: 'connect' | 'view', options: object): void {
-  if (Reflect.get(options, 'ttlMs') === undefined || warnedMethods.has(method)) return;
-  warnedMethods.add(method);
-  const message = `${method}() ignores ttlMs, so keys do not expire: pass ttlMs to each put or update`;
-  process.emitWarning(message, { code: 'QUORATE_TTL_IGNORED' });
+export function warnOfSharedOptions(
+  method: string,
+  options: object,
+  rules: Readonly<Record<string, unknown>>,
+  inEffect: object = {},
+): void {
+  for (const [name, consequence] of Object.entries(consequences)) {
+    const value: unknown = Reflect.get(options, name);
+    if (rules[name] !== 'ignored' || !value || value === Reflect.get(inEffect, name)) continue;
+    const code = name === 'ttlMs' ? 'QUORATE_TTL_IGNORED' : 'QUORATE_OPTION_IGNORED';
+    warnOnce(code, `${method}() ignores ${name}, ${consequence}`);
+  }
 }
 
 export interface DeprecatedConnectOptions {

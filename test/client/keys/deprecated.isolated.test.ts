@@ -36,6 +36,34 @@ describe('a program written for the first release', () => {
     assert.deepEqual(warnings, ['connect() ignores ttlMs', 'view() ignores ttlMs']);
   });
 
+  it('is warned of each shared option that has no effect, unless its client or view has it', async (test) => {
+    const warn = test.mock.method(process, 'emitWarning', () => undefined);
+    const shared = { timeoutMs: 10_000, prefix: 'shop:', coordinator: 'replica0' };
+    const other = await cluster.connect(shared);
+    await other.view(text, shared).delete('cart', shared);
+    await client.put('cart', 'bare', shared);
+    await other.update('cart', (value) => `${value} key`, shared);
+    const consistent = { ...shared, consistent: true };
+    assert.deepEqual(await other.getMany(['cart', 'shop:cart'], consistent), [
+      'bare key',
+      undefined,
+    ]);
+    const perCall = { timeoutMs: 10_000, signal: new AbortController().signal, ttlMs: 60_000 };
+    await client.view(text, perCall).delete('cart', perCall);
+    assert.deepEqual(
+      warn.mock.calls.map((call) => String(call.arguments[0]).split(',')[0]),
+      [
+        'connect() ignores prefix',
+        'put() ignores prefix',
+        'put() ignores coordinator',
+        'update() ignores prefix',
+        'get() ignores prefix',
+        'view() ignores signal',
+        'delete() ignores ttlMs',
+      ],
+    );
+  });
+
   it('uses the client as a view of text', async () => {
     const view: KeyView<string> = client;
     await view.put('name', 'ada');
@@ -93,6 +121,32 @@ describe('a program written for the first release', () => {
 
   it('names the error code UNORDERED_RING', () => {
     assert.equal(new QuorateError('UNORDERED_RING').retryable, false);
+  });
+});
+
+describe('arguments that could overwrite a value unintentionally', () => {
+  it('refuses a put with two conditions, and warns of a delete with two', async (test) => {
+    const warn = test.mock.method(process, 'emitWarning', () => undefined);
+    const { version: ifVersion } = await client.put('seat', 'ada');
+    await assert.rejects(
+      client.put('seat', 'bob', { ifVersion, ifAbsent: true } as never),
+      /not both/,
+    );
+    assert.ok((await client.delete('seat', { ifVersion, ifPresent: true } as never)).applied);
+    assert.match(String(warn.mock.calls[0]?.arguments[0]), /ignores ifPresent/);
+  });
+
+  it("refuses a lock that is named like another lock's queue", async () => {
+    const name = 'job#quorate-waiters';
+    await assert.rejects(
+      client.lock(name, () => 1),
+      /reserved/,
+    );
+    await assert.rejects(
+      client.tryLock(name, () => 1),
+      /reserved/,
+    );
+    assert.ok((await client.runOnce(name, () => 1)).ran);
   });
 });
 
