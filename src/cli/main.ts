@@ -1,6 +1,7 @@
 /**
  * Entry point of the `quorate` command. Importing it runs `process.argv` and sets the exit code.
- * The process exits quietly if stdout is closed early, as by `head`, unless it has begun to write.
+ * The process exits quietly if stdout is closed early, as by `head`, unless it has begun to write
+ * or is running a console script.
  */
 
 import { Execution } from '../base/execution.ts';
@@ -8,6 +9,7 @@ import { QuorateError } from '../base/quorate-error.ts';
 import { settingsOfEnvironment } from '../server/config/settings.ts';
 import { allCommands } from './all-commands.ts';
 import { versionCommand } from './commands/version-command.ts';
+import { closedOutput } from './framework/closed-output.ts';
 import { runWords } from './framework/command-line.ts';
 import {
   describeError,
@@ -22,9 +24,11 @@ import { say } from './framework/terminal.ts';
 const execution = new Execution();
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  // Exiting now would report success with some of the writes not made.
-  if (error.code === 'EPIPE' && execution.mayHaveApplied) return;
-  if (error.code === 'EPIPE') process.exit();
+  if (error.code === 'EPIPE') {
+    // Exiting after the first write would report success with some of the writes not made.
+    if (closedOutput.endsProcess && !execution.mayHaveApplied) process.exit();
+    return closedOutput.noteClosed();
+  }
   say(`quorate: cannot write the output: ${error.message}`);
   // The lost output may have acknowledged a write.
   process.exit(exitCodes.uncertain);

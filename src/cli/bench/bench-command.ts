@@ -63,6 +63,7 @@ export const benchCommand = defineCommand({
   ],
   notes:
     'Benchmark keys have ":bench:" after their first byte and are deleted afterwards. A single process generates the load and may be the bottleneck. A flag marked "full benchmark" selects a longer benchmark with its own report, which starts temporary clusters unless --server or --zookeeper is given.',
+  writes: () => true,
   run: runBench,
 });
 

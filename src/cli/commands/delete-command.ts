@@ -15,7 +15,10 @@ import { PipelinedDeletes } from './pipelined-deletes.ts';
 
 const deleteFlags = {
   ...keyFlags,
-  prefix: { ...toggle('delete every key that starts with the argument'), isCommandLineOnly: true },
+  prefix: {
+    ...toggle('delete every key that starts with the argument and that you may read'),
+    isCommandLineOnly: true,
+  },
   dryRun: toggle('show which keys would be deleted, and delete nothing'),
   ifPresent: toggle('exit code 1 if the key does not exist'),
   ifVersion: optional('delete only if the key has this version', String),
@@ -35,7 +38,7 @@ export const deleteCommand = defineCommand({
     ['$0 delete -- -x', 'a key that begins with a dash'],
   ],
   notes:
-    'Deleting an absent key succeeds and writes a tombstone; use --if-present to detect it. Deleting several keys is not atomic. Keys written under a prefix during the deletion may remain.',
+    'Deleting an absent key succeeds and writes a tombstone; use --if-present to detect it. Deleting several keys is not atomic. Keys written under a prefix during the deletion may remain. --prefix finds keys by listing them, so it silently skips keys that your roles can write but not read.',
   run: (args, session, execution) => {
     const { key: keys, prefix, dryRun } = args;
     checkFlags(args, keys.length);

@@ -22,6 +22,7 @@ export const expireCommand = defineCommand({
   ],
   notes:
     'The value is unchanged and gets a new version, and concurrent writes are kept. The exit code is 1 if the key does not exist or has expired.',
+  writes: () => true,
   run: async (args, session) => {
     const { key, ttl: ttlMs, output } = args;
     const { version } = await session.ask(args, (client) =>

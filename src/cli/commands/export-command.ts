@@ -35,6 +35,7 @@ export const exportCommand = defineCommand({
   ],
   notes:
     'The export contains every write that a quorum acknowledged before it began. Until it is complete, the file is named <file>.partial. The export fails if any token has too few reachable replicas; continue it later with --resume.',
+  writes: ({ file = '-' }) => file !== '-',
   run: async (args, session) => {
     limitYoungGeneration();
     const { file = '-', metricsFile, resume } = args;
@@ -42,12 +43,15 @@ export const exportCommand = defineCommand({
       session.say(`quorate: ${file} is already complete; nothing was exported`);
       return exitCodes.ok;
     }
-    await session.askOne(args, async (client) => {
-      if (file === '-') await session.list(paced(exportLines(client.exportEntries())));
-      else await exportToFile(client, { ...args, file }, session);
+    if (resume && file === '-')
+      warnTo(session)('--resume is ignored: an export to stdout starts from the first key');
+    const isComplete = await session.askOne(args, async (client) => {
+      if (file === '-') return session.list(paced(exportLines(client.exportEntries())));
+      await exportToFile(client, { ...args, file }, session);
+      return true;
     });
     if (file === '-') syncFile(process.stdout.fd);
-    if (metricsFile !== undefined) recordSuccess(metricsFile, session);
+    if (isComplete && metricsFile !== undefined) recordSuccess(metricsFile, session);
     return exitCodes.ok;
   },
 });
@@ -62,7 +66,7 @@ async function exportToFile(client: NodeClient, args: FileArgs, session: Session
   const { file, resume, discardPartial } = args;
   const output = await ExportFile.open(file, resume);
   try {
-    await exportTo(output, client, await countKeys(client.target, args), session.interruption);
+    await exportTo(output, client, await countKeys(client, args.timeout), session.interruption);
     output.finish();
     session.say(`quorate: exported ${countOf(output.lines, 'key')} to ${file}`);
   } catch (error: unknown) {
@@ -106,11 +110,11 @@ async function exportTo(
 
 /** Roughly how many keys there are, estimated from the nodes that can be reached. */
 async function countKeys(
-  address: string,
-  { timeout: timeoutMs, ...options }: ClientArgs,
+  { target: address, credentials }: NodeClient,
+  timeoutMs: number,
 ): Promise<number> {
   const describeNode = async (target: string) => {
-    const client = new NodeClient(target, { timeoutMs, ...credentialsOf(options) });
+    const client = new NodeClient(target, { timeoutMs, ...credentialsOf(credentials) });
     try {
       return await client.describeCluster();
     } finally {

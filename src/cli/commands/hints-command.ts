@@ -29,9 +29,10 @@ export const hintsCommand = defineCommand({
   notes:
     'A hint is a write stored for a replica that missed it. A token is dirty if the replica may have missed a write for which no hint exists. Dirty tokens are repaired from the other replicas once those are reachable.',
   uncertainAdvice: 'run `quorate hints` against the same node to see what is left',
+  writes: ({ action }) => action === 'drop',
   run: (args, session, execution) => {
     const dropped = args.action === undefined ? undefined : readNode(args.node);
-    return session.askOne(args, async (client) => {
+    return session.askOne({ ...args, changesNode: dropped !== undefined }, async (client) => {
       if (dropped !== undefined) {
         const count = await execution.run(() => client.dropHints(dropped));
         session.say(

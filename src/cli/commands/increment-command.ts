@@ -27,6 +27,7 @@ export const incrementCommand = defineCommand({
     ['$0 increment hits', 'adds 1; a key that does not exist counts as 0'],
     ['$0 increment stock -3', 'subtracts 3'],
   ],
+  writes: () => true,
   run: (args, session) =>
     session.ask(args, async (client) => {
       const { consistency, explain, ttl: ttlMs } = args;

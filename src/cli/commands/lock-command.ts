@@ -51,6 +51,7 @@ export const lockCommand = defineCommand({
   ],
   notes:
     "The command receives QUORATE_FENCING_TOKEN and QUORATE_LOCK_NAME. The lock is renewed while it runs; if the lock is lost, the command and every process that it started get SIGTERM and then SIGKILL. Signals are forwarded to them, and the lock is released only after all have ended. A normal exit leaves background processes running, and so does SIGKILL of quorate itself. The exit code is the command's, 3 if --wait elapsed, or 5 if the lock was lost. With --wait 0s, it is 75 if the lock is held, and 3 if the cluster is unavailable.",
+  writes: () => true,
   run: async (args, session) => {
     const target = targetOf(args);
     const url = target.startsWith(zookeeperScheme) ? target : nodesScheme + target;

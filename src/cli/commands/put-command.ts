@@ -41,6 +41,7 @@ export const putCommand = defineCommand({
     ['date | $0 put now -', 'standard input as text'],
   ],
   notes: 'Put a value that begins with a dash last, after --.',
+  writes: () => true,
   run: (args, session) => {
     const { consistency, explain, ifAbsent, ifVersion, ttl: ttlMs } = args;
     if (ifAbsent && ifVersion !== undefined) {

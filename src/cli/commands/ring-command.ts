@@ -84,6 +84,8 @@ export const ringCommand = defineCommand({
   notes:
     'Without --commit, a change only prints its plan. A committed change runs in the background, while the cluster keeps serving requests and tolerates the failure of any one node.',
   uncertainAdvice: 'check `quorate ring status` and `quorate ring` before you try again',
+  writes: ({ action = 'status', commit }) =>
+    isChange(action) ? commit !== undefined : action !== 'status',
   run: (args, session, execution) =>
     session.ask(args, async (client) => {
       const { action, commit: planId = '', output, watch, without = '' } = args;

@@ -1,4 +1,5 @@
 import { callDynamically, dynamicMethods } from '../../client/transport/dynamic-call.ts';
+import { methods } from '../../wire/schema/methods.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { preset, required, targetFlags } from '../framework/flags.ts';
@@ -25,12 +26,19 @@ export const rpcCommand = defineCommand({
   ],
   notes: () => ['Methods:', ...dynamicMethods().map((name) => `  ${name}`)].join('\n'),
   uncertainAdvice: 'check its effect before you repeat the call',
+  writes: ({ method }) =>
+    Object.values(methods).some(
+      (each) => (each.isWrite || each === methods.snapshot) && each.path.endsWith(method),
+    ),
   run: ({ method, request, ...args }, session) =>
-    session.askOne(args, async ({ target, credentials }) => {
-      const call = { ...credentials, target, timeoutMs: args.timeout };
-      await session.list(responseLines(method, request, call));
-      return exitCodes.ok;
-    }),
+    session.askOne(
+      { ...args, changesNode: /\/(DropHints|Snapshot)$/.test(method) },
+      async ({ target, credentials }) => {
+        const call = { ...credentials, target, timeoutMs: args.timeout };
+        await session.list(responseLines(method, request, call));
+        return exitCodes.ok;
+      },
+    ),
 });
 
 async function* responseLines(...call: Parameters<typeof callDynamically>): AsyncIterable<string> {

@@ -35,6 +35,7 @@ export const salvageCommand = defineCommand({
   examples: [['$0 salvage all.ndjson -s db1,db4 --export nightly.ndjson', 'two survivors']],
   notes:
     'Salvage needs no quorum and changes nothing on the survivors. It keeps the newest record of each key, but leaves out keys that a survivor knows to be deleted. Import the result into a new cluster.',
+  writes: () => true,
   run: async (args, session) => {
     const given = givenTarget({ ...args, zookeeper: undefined });
     const target = given === undefined ? undefined : parseTarget(given);

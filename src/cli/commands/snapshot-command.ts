@@ -20,8 +20,9 @@ export const snapshotCommand = defineCommand({
   notes:
     'To restore a whole cluster, start every node once on its own snapshot with --restore. Never roll a single node back to a snapshot: use --rebuild --join HOST:PORT instead.',
   uncertainAdvice: 'look for "snapshot written" in the log of that node',
+  writes: () => true,
   run: (args, session) =>
-    session.askOne(args, async (client) => {
+    session.askOne({ ...args, changesNode: true }, async (client) => {
       const { directory } = args;
       const components = { clock: new SystemClock(), stream: process.stderr };
       const progress = new ProgressLine(components, 'snapshot');

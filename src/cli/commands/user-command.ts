@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { quote } from '../../base/quote.ts';
 import { parseChoice } from '../../model/choices.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
@@ -50,7 +51,11 @@ export const userCommand = defineCommand({
   ],
   notes:
     'Nodes started with --users reload the file within a second; deploy the same file to all of them. The status role can view cluster state, and admin has full access. Define other roles in the file, with lines such as "role shop read,write cart:". Put a prefix in double quotes if it contains spaces or starts with #.',
-  run: ({ action, name, roles = 'status', users: path, certificateOnly, output }, session) => {
+  writes: ({ action }) => action !== 'list',
+  run: ({ action, name, roles, users: path, certificateOnly, output }, session) => {
+    if (roles !== undefined && action !== 'add') {
+      warnTo(session)(`${quote(roles)} is ignored: only user add takes a second argument`);
+    }
     const isNew = action === 'add' && !existsSync(path);
     warnIfUnread(path, isNew, warnTo(session));
     const text = isNew ? '' : readTextFile(path);
@@ -77,7 +82,7 @@ export const userCommand = defineCommand({
       return exitCodes.ok;
     }
     const secret = certificateOnly ? undefined : makeSecret(new SystemRandom());
-    const user = { name, roles, secretHash: secret && hashOf(secret) };
+    const user = { name, roles: roles ?? 'status', secretHash: secret && hashOf(secret) };
     replaceFile(path, withUser(text, path, user), fileMode, warnTo(session));
     session.say(
       `quorate: saved ${name} in ${path}${secret === undefined ? '' : '; the API token is'}`,

@@ -6,6 +6,7 @@ import { toListedResult } from '../../client/transport/responses.ts';
 import { pause } from '../../runtime/backoff.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
+import { closedOutput } from '../framework/closed-output.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import {
@@ -47,7 +48,12 @@ export const watchCommand = defineCommand({
   run: async (args, session) => {
     const { prefix, current, output, limit = Number.POSITIVE_INFINITY } = args;
     warnOfWildcard(prefix, warnTo(session));
-    const signal = interruptionOf(session);
+    const interruption = interruptionOf(session);
+    // A script may use --limit to wait for a change, so that wait continues without a reader.
+    const signal =
+      args.limit === undefined
+        ? AbortSignal.any([interruption, closedOutput.signal])
+        : interruption;
     let printed = 0;
     const request = watchRequest('', { prefix, includeCurrent: current });
     const call = new WatchCall<string>(request, (change) => {

@@ -2,7 +2,9 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
 import { parseTarget } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import { defineCommand } from '../framework/command.ts';
+import type { Settings } from '../../server/config/settings.ts';
+import { closedOutput } from '../framework/closed-output.ts';
+import { type Command, defineCommand } from '../framework/command.ts';
 import { openCoordinator } from '../framework/coordinator-selector.ts';
 import { legacyKeysFlag } from '../framework/deprecated-syntax.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
@@ -13,14 +15,15 @@ import {
   serverFlag,
   toggle,
 } from '../framework/flags.ts';
-import type { Session } from '../framework/session.ts';
+import { type Session, warnTo } from '../framework/session.ts';
 import { readTarget, targetOf } from '../framework/target.ts';
 import { runPipe } from './console-pipe.ts';
 import { ConsolePrompt } from './console-prompt.ts';
 import { ConsoleSession } from './console-session.ts';
+import { forwardedSettings } from './console-settings.ts';
 
 /** `quorate console`: commands for one coordinator, typed at a prompt or read from a pipe. */
-export const consoleCommand = defineCommand({
+export const consoleCommand: Command = defineCommand({
   names: ['console'],
   describe: 'Open an interactive console',
   positionals: {
@@ -40,10 +43,15 @@ export const consoleCommand = defineCommand({
     ["echo 'get 7' | $0 console", 'commands from a pipe'],
   ],
   notes:
-    'The console sends all commands through one coordinator. If you name several nodes or a ZooKeeper, it fails over to another node. When reading from a pipe, it stops at the first error and returns that exit code. An absent key does not stop it, but the exit code is 1 if the last command read one.',
-  run: ({ target, port, ...flags }, session) => {
+    'The console sends all commands through one coordinator. If you name several nodes or a ZooKeeper, it fails over to another node. When reading from a pipe, it stops at the first error and returns that exit code. An absent key or an unmet condition does not stop it, and gives exit code 1 only in the last command.',
+  run: ({ target, port, ...flags }, session, _execution, settings = {}) => {
     const named = target === undefined ? targetOf(flags) : readCoordinator(target, port);
-    return runConsole(named, flags, session);
+    return runConsole(
+      named,
+      flags,
+      session,
+      forwardedSettings(consoleCommand, settings, warnTo(session)),
+    );
   },
 });
 
@@ -62,6 +70,7 @@ async function runConsole(
   target: string,
   { keepGoing, legacyKeys, ...options }: ConsoleOptions,
   commandLine: Session,
+  settings: Settings,
 ): Promise<ExitCode> {
   const output = [process.stderr, process.stdout].find((stream) => stream.isTTY);
   const session = new ConsoleSession(
@@ -69,12 +78,14 @@ async function runConsole(
       open: (to, onMoved) => openCoordinator(parseTarget(to), credentialsOf(options), onMoved),
       credentials: credentialsOf(options),
       commandLine,
-      settings: legacyKeys === undefined ? {} : { 'legacy-keys': String(legacyKeys) },
+      settings:
+        legacyKeys === undefined ? settings : { ...settings, 'legacy-keys': String(legacyKeys) },
     },
     target,
   );
   try {
     if (process.stdin.isTTY !== true || output === undefined) {
+      closedOutput.keepRunning();
       return await runPipe(new SystemClock(), session, keepGoing);
     }
     const problem = await session.meet();

@@ -83,7 +83,12 @@ async function display(console: ConsoleSession, only: string | undefined) {
   if (shown.length === 0) throw unknownNode(console, only ?? '');
   for (const [name, address] of shown) {
     const node = `${name} at ${address}`;
-    const args = { server: address, zookeeper: undefined, timeout: displayTimeoutMs };
+    const args = {
+      ...console.credentials,
+      server: address,
+      zookeeper: undefined,
+      timeout: displayTimeoutMs,
+    };
     try {
       const isComplete = await console.askOne(args, (client) => {
         console.print(`${node} holds`);

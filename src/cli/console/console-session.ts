@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Seed } from '../../client/routing/seeds.ts';
 import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
@@ -5,12 +6,19 @@ import type { ConsistencyLevel } from '../../model/choices.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import type { Settings } from '../../server/config/settings.ts';
+import { closedOutput } from '../framework/closed-output.ts';
 import {
   type CoordinatorSelector,
   nameOf,
   type OnCoordinatorChange,
 } from '../framework/coordinator-selector.ts';
-import type { ClientArgs, NodeAction, Session } from '../framework/session.ts';
+import {
+  type ClientArgs,
+  type NodeAction,
+  type Session,
+  type SingleNodeArgs,
+  warnTo,
+} from '../framework/session.ts';
 import { describeFailover, givenTarget } from '../framework/target.ts';
 
 /** The dependencies of a console session. */
@@ -58,6 +66,8 @@ export class ConsoleSession implements Session {
   #node: string | undefined;
   /** Whether the current coordinator has reported its name and the node list. */
   #isIdentified = false;
+  /** Whether a node of the current target has been selected as coordinator. */
+  #isSelected = false;
   #addresses: ReadonlyMap<string, string> = new Map();
 
   /** @param target in the syntax of `--server`. */
@@ -92,14 +102,18 @@ export class ConsoleSession implements Session {
     return this.#addresses;
   }
 
+  /** The credentials with which the console was started. */
+  get credentials(): ReturnType<typeof credentialsOf> {
+    return credentialsOf(this.#components.credentials);
+  }
+
   /** Default flag values for every line. */
   get settings(): Settings {
-    const credentials = credentialsOf(this.#components.credentials);
     return {
       ...this.#components.settings,
       consistency: this.level,
       explain: String(this.isExplaining),
-      ...credentials,
+      ...this.credentials,
     };
   }
 
@@ -127,6 +141,7 @@ export class ConsoleSession implements Session {
   async use(target: string): Promise<void> {
     this.#address = initialAddress(target);
     this.#node = undefined;
+    this.#isSelected = false;
     this.#coordinator.close();
     this.#coordinator = this.#components.open(target, this.#onMoved);
     const problem = await this.meet();
@@ -161,22 +176,39 @@ export class ConsoleSession implements Session {
 
   ask<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result> {
     if (givenTarget(args) !== undefined) return this.#components.commandLine.ask(args, call);
+    this.#warnOfCredentials(args);
     const { timeout } = args;
     return this.#coordinator.use(timeout, (client) => call(client.within(timeout)));
   }
 
-  askOne<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result> {
+  askOne<Result>(args: SingleNodeArgs, call: NodeAction<Result>): Promise<Result> {
     if (givenTarget(args) !== undefined) return this.#components.commandLine.askOne(args, call);
-    return this.#coordinator.useOnce(args.timeout, (client) => call(client.within(args.timeout)));
+    this.#warnOfCredentials(args);
+    const intended = args.changesNode && this.#isSelected ? this.#address : undefined;
+    return this.#coordinator.useOnce(args.timeout, (client) => {
+      if (intended !== undefined && intended !== this.#address) {
+        const message = `the command was meant for ${intended}, which cannot be reached: add -s ${intended} to try that node again`;
+        throw new QuorateError('NO_COORDINATOR', { mayHaveApplied: false }, message);
+      }
+      return call(client.within(args.timeout));
+    });
+  }
+
+  #warnOfCredentials(args: ClientArgs): void {
+    if (isDeepStrictEqual(credentialsOf(args), this.credentials)) return;
+    warnTo(this)(
+      "the credentials on this line are ignored, because it uses the console's connection: add -s HOST:PORT to apply them",
+    );
   }
 
   async list(lines: AsyncIterable<string>): Promise<boolean> {
     const { interruption } = this;
     for await (const line of lines) {
+      if (closedOutput.signal.aborted) break;
       if (interruption.aborted || !(await this.makeRoom(line))) return false;
       this.print(line);
     }
-    return true;
+    return !closedOutput.signal.aborted;
   }
 
   print(line: string): void {
@@ -199,6 +231,7 @@ export class ConsoleSession implements Session {
     };
     this.#node = named(to).name ?? (to.address === this.#address ? this.#node : undefined);
     this.#address = to.address;
+    this.#isSelected = true;
     this.#isIdentified = false;
     if (failed.length === 0) return;
     this.notify(

@@ -26,9 +26,10 @@ export function readArguments(
   const words = quoteAfterDashes(line).flatMap((word) => expandShorthand(word, command));
   const plain = splitFlags(words, command, isConsole);
   const joined = joinSwitchValues(words, plain.others.length, command, warn);
-  const { typed, others } =
+  const { typed, others, warnings } =
     joined.length === words.length ? plain : splitFlags(joined, command, isConsole);
   rejectUnknownFlags(others, command, isConsole);
+  for (const warning of warnings) warn(warning);
   const mayEndInLevel = 'consistency' in command.flags && typed.get('consistency') === undefined;
   const [lastKey] = command.positionals['key']?.isMany ? others.slice(1).slice(-1) : [];
   if (isConsole && mayEndInLevel && lastKey) checkLastKey(lastKey, isInteractive, warn);
@@ -91,20 +92,31 @@ function splitFlags(
   words: readonly Word[],
   command: Command,
   isConsole: boolean,
-): { readonly typed: RawArguments; readonly others: Word[] } {
+): { readonly typed: RawArguments; readonly others: Word[]; readonly warnings: readonly string[] } {
   const parsed = parseWords(words, command);
   const typed: RawArguments = new Map(parsed.flags);
   for (const [name, { isSwitch, canBeOff }] of Object.entries(command.flags)) {
     if (typed.get(name) !== false || isSwitch || canBeOff) continue;
     throw usageError(`--no-${kebab(name)} is not a flag: --${kebab(name)} takes a value`);
   }
+  const warnings = parsed.repeated.flatMap((name) => repetitionWarning(name, command) ?? []);
   const others = [...parsed.others];
   const last = others.length > Object.keys(command.positionals).length ? others.at(-1) : undefined;
   const isLevel = last?.isQuoted === false && parseConsistencyLevel(last.text) !== undefined;
   if (isConsole && isLevel && 'consistency' in command.flags) {
+    if (typed.get('consistency'))
+      warnings.push(`-c is ignored: the line ends in the level ${last.text}`);
     typed.set('consistency', others.pop()?.text);
   }
-  return { typed, others };
+  return { typed, others, warnings };
+}
+
+/** Overriding a flag is normal, but a user who repeats a list or a selection expects all values to count. */
+function repetitionWarning(name: string, { flags }: Command): string | undefined {
+  const { isList, isRepeatable } = flags[name] ?? {};
+  const warning = `--${kebab(name)} is repeated, and all but its last value are ignored`;
+  if (isList && !isRepeatable) return `${warning}: separate several values with commas`;
+  return name === 'prefix' || name === 'export' ? warning : undefined;
 }
 
 function rejectUnknownFlags(words: readonly Word[], command: Command, isConsole: boolean): void {

@@ -6,7 +6,7 @@ import { readArguments } from './command-arguments.ts';
 import { completeWords, completionRequest, describeCommand, usageOf } from './command-parser.ts';
 import { withLegacyKeys } from './deprecated-syntax.ts';
 import { type ExitCode, exitCodes, usageError } from './exit-code.ts';
-import { resolveValues } from './flag-sources.ts';
+import { hasDryRun, type ResolvedValues, resolveValues } from './flag-sources.ts';
 import { optional } from './flags.ts';
 import { commandHeading } from './help-groups.ts';
 import { type Session, warnTo } from './session.ts';
@@ -69,11 +69,17 @@ export async function runWords(words: readonly Word[], init: LineInit): Promise<
 /** Runs a command. An error that follows a write gets `mayHaveApplied`. */
 async function runCommand(
   command: Command,
-  values: Readonly<Record<string, unknown>>,
-  { session, execution = new Execution() }: LineInit,
+  { values, settings }: ResolvedValues,
+  { session, isConsole, execution = new Execution() }: LineInit,
 ): Promise<ExitCode> {
+  // A console warns once, when it starts.
+  if (!isConsole && hasDryRun(settings) && command.writes?.(values)) {
+    warnTo(session)(
+      `${command.names[0]} ignores the setting "dry-run": it has no dry run, so its changes are real`,
+    );
+  }
   try {
-    return await command.run(values, session, execution);
+    return await command.run(values, session, execution, settings);
   } catch (thrown: unknown) {
     const { code, details, message, cause, mayHaveApplied } = execution.errorFor(thrown);
     if (!mayHaveApplied) throw thrown;

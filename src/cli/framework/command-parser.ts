@@ -10,6 +10,8 @@ export interface ParsedWords {
   readonly flags: ReadonlyMap<string, RawArgument>;
   /** Positional arguments and unknown flags. */
   readonly others: readonly Word[];
+  /** The flags that were given several different values. */
+  readonly repeated: readonly string[];
 }
 
 /** A prefix that stops yargs from parsing a word as a flag or as a switch's value. */
@@ -53,6 +55,7 @@ export function parseWords(words: readonly Word[], { flags }: Command): ParsedWo
         readGiven(parsed[kebab(name)], flags[name]?.isRepeatable),
       ]),
     ),
+    repeated: Object.keys(flags).filter((name) => new Set([parsed[kebab(name)]].flat()).size > 1),
     others: parsed._.map(String).map((text) => ({
       text: unguarded(text),
       isQuoted: text.startsWith(guard),

@@ -1,4 +1,5 @@
 import type { Execution } from '../../base/execution.ts';
+import type { Settings } from '../../server/config/settings.ts';
 import type { ExitCode } from './exit-code.ts';
 import type { Session } from './session.ts';
 
@@ -90,15 +91,19 @@ export interface Command {
   readonly ignoredSettings?: Readonly<Record<string, string>>;
   /** What to do after an unknown outcome, if the command changes something other than a key. */
   readonly uncertainAdvice?: string;
+  /** Whether these values make the command write. Only commands without `--dry-run` declare it. */
+  writes?(values: Readonly<Record<string, unknown>>): boolean;
   /**
    * Returns the exit code. The caller reports thrown errors to the user.
    *
    * @param execution a command that can fail after a write runs its writes through this.
+   * @param settings everything in the environment and the config file, also for other commands.
    */
   run(
     values: Readonly<Record<string, unknown>>,
     session: Session,
     execution: Execution,
+    settings?: Settings,
   ): Promise<ExitCode> | ExitCode;
 }
 
@@ -109,10 +114,12 @@ interface CommandDefinition<Positionals extends Flags, Options extends Flags>
     Partial<Pick<Command, 'examples' | 'notes' | 'ignoredSettings' | 'uncertainAdvice'>> {
   readonly positionals?: Positionals;
   readonly flags?: Options;
+  readonly writes?: (values: ValuesOf<Positionals & Options>) => boolean;
   readonly run: (
     values: ValuesOf<Positionals & Options>,
     session: Session,
     execution: Execution,
+    settings?: Settings,
   ) => Promise<ExitCode> | ExitCode;
 }
 

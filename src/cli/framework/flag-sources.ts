@@ -4,6 +4,7 @@
  */
 import { QuorateError } from '../../base/quorate-error.ts';
 import { quote } from '../../base/quote.ts';
+import { booleanOf } from '../../model/choices.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
 import { type ConfigEntry, parseConfig } from '../../server/config/config-file.ts';
 import { environmentName, type Settings } from '../../server/config/settings.ts';
@@ -36,12 +37,19 @@ interface SourcedValue {
 
 type Layer = ReadonlyMap<string, SourcedValue>;
 
+export interface ResolvedValues {
+  /** The command's parsed flags and arguments. */
+  readonly values: Readonly<Record<string, unknown>>;
+  /** The unparsed settings of the environment and the config file, by kebab-case name. */
+  readonly settings: Settings;
+}
+
 /** Parses all flags and arguments of a command. @throws QuorateError CONFIGURATION */
 export function resolveValues(
   command: Command,
   typed: RawArguments,
   context: SettingsContext,
-): Record<string, unknown> {
+): ResolvedValues {
   const { settings, warn } = context;
   const path = typed.get('config') ?? settings['config'];
   const entries = typeof path === 'string' ? parseConfig(readTextFile(path), path) : [];
@@ -52,7 +60,18 @@ export function resolveValues(
     configLayer(command.flags, entries, warn),
   ]);
   const flags = Object.entries({ ...command.positionals, ...command.flags });
-  return Object.fromEntries(flags.map(([name, flag]) => [name, parse(flag, merged.get(name))]));
+  const configured = Object.fromEntries(
+    entries.map(({ key, value }) => [kebab(key), String(value)]),
+  );
+  return {
+    values: Object.fromEntries(flags.map(([name, flag]) => [name, parse(flag, merged.get(name))])),
+    settings: { ...configured, ...settings },
+  };
+}
+
+/** Whether the settings ask for a dry run. An invalid value counts as a request. */
+export function hasDryRun(settings: Settings): boolean {
+  return booleanOf(settings['dry-run'] ?? 'false') !== false;
 }
 
 function parse(flag: Flag, value: SourcedValue | undefined): unknown {
@@ -68,7 +87,8 @@ function settable(flags: Flags): readonly (readonly [string, Flag])[] {
   return Object.entries(flags).filter(([, flag]) => !flag.isCommandLineOnly);
 }
 
-function settingNames({ flags }: Command): readonly string[] {
+/** Every name under which the command reads a variable or a config key. */
+export function settingNames({ flags }: Command): readonly string[] {
   return settable(flags).flatMap(([name, flag]) => spellingsOf(name, flag));
 }
 
@@ -93,6 +113,9 @@ function checkNames(
     const similar = similarSetting(name, own);
     if (similar === undefined) continue;
     warn(`${environmentName(name)} is ignored. Did you mean ${environmentName(similar)}?`);
+  }
+  if ('cluster-id' in settings && 'server' in command.flags) {
+    warn('QUORATE_CLUSTER_ID is ignored: commands do not check the ID of the cluster');
   }
   for (const [name, advice] of Object.entries(command.ignoredSettings ?? {})) {
     if (!(name in settings) && !entries.some(({ key }) => key === name)) continue;

@@ -25,7 +25,7 @@ export interface Session {
   /**
    * Streams lines to stdout. A console paginates them.
    *
-   * @returns `false` if the user stopped the listing.
+   * @returns `false` if the user stopped the listing, or stdout was closed.
    */
   list(lines: AsyncIterable<string>): Promise<boolean>;
   /** Runs a request, failing over to another node only if it was definitely not applied. */
@@ -34,7 +34,7 @@ export interface Session {
    * Runs a request on one node without retrying, for node-local data or a stream. The CLI names the
    * node if the target has several.
    */
-  askOne<Result>(args: ClientArgs, call: SingleNodeAction<Result>): Promise<Result>;
+  askOne<Result>(args: SingleNodeArgs, call: SingleNodeAction<Result>): Promise<Result>;
 }
 
 /** Starts every warning on stderr. */
@@ -56,6 +56,11 @@ export function interruptionOf(session: Session): AbortSignal {
 export interface ClientArgs extends TargetArgs {
   /** The request timeout, in milliseconds. */
   readonly timeout: number;
+}
+
+export interface SingleNodeArgs extends ClientArgs {
+  /** Whether the request changes the node that receives it, so that a console must not fail over. */
+  readonly changesNode?: boolean;
 }
 
 export type NodeAction<Result> = (client: NodeClient) => Promise<Result>;

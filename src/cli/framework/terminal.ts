@@ -1,5 +1,6 @@
 /** How commands write: data to stdout, everything else to stderr, colours only on a terminal. */
 import { fstatSync, writeSync } from 'node:fs';
+import { closedOutput } from './closed-output.ts';
 
 /** Writes a line of data. */
 export function print(line: string): void {
@@ -8,6 +9,7 @@ export function print(line: string): void {
 
 /** Writes data unchanged, without a line feed. */
 export function printBytes(bytes: Uint8Array): void {
+  if (closedOutput.signal.aborted) return;
   const { stdout } = process;
   if (!isFile) return void stdout.write(bytes);
   // Node's stdout ignores short writes to a file, so a full disk would silently truncate the

@@ -24,7 +24,7 @@ const node = (name: string, port: number) => describedNode({ name, host: '127.0.
 const nodes = [node('replica0', 9090), node('replica1', 9091)];
 
 /** A session with scripted responses that records its output, requests and connections. */
-function startSession(told: Partial<NodeClient> = {}, target = '127.0.0.1:9090') {
+function startSession(told: Partial<NodeClient> = {}, target = '127.0.0.1:9090', credentials = {}) {
   const time = new SimulatedTime();
   const printed: string[] = [];
   const said: string[] = [];
@@ -60,7 +60,7 @@ function startSession(told: Partial<NodeClient> = {}, target = '127.0.0.1:9090')
         const clock = new SimulatedHost(time);
         return new CoordinatorSelector({ clock, seeds, open }, onMoved);
       },
-      credentials: {},
+      credentials,
       commandLine: { ...commandLineSession, print, say },
     },
     target,
@@ -392,6 +392,29 @@ describe('a console whose connection may have been dropped', () => {
     assert.deepEqual(targets, ['vpn:9090', 'vpn:9090']);
   });
 
+  it('fails over from a closed connection, unless the command changes the node', async (context) => {
+    for (const [line, code] of [
+      ['hints drop replica2', 3],
+      ['snapshot copy', 3],
+      ['hints', 0],
+    ] as const) {
+      let isClosed = false;
+      const connect = async () => {
+        if (isClosed && targets.length === 1) throw new QuorateError('CONNECTION_FAILED');
+      };
+      const dropHints = context.mock.fn(async () => 0);
+      const { session, said, targets } = startSession(
+        { connect, dropHints, listHints: async () => [] },
+        'vpn:9090,vpn:9091',
+      );
+      assert.equal(await runLine(session, 'hints drop replica2'), 0);
+      isClosed = true;
+      assert.equal(await runLine(session, line), code, line);
+      assert.equal(said.join().includes('meant for vpn:9090'), code === 3);
+      assert.equal(dropHints.mock.callCount(), 1);
+    }
+  });
+
   it('reconnects after a long stream, and after requests that keep failing', async () => {
     const { session, targets, time } = startSession();
     await session.ask(args, () => time.advance(60_000));
@@ -411,4 +434,21 @@ it('points to the ring, not to a key, if a ring change has an unknown outcome', 
     assert.match(said.join(), /may have been applied; check `quorate ring status`/);
     assert.doesNotMatch(said.join(), /read the key|advice/);
   }
+});
+
+describe('credentials in a console', () => {
+  it("draw a warning on a line that uses the console's connection", async () => {
+    const { session, said } = startSession({}, undefined, { tlsCa: 'ca.pem', secret: 'own' });
+    await runLine(session, 'put k v');
+    assert.equal(said.join(), '');
+    assert.equal(await runLine(session, 'put k v --secret other'), 0);
+    assert.match(said.join(), /credentials on this line are ignored/);
+  });
+
+  it('are used by display', async (context) => {
+    const askOne = context.mock.method(commandLineSession, 'askOne', async () => true);
+    const { session } = startSession({}, undefined, { secret: 'own' });
+    await runLine(session, 'display replica1');
+    assert.equal(askOne.mock.calls[0]?.arguments[0]?.secret, 'own');
+  });
 });

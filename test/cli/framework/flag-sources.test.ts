@@ -210,3 +210,58 @@ describe('deprecated syntax', () => {
     await parses('get text:7 text:hex:', { key: ['7', 'hex:6865783a'] }, { 'legacy-keys': '1' });
   });
 });
+
+describe('ignored input', () => {
+  it('warns if a command writes despite a dry run', async () => {
+    const writes = [
+      'put k v',
+      'incr k',
+      'expire k 1m',
+      'lock l -- x',
+      'hints drop n',
+      'snapshot d',
+      'export f',
+      'ring abort',
+      'ring join n --commit 1',
+      'rpc KeyValueService/Put',
+    ];
+    const others = [
+      'get k',
+      'delete k',
+      'import f',
+      'hints',
+      'export',
+      'ring',
+      'ring join n',
+      'rpc KeyValueService/Get',
+    ];
+    for (const settings of [{ 'dry-run': '1' }, config({ dryRun: true })]) {
+      for (const line of writes)
+        assert.match(await parses(line, {}, settings), /has no dry run/, line);
+      for (const line of others) assert.equal(await parses(line, {}, settings), '', line);
+    }
+    assert.equal(await parses('put k v', {}, { ...config({ dryRun: true }), 'dry-run': 'no' }), '');
+  });
+
+  it('warns that commands do not check the cluster ID', async () => {
+    assert.match(
+      await parses('put k v', {}, { 'cluster-id': 'x' }),
+      /QUORATE_CLUSTER_ID is ignored/,
+    );
+  });
+
+  it('warns about a repeated list or prefix, but not about an override', async () => {
+    assert.match(await parses('get k -s a:1 -s b:1', { server: 'b:1' }), /--server is repeated/);
+    assert.match(await parses('import f --prefix a --prefix b', {}), /--prefix is repeated/);
+    assert.match(await parses('replica n --audit-writes a --audit-writes b', {}), /is repeated/);
+    assert.equal(await parses('get k -s a:1 -s a:1 --timeout 1s --timeout 3s', {}), '');
+    assert.equal(await parses('import f --number-prefix a --number-prefix b', {}), '');
+  });
+
+  it('warns if a trailing level overrides -c', async () => {
+    assert.match(
+      await parses('put k v ONE -c ALL', { consistency: 'ONE' }, {}, true),
+      /-c is ignored/,
+    );
+  });
+});

@@ -1,7 +1,15 @@
 /** The console with piped input against real nodes: output, exit codes and error handling. */
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { CliProcess, type ProcessCluster, runCli, startCluster } from '../../support/processes.ts';
+import {
+  CliProcess,
+  type ProcessCluster,
+  runCli,
+  startCluster,
+  temporaryFolder,
+} from '../../support/processes.ts';
 
 let cluster: ProcessCluster;
 
@@ -40,6 +48,38 @@ describe('the console in a pipe', () => {
     ]);
     assert.match(stderr, /^Key does not exist \(deleted at /);
     assert.equal(code, 0);
+  });
+
+  it('applies a dry run, and warns about the settings that it drops', async () => {
+    const { stdout, stderr } = await runCli(['console', cluster.address('replica0')], {
+      input: 'put dry:1 kept\ndelete --prefix dry:\nget dry:1\n',
+      env: { QUORATE_DRY_RUN: 'true', QUORATE_TTL: '1h', QUORATE_CONSISTENCY: 'ALL' },
+    });
+    assert.match(stdout, /would delete 1 key\nkept\n$/);
+    assert.deepEqual(stderr.match(/(?<=setting ")[\w-]+/g), ['consistency', 'ttl', 'dry-run']);
+  });
+
+  it('runs the whole script after its output is closed, and ends its streams', async (context) => {
+    const folder = temporaryFolder();
+    context.after(() => folder.remove());
+    const metrics = join(folder.path, 'backup.prom');
+    const lines = [
+      'put closed:1 first',
+      'watch closed: --current',
+      'list',
+      'entries',
+      `export - --metrics-file ${metrics}`,
+      'put closed:2 last',
+    ];
+    const script = new CliProcess(['console', cluster.address('replica0')], {
+      input: lines.join('\n'),
+    });
+    context.after(() => script.kill());
+    script.closeOutput();
+    await script.until('the script ends', () => script.exit !== undefined);
+    assert.equal(script.exit?.code, 0, script.stderr);
+    assert.equal((await runConsole(['get closed:2'])).stdout, 'last\n');
+    assert.equal(existsSync(metrics), false);
   });
 
   it('accepts host and port as separate arguments', async () => {

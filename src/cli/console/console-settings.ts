@@ -1,0 +1,26 @@
+import type { Settings } from '../../server/config/settings.ts';
+import type { Warn } from '../../server/config/source-line.ts';
+import { clientCommands } from '../commands/client-commands.ts';
+import type { Command } from '../framework/command.ts';
+import { hasDryRun, settingNames } from '../framework/flag-sources.ts';
+
+/**
+ * Selects the settings that a console passes to its commands, and warns about the others. Only a dry
+ * run is passed on: a TTL or a level would change what existing scripts store.
+ */
+export function forwardedSettings(console: Command, settings: Settings, warn: Warn): Settings {
+  const used = [...settingNames(console), 'dry-run'];
+  for (const name of new Set(clientCommands.flatMap(settingNames))) {
+    if (!(name in settings) || used.includes(name)) continue;
+    const advice =
+      name === 'consistency' ? 'use the level command' : `add --${name} to each line that needs it`;
+    warn(`console ignores the setting "${name}": ${advice}`);
+  }
+  if (hasDryRun(settings)) {
+    warn(
+      'the setting "dry-run" applies only to delete and import: other commands ignore it, so their changes are real',
+    );
+  }
+  const dryRun = settings['dry-run'];
+  return dryRun === undefined ? {} : { 'dry-run': dryRun };
+}
