@@ -71,9 +71,10 @@ export async function writeSnapshot(
   if (!isAbsolute(directory)) throw refused(directory, 'is not an absolute path');
   const { files } = components;
   const part = join(directory, partFileName);
+  let isClaimed = false;
   try {
-    files.makeFolder(directory);
-    if (files.list(directory).length > 0) throw refused(directory, 'is not empty: name a new one');
+    claimDirectory(files, directory);
+    isClaimed = true;
     const snapshotMs = components.clock.realtimeMs();
     await copyTo(part);
     const lineage = lineageOf(readState().state.provenance.clusterId);
@@ -93,15 +94,34 @@ export async function writeSnapshot(
       isClean: false,
       provenance: noProvenance,
     });
-    files.remove(`${part}-lock`);
+    files.remove(join(directory, partLockName));
     files.rename(part, join(directory, dataFileName));
     files.flushFolder(directory);
   } catch (error: unknown) {
+    if (isClaimed) removeParts(files, directory);
     if (error instanceof QuorateError) throw error;
-    removeParts(files, directory);
     const reason = error instanceof Error ? error.message : String(error);
     throw refused(directory, `cannot be written on the node's machine (${reason})`, error);
   }
+}
+
+/** LMDB's lock file for an unfinished snapshot. */
+const partLockName = `${partFileName}-lock`;
+
+/**
+ * Reserves an empty directory by creating the lock file exclusively. Nodes that share a file system
+ * may be given the same path at once, and must not write or remove each other's files.
+ */
+function claimDirectory(files: FileSystem, directory: string): void {
+  const lock = join(directory, partLockName);
+  files.makeFolder(directory);
+  if (files.list(directory).length === 0) {
+    files.write(lock, new Uint8Array(), 'wx');
+    // Another snapshot may have finished since the first check.
+    if (files.list(directory).length === 1) return;
+    files.remove(lock);
+  }
+  throw refused(directory, 'is not empty: name a new one');
 }
 
 /** The number of bytes written to a snapshot so far. */
@@ -230,7 +250,7 @@ const restoredNode = 'restored';
 
 function removeParts(files: FileSystem, directory: string): void {
   if (!files.exists(directory)) return;
-  for (const name of [partFileName, `${partFileName}-lock`, stateFileName, ringFileName]) {
+  for (const name of [partFileName, stateFileName, ringFileName, partLockName]) {
     files.remove(join(directory, name));
   }
 }

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
@@ -16,6 +17,25 @@ const records = 1_000;
 describe('a snapshot', () => {
   const { path: folder, remove } = temporaryFolder();
   after(remove);
+
+  it('leaves the files of a concurrent snapshot to the same path intact', async () => {
+    const open = (node: string) =>
+      DataDirectory.open(components, join(folder, node), {
+        clusterName: 'quorate',
+        node,
+        rebuild: false,
+      });
+    const nodes = [await open('a'), await open('b')];
+    const target = join(folder, 'shared');
+    const state = () => ({ state: initialNodeState, ring: undefined });
+    const results = await Promise.allSettled(
+      nodes.map((node) => node.writeSnapshot(target, state)),
+    );
+    for (const node of nodes) await node.close();
+    assert.equal(results[0]?.status, 'fulfilled');
+    assert.match(String((results[1] as PromiseRejectedResult).reason), /is not empty/);
+    assert.deepEqual(readdirSync(target).sort(), ['data.mdb', 'ring', 'state']);
+  });
 
   it('does not read the records on the main thread, which would block the node', async (context) => {
     const options = { clusterName: 'quorate', node: 'replica0', rebuild: false };
