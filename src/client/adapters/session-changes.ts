@@ -45,11 +45,22 @@ export function isRedundant(touch: Touch, current: KeyEntry<string>, skipMs: num
   return distanceMs < skipMs && current.value !== undefined && keepsCookie(touch, current.value);
 }
 
-/** Whether a touch would only restore the cookie that another request has since changed. */
+/** Whether a touch would only restore the cookie that another request has since changed or extended. */
 export function revertsCookie(touch: Touch, current: string): boolean {
   const loaded = touch.loaded?.value;
   if (loaded === undefined || loaded === current) return false;
+  if (isRenewal(touch) && expiryOf(touch.session) < expiryOf(JSON.parse(current))) return true;
   return keepsCookie(touch, loaded) && !keepsCookie(touch, current);
+}
+
+/**
+ * Whether a touch only extends the cookie that its request loaded. Such a touch must never shorten a
+ * session: express-session sets the expiry time with the headers, but touches when the response ends.
+ */
+export function isRenewal(touch: Touch): boolean {
+  const loaded = touch.loaded?.value;
+  if (loaded === undefined || !keepsCookie(touch, loaded)) return false;
+  return expiryOf(touch.session) >= expiryOf(JSON.parse(loaded));
 }
 
 function keepsCookie({ session: { cookie } }: Touch, stored: string): boolean {
@@ -62,4 +73,11 @@ export function settingsOf(stored: string | WebSession): string {
   // express-session recomputes `originalMaxAge`, which drifts by milliseconds.
   const originalMaxAge = Math.round(Number(cookie?.originalMaxAge) / 1_000);
   return JSON.stringify({ ...cookie, originalMaxAge, expires: undefined });
+}
+
+/** The cookie's expiry time in Unix milliseconds; NaN if it has none. */
+export function expiryOf({ cookie }: Partial<WebSession>): number {
+  const expires = cookie?.expires || undefined;
+  // biome-ignore lint/style/noRestrictedGlobals: parsing does not read the clock
+  return typeof expires === 'string' ? Date.parse(expires) : Number(expires);
 }
