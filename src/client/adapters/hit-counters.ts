@@ -1,6 +1,7 @@
 import { afterEffect } from '../../base/execution.ts';
 import { dateAt } from '../../runtime/format-time.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { type Codec, text } from '../keys/codec.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { CallOrder } from './call-order.ts';
 import { type OptionalView, prefixView } from './prefix-view.ts';
@@ -28,6 +29,15 @@ interface Change {
 
 /** Increments need this level whatever the client's default is. */
 const consistency = 'QUORUM';
+
+/** A counter is text, or a JSON number if a program has put one. Increments keep the kind. */
+const count: Codec<string> = {
+  encode: text.encode,
+  decode: (stored) =>
+    stored.kind === 'json' && typeof stored.json === 'number'
+      ? String(stored.json)
+      : text.decode(stored),
+};
 
 /**
  * The counters of a rate limit store. Increments run concurrently. A decrement stops at zero, so it must
@@ -104,7 +114,7 @@ export class HitCounters {
   }
 
   async #read(key: string): Promise<Hits | undefined> {
-    const entry = await prefixView(this.#client, '').getEntry(key, { consistency });
+    const entry = await prefixView(this.#client, '', count).getEntry(key, { consistency });
     return entry.value === undefined ? undefined : hitsOf(entry);
   }
 

@@ -11,7 +11,7 @@ export interface WithView {
 export type OptionalView = Partial<WithView>;
 
 /** The text values under a prefix. @throws QuorateError if the client has no `view`. */
-export function prefixView(client: OptionalView, prefix: string): KeyView<string> {
-  if (client.view !== undefined) return client.view(text, { prefix });
+export function prefixView(client: OptionalView, prefix: string, codec = text): KeyView<string> {
+  if (client.view !== undefined) return client.view(codec, { prefix });
   throw QuorateError.invalid('client', 'this method of the store needs a client with view()');
 }

@@ -118,3 +118,14 @@ it('reports a miss if the bare key is not readable', async () => {
   await store.set('app:a', 1);
   assert.equal(await store.get('other'), undefined);
 });
+
+it('iterates over a namespace after a nested one was cleared', async () => {
+  const open = (namespace: string) =>
+    new Keyv({ namespace, useKeyPrefix: false, store: keyvStore(client) });
+  const [outer, inner] = [open('outer'), open('outer:inner')];
+  await Promise.all([outer.set('outer-key', 1), inner.set('key', 2)]);
+  await inner.clear();
+  const values = [];
+  for await (const [, value] of outer.iterator?.(undefined) ?? []) values.push(value);
+  assert.deepEqual(values, [1]);
+});
