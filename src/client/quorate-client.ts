@@ -202,7 +202,8 @@ export class QuorateClient implements AsyncDisposable {
    *     for await (const { key, value } of client.list<Cart>({ prefix: 'cart:' })) …
    *
    * The list is not a snapshot: each entry is what a get would have returned at some time during
-   * the iteration. If a node fails, the list resumes on another node after the last key.
+   * the iteration. If a node fails, the list resumes on another node after the last key. Like a
+   * generator, the result can be iterated only once.
    *
    * @param options `timeoutMs` limits how long to retry while no node responds, not the total
    * duration.
@@ -435,8 +436,8 @@ export class QuorateClient implements AsyncDisposable {
    * If the callback throws or its process crashes, the next caller runs it again, so partial work
    * must be safe to repeat.
    *
-   * @throws QuorateError LOCK_LOST if the claim expired, for example during a pause, and another
-   * process took it.
+   * @throws QuorateError LOCK_LOST if the claim expired, for example during a pause or an outage, and
+   * another process may have taken it. The result is then not stored.
    * @throws QuorateError INVALID_VALUE if the result cannot be stored, for example because it
    * contains a `Date`. The request still counts as done, and later callers get no `answer`.
    * @throws any error that the callback throws.

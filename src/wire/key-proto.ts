@@ -1,3 +1,4 @@
+import { types } from 'node:util';
 import { asBuffer, decodeText } from '../base/bytes.ts';
 import { isKeyLength, keyBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
@@ -79,7 +80,7 @@ export function plainKey(key: WireKeySpelling): PlainKey {
   throw invalidKey('key', `key is ${key}, which is ${reason}: write it as text`);
 }
 
-/** Validates a key before a client sends it. @throws QuorateError INVALID_KEY */
+/** Validates and copies a key before a client sends it. @throws QuorateError INVALID_KEY */
 export function outgoingKey(spelling: WireKeySpelling): PlainKey {
   const key = plainKey(spelling);
   // A UTF-16 code unit takes at most three bytes in UTF-8.
@@ -87,7 +88,12 @@ export function outgoingKey(spelling: WireKeySpelling): PlainKey {
   if (!isKeyLength(bytesMax)) {
     checkKeyLength('key', keyBytes(key));
   }
-  return key;
+  return copyOfKey(key);
+}
+
+/** Copies a binary key, because the caller may reuse its memory before the request is encoded. */
+export function copyOfKey<Key extends WireKeySpelling>(key: Key): Key | Uint8Array {
+  return types.isUint8Array(key) ? Uint8Array.prototype.slice.call(key) : key;
 }
 
 /** Converts the oneof to text or bytes. */

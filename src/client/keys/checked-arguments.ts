@@ -31,6 +31,7 @@ import type {
   WriteOptions,
 } from './key-view.ts';
 import type { ListRange, WatchOptions, WatchRange } from './range-options.ts';
+import { warnOnce } from './warn-once.ts';
 
 export interface Rule {
   readonly holds: (value: unknown) => boolean;
@@ -189,6 +190,10 @@ export function checkOptions<Options extends object>(
 ): Options {
   if (typeof options !== 'object' || options === null) {
     throw invalid('options', options, { form: `an object such as ${example ?? exampleOf(rules)}` });
+  }
+  if (types.isDate(options) || types.isRegExp(options) || options instanceof AbortSignal) {
+    const message = `the client ignores the ${options.constructor.name} passed in place of options: pass an object such as ${example ?? exampleOf(rules)}`;
+    warnOnce('QUORATE_OPTION_IGNORED', message);
   }
   let checked = options;
   for (const [name, value] of Object.entries(options)) {

@@ -2,7 +2,7 @@ import { encodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
 import { expiringAt, outgoingRequest } from '../../wire/codecs/outgoing-request.ts';
-import { plainKey } from '../../wire/key-proto.ts';
+import { copyOfKey, plainKey } from '../../wire/key-proto.ts';
 import {
   type OutgoingValue,
   outgoingPlainJson,
@@ -127,17 +127,22 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
     const fullKey = plainKey(this.#fullKey(encodeNumberKey(key, this.#init)));
     // Updates at a level that is unavailable must not delay those at other levels.
     const queueId = `${consistency} ${Buffer.from(fullKey).toString('latin1')}`;
-    return update(this.#calls, this, { key, queueId }, change, { ...options, timeoutMs });
+    return update(this.#calls, this, { key: copyOfKey(key), queueId }, change, {
+      ...options,
+      timeoutMs,
+    });
   }
 
   async getMany(keys: readonly Key[], given: GetManyOptions = {}): Promise<(T | undefined)[]> {
     const { consistent, ...options } = this.#checkOptions('get', given, getManyOptions);
     // A copy would lose inherited options.
     const each = Object.hasOwn(given, 'consistent') ? options : given;
-    if (!consistent) return mapInBatches(keys, (key) => this.get(key, each));
+    // JavaScript callers may pass any iterable, as they can to `deleteMany`.
+    const all = Array.from(keys);
+    if (!consistent) return mapInBatches(all, (key) => this.get(key, each));
     const level = isLinearizable(this.#init.consistency) ? this.#init.consistency : 'QUORUM';
     const { consistency = level, timeoutMs = this.#init.timeoutMs } = options;
-    return getConsistent(this.#calls.clock, this, keys, { ...options, consistency, timeoutMs });
+    return getConsistent(this.#calls.clock, this, all, { ...options, consistency, timeoutMs });
   }
 
   exists(key: Key, options: CallOptions = {}): Promise<boolean> {

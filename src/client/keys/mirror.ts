@@ -67,7 +67,7 @@ export class Mirror<T> extends EventEmitter<{ change: [MirrorChange<T>] }> {
     this.ready.catch(() => undefined);
   }
 
-  /** Why the mirror may be out of date at the moment; `undefined` while it is current. */
+  /** Why the mirror may be out of date at the moment; after `ready`, `undefined` means current. */
   get problem(): QuorateError | undefined {
     return this.#problem;
   }

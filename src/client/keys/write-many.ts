@@ -1,7 +1,6 @@
 /** Validates the arguments of `putMany` and `deleteMany`, and turns their items into writes. */
-import { types } from 'node:util';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { plainKey } from '../../wire/key-proto.ts';
+import { copyOfKey, plainKey } from '../../wire/key-proto.ts';
 import type { Calls } from '../routing/calls.ts';
 import { BulkWrite, type BulkWriteInit } from './bulk-write.ts';
 import {
@@ -91,11 +90,6 @@ function checkIterable(name: string, items: unknown): void {
 function idOf(key: Key, defaults: Defaults): string {
   checkKey(key);
   return Buffer.from(plainKey(encodeNumberKey(key, defaults))).toString('latin1');
-}
-
-/** The input may reuse a binary key's memory for the next item. */
-function copyOfKey(key: Key): Key {
-  return types.isUint8Array(key) ? Uint8Array.prototype.slice.call(key) : key;
 }
 
 /** Encodes a value without sharing memory, because the input may reuse it for the next entry. */

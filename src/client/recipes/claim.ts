@@ -1,5 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { create } from '../../locks/create.ts';
+import { warnOnce } from '../keys/warn-once.ts';
 import { type HeldLock, Lease } from './lease.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
 
@@ -53,6 +54,12 @@ export async function claim<T>(
     // The work has completed and must not be repeated, even if its result cannot be stored.
     if (isInvalidValue(thrown)) await lease.leave({ done: true }, keepMs);
     throw thrown;
+  }
+  // Releasing the claim instead would repeat work that finished during a shutdown.
+  if (lease.signal.aborted) {
+    const message =
+      'claim() recorded work as done although its signal was aborted: a callback that stops early must throw, as with signal.throwIfAborted()';
+    warnOnce('QUORATE_CLAIM_ABORTED', message);
   }
   return { done: true, answer };
 }

@@ -29,7 +29,8 @@ export interface HeldLock {
    */
   readonly token: string;
   /**
-   * Aborted before another process can take the lock, or when the client closes. Stop then.
+   * Aborted before another process can take the lock, or when the client closes. Stop by throwing
+   * then, because a callback that returns counts as finished.
    * `aborted` and `throwIfAborted()` read the clock, so they are correct right after a pause.
    */
   readonly signal: AbortSignal;

@@ -124,32 +124,6 @@ describe('a program written for the first release', () => {
   });
 });
 
-describe('arguments that could overwrite a value unintentionally', () => {
-  it('refuses a put with two conditions, and warns of a delete with two', async (test) => {
-    const warn = test.mock.method(process, 'emitWarning', () => undefined);
-    const { version: ifVersion } = await client.put('seat', 'ada');
-    await assert.rejects(
-      client.put('seat', 'bob', { ifVersion, ifAbsent: true } as never),
-      /not both/,
-    );
-    assert.ok((await client.delete('seat', { ifVersion, ifPresent: true } as never)).applied);
-    assert.match(String(warn.mock.calls[0]?.arguments[0]), /ignores ifPresent/);
-  });
-
-  it("refuses a lock that is named like another lock's queue", async () => {
-    const name = 'job#quorate-waiters';
-    await assert.rejects(
-      client.lock(name, () => 1),
-      /reserved/,
-    );
-    await assert.rejects(
-      client.tryLock(name, () => 1),
-      /reserved/,
-    );
-    assert.ok((await client.runOnce(name, () => 1)).ran);
-  });
-});
-
 describe('settings taken from the environment', () => {
   it('may be a bare address and a lower-case level', async () => {
     const options = { consistency: 'quorum' as ConsistencyLevel };

@@ -1,0 +1,75 @@
+/** Arguments and callbacks that JavaScript allows, and that must not change or hide data silently. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { after, before, it } from 'node:test';
+import type { QuorateClient } from '../../../src/client/index.ts';
+import { TestCluster } from '../../../src/testing/index.ts';
+
+let cluster: TestCluster;
+let client: QuorateClient;
+
+before(async () => {
+  cluster = await TestCluster.start({ nodes: 1 });
+  client = await cluster.connect({ timeoutMs: 10_000 });
+});
+after(() => cluster.stop());
+
+it('refuses a put with two conditions, and warns of a delete with two', async (test) => {
+  const warn = test.mock.method(process, 'emitWarning', () => undefined);
+  const { version: ifVersion } = await client.put('seat', 'ada');
+  await assert.rejects(
+    client.put('seat', 'bob', { ifVersion, ifAbsent: true } as never),
+    /not both/,
+  );
+  assert.ok((await client.delete('seat', { ifVersion, ifPresent: true } as never)).applied);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /ignores ifPresent/);
+});
+
+it("refuses a lock that is named like another lock's queue", async () => {
+  const name = 'job#quorate-waiters';
+  await assert.rejects(
+    client.lock(name, () => 1),
+    /reserved/,
+  );
+  await assert.rejects(
+    client.tryLock(name, () => 1),
+    /reserved/,
+  );
+  assert.ok((await client.runOnce(name, () => 1)).ran);
+});
+
+it('reads the keys of any iterable', async () => {
+  await client.putMany(Object.entries({ a: '1', b: '2' }));
+  const keys = new Set(['a', 'b']);
+  assert.deepEqual(await client.getMany(keys as never), ['1', '2']);
+  assert.deepEqual(await client.getMany(keys.values() as never, { consistent: true }), ['1', '2']);
+});
+
+it('writes to the key that a reused buffer held at the call', async () => {
+  const key = Buffer.alloc(1);
+  await Promise.all(['x', 'y'].map((name) => client.put(key.fill(name), name)));
+  await Promise.all(['x', 'y'].map((name) => client.update(key.fill(name), (old) => old + name)));
+  assert.deepEqual(await client.getMany(['x', 'y']), ['xx', 'yy']);
+});
+
+it('warns of a date, signal or pattern in place of options', async (test) => {
+  const warn = test.mock.method(process, 'emitWarning', () => undefined);
+  for (const options of [new Date(), AbortSignal.abort(), /a/]) {
+    await client.put('a', '1', options as never);
+    assert.match(
+      String(warn.mock.calls.at(-1)?.arguments[0]),
+      new RegExp(options.constructor.name),
+    );
+  }
+});
+
+it('warns if the callback of a claim returns after an abort', async (test) => {
+  const warn = test.mock.method(process, 'emitWarning', () => undefined);
+  const closing = await cluster.connect({ timeoutMs: 10_000 });
+  await closing.claim('finished', () => 1);
+  assert.equal(warn.mock.callCount(), 0);
+  await closing.claim('stopped', async ({ signal }) => {
+    await Promise.race([once(signal, 'abort'), closing.close()]);
+  });
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /must throw/);
+});
