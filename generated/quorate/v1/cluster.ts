@@ -205,7 +205,10 @@ export interface ChangeRingRequest {
   first: number;
   /** Last token to move, inclusive. */
   last: number;
-  /** ID of the plan to execute; empty to preview the plan. */
+  /**
+   * ID of the plan to execute; empty to preview the plan. Pause, resume and abort have no plan, and
+   * always apply to the running change.
+   */
   planId: string;
   /** With REPLACE, the node that leaves. It may be permanently lost. */
   replaced: string;

@@ -539,7 +539,10 @@ export interface WatchRequest {
     /** All keys that begin with these bytes. */
     { $case: "rawPrefix"; value: Buffer }
     | undefined;
-  /** Sends all existing entries first, in any order, until a response has `is_current`. */
+  /**
+   * Sends all existing entries first, in any order, until a response has `is_current`.
+   * `position` takes precedence.
+   */
   includeCurrent: boolean;
   /**
    * Resumes an earlier watch of the same keys. Pass the `position` of its last response. Changes
