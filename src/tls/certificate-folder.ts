@@ -1,11 +1,12 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { CertificateName } from '../model/certificate-name.ts';
 import type { NodeAddress } from '../model/node-address.ts';
 import type { Clock } from '../runtime/clock.ts';
+import { formatTime } from '../runtime/format-time.ts';
 import type { Random } from '../runtime/random.ts';
 import { replaceFile } from '../runtime/replace-file.ts';
 import { readTextFile } from '../runtime/text-file.ts';
@@ -50,16 +51,21 @@ const backdateMs = 3_600_000;
  *     authority.crt       the CA certificate, for clients without their own certificate
  *     nodes/replica0.pem  a node's key, certificate and CA certificate
  *     users/ada.pem       the same for a user
+ *     replaced-TIME/      copies of replaced files that belonged to another CA or cluster
  */
 export class CertificateFolder {
   readonly #components: Components;
   readonly #path: string;
   readonly #cluster: string;
+  readonly #replacedPath: string;
 
   constructor(components: Components, path: string, cluster: string) {
     this.#components = components;
     this.#path = path;
     this.#cluster = cluster;
+    // Some file systems do not allow colons in names.
+    const time = formatTime(components.clock.realtimeMs()).replaceAll(':', '-');
+    this.#replacedPath = join(path, `replaced-${time}`);
   }
 
   /**
@@ -124,6 +130,13 @@ export class CertificateFolder {
       return { authority, isNew: false };
     }
     const { random, warn } = this.#components;
+    const hasKey = existsSync(keyPath);
+    if (hasKey) this.#keepCopy(keyPath);
+    if (hasKey || this.namesOf('node').length > 0 || this.namesOf('user').length > 0) {
+      warn?.(
+        `${certificatePath} is missing, so a new CA is created, which existing nodes and clients do not trust. To return to the old CA, copy the contents of ${this.#replacedPath} into ${this.#path}, and put back the old authority.crt${hasKey ? '' : ' and authority.key'}`,
+      );
+    }
     const authority = issueAuthority(random, this.#cluster, this.#validFor(authorityDays));
     replaceFile(keyPath, authority.key, secretMode, warn);
     replaceFile(certificatePath, authority.certificate, 0o644, warn);
@@ -145,29 +158,50 @@ export class CertificateFolder {
     isRevoked: (path: string) => boolean,
   ): CertificateStatus {
     const path = this.pathOf(kind, name);
-    const existing = existsSync(path) ? this.#reusable(path, authority, hosts) : undefined;
-    if (existing !== undefined) return this.#describe(kind, name, existing, false);
+    const existing = existsSync(path) ? this.#readOwn(path, authority) : undefined;
+    if (existing !== undefined && this.#isReusable(existing, hosts))
+      return this.#describe(kind, name, existing.toString(), false);
     if (existsSync(path) && isRevoked(path))
       return this.#describe(kind, name, readTextFile(path), false);
     const fullName = { cluster: this.#cluster, kind, name };
     const validity = this.#validFor(certificateDays);
     const { random, warn } = this.#components;
     const issued = issueCertificate(random, authority, fullName, hosts, validity);
+    if (existing === undefined && existsSync(path)) {
+      const copy = this.#keepCopy(path);
+      warn?.(
+        `${path} is from another CA or cluster and is reissued; the old file is kept as ${copy}`,
+      );
+    }
     replaceFile(path, issued.key + issued.certificate + authority.certificate, secretMode, warn);
     return this.#describe(kind, name, issued.certificate, true);
   }
 
-  /** Returns the certificate in a file, or `undefined` if it must be reissued. */
-  #reusable(path: string, authority: Issued, hosts: readonly string[]): string | undefined {
+  /** Saves a private copy of a file that this CA cannot issue again. Returns the copy's path. */
+  #keepCopy(path: string): string {
+    const copy = join(this.#replacedPath, relative(this.#path, path));
+    try {
+      replaceFile(copy, readFileSync(path), secretMode);
+    } catch (error: unknown) {
+      const message = `cannot back up ${path} (${(error as Error).message}): move it elsewhere, and repeat the command`;
+      throw new QuorateError('CONFIGURATION', { path }, message);
+    }
+    return copy;
+  }
+
+  /** Returns the certificate in a file, if this CA issued it for this cluster. */
+  #readOwn(path: string, authority: Issued): X509Certificate | undefined {
     const { own } = parseIdentity(readTextFile(path), path);
     if (own === undefined || own.name?.cluster !== this.#cluster) return undefined;
-    const { certificate } = own;
+    const trusted = parseIdentity(authority.certificate, path);
+    return chainsToTrustedCa(trusted, own.certificate) ? own.certificate : undefined;
+  }
+
+  #isReusable(certificate: X509Certificate, hosts: readonly string[]): boolean {
     const coversHosts = hosts.every((host) => {
       return isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host);
     });
-    const isFromThisCa = chainsToTrustedCa(parseIdentity(authority.certificate, path), certificate);
-    const isFresh = this.#daysLeft(certificate) >= renewedAtDays;
-    return coversHosts && isFromThisCa && isFresh ? certificate.toString() : undefined;
+    return coversHosts && this.#daysLeft(certificate) >= renewedAtDays;
   }
 
   #describe(

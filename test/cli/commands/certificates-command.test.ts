@@ -1,5 +1,14 @@
 import assert from 'node:assert/strict';
-import { readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { certificatesCommand } from '../../../src/cli/commands/certificates-command.ts';
@@ -61,6 +70,45 @@ describe('quorate certificates', () => {
     writeFileSync(join(folder.path, 'replicas.txt'), 'replica0 127.0.0.2 9090\n');
     await run();
     assert.match(said.join('\n'), /warning: .*symbolic link .*replica0\.pem.*deployed\.pem/);
+  });
+
+  const at = (...names: readonly string[]) => join(folder.path, ...names);
+  const backups = () => readdirSync(folder.path).filter((name) => name.startsWith('replaced-'));
+
+  it('keeps the old CA privately if authority.crt is missing, and can return to it', async () => {
+    await run('ada');
+    const files = ['authority.key', 'nodes/replica0.pem', 'users/ada.pem'];
+    const read = () => files.map((file) => readFileSync(at(file), 'utf8'));
+    const before = read();
+    rmSync(at('authority.crt'));
+    assert.equal(await run(), 0);
+    assert.match(said.join('\n'), /authority\.crt is missing.*To return to the old CA/);
+    assert.notDeepEqual(read(), before);
+    const [backup = ''] = backups();
+    for (const file of ['.', ...files]) assert.equal(statSync(at(backup, file)).mode & 0o077, 0);
+
+    cpSync(at(backup), folder.path, { recursive: true });
+    const pem = readFileSync(at('users/ada.pem'), 'utf8');
+    writeFileSync(at('authority.crt'), pem.slice(pem.lastIndexOf('-----BEGIN CERTIFICATE')));
+    said = [];
+    await run('bob');
+    assert.deepEqual([read(), said], [before, []]);
+  });
+
+  it('keeps a replaced file of another CA, but not one that it renews', async () => {
+    await run();
+    const components = { clock: new SystemClock(), random: new SystemRandom() };
+    new CertificateFolder(components, at('staging'), 'quorate').complete([], ['ada']);
+    cpSync(at('staging/users'), at('users'), { recursive: true });
+    writeFileSync(at('replicas.txt'), 'replica0 127.0.0.2 9090\n');
+    await run();
+    assert.match(said.join('\n'), /^.*ada\.pem is from another CA.* kept as .*$/);
+    const [backup = ''] = backups();
+    assert.deepEqual(readdirSync(at(backup)), ['users']);
+    assert.deepEqual(
+      readFileSync(at(backup, 'users/ada.pem')),
+      readFileSync(at('staging/users/ada.pem')),
+    );
   });
 
   it('shows the files that the users file revokes, but not a later certificate', async () => {
