@@ -288,6 +288,25 @@ describe('a data directory', () => {
     assert.deepEqual(readdirSync(directory), ['holiday.jpg']);
   });
 
+  it("is refused if one of its unrelated files has the name of a node's file", async () => {
+    for (const name of ['state', 'ring', 'journal']) {
+      const directory = join(folder, `app-${name}`);
+      mkdirSync(directory);
+      for (const file of ['app.conf', name]) writeFileSync(join(directory, file), 'x');
+      await refuses(directory, /contains "app\.conf"/);
+      await refuses(directory, /contains "app\.conf"/, { rebuild: true });
+    }
+  });
+
+  it('can be rebuilt beside an unrelated file if only its state file remains', async () => {
+    const directory = copy((at) => {
+      for (const name of ['data.mdb', 'data.mdb-lock', 'ring', 'journal'])
+        rmSync(join(at, name), { force: true });
+      writeFileSync(join(at, 'notes.txt'), 'x');
+    });
+    await (await open(directory, { rebuild: true })).close();
+  });
+
   it('can be created at the root of a dedicated file system', async () => {
     const directory = join(folder, 'mounted');
     mkdirSync(join(directory, 'lost+found'), { recursive: true });

@@ -25,7 +25,6 @@ import {
 import {
   dataFileName,
   firstOtherFile,
-  hasOwnFiles,
   journalFileName,
   ringFileName,
   stateFileName,
@@ -108,7 +107,7 @@ export class DataDirectory {
       files.makeFolder(path);
       if (files.exists(join(path, refusal.stagingFolderName)))
         throw refusal.unfinishedMigration(path);
-      const other = hasOwnFiles(files, path) ? undefined : firstOtherFile(files, path);
+      const other = firstOtherFile(files, path);
       if (other !== undefined) throw refusal.otherFiles(path, other);
       const takeLock = (): Promise<HeldLock> =>
         files.lock(path, components, `node ${options.node}`);

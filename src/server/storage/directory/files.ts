@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { asBuffer, encodeText } from '../../../base/bytes.ts';
 import { formatTime } from '../../../runtime/format-time.ts';
+import { nodeStateFormat } from '../state/node-state.ts';
 import type { FileAccess } from '../tables/file-access.ts';
 
 /** The file names of a data directory, and crash-safe operations on those files. */
@@ -36,9 +37,18 @@ export function firstDenied(files: FileAccess, directory: string): string | unde
   return ownFiles.find((name) => files.isDenied(join(directory, name)));
 }
 
-/** The first entry that prevents treating the directory as empty. */
+/** The first entry which shows that the directory is neither empty nor a node's. */
 export function firstOtherFile(files: FileAccess, directory: string): string | undefined {
-  return files.list(directory).find((name) => !harmless.test(name));
+  const exists = (name: string): boolean => files.exists(join(directory, name));
+  const own: readonly string[] = ownFiles.filter(exists);
+  // Other programs also use names such as `state`, so one such name does not identify a node.
+  const belongsToNode =
+    [dataFileName, creatingFileName].some(exists) ||
+    own.length > 1 ||
+    (own.length === 1 && exists('lock')) ||
+    files.size(join(directory, stateFileName)) === 2 * nodeStateFormat.slotBytes;
+  if (belongsToNode) return undefined;
+  return files.list(directory).find((name) => !harmless.test(name) && !own.includes(name));
 }
 
 /** The marker of an unfinished creation. No write was acknowledged, so startup can redo it. */

@@ -128,7 +128,8 @@ export function inUse(directory: string, holder: string): QuorateError {
 
 /** @param what such as `data.mdb is empty`. */
 export function lostIdentity(directory: string, what: string): QuorateError {
-  return refusal('lost-identity', directory, `is missing data of this node (${what}): ${rebuild}.`);
+  const problem = `is missing data of this node (${what}): ${rebuild}. If the files belong to another program, ${elsewhere}.`;
+  return refusal('lost-identity', directory, problem);
 }
 
 /** @param time when the snapshot was made. */
