@@ -43,6 +43,7 @@ const wholeFormats: ReadonlySet<ImportFormat | undefined> = new Set([
   'env',
   'properties',
 ] as const);
+const delimitedFormats = new Set<ImportFormat>(['csv', 'tsv', 'unquoted', 'escaped']);
 const documentMebibytesMax = 256;
 const envMebibytesMax = 4;
 
@@ -137,6 +138,11 @@ export class ImportSource {
     const format: ImportFormat =
       options.format ?? detectFormat(input.head, input.name, options, context.warn);
     this.format = format;
+    if (
+      !delimitedFormats.has(format) &&
+      (options.keyColumn ?? options.valueColumn ?? options.delimiter)
+    )
+      context.warn(`--key-column, --value-column and --delimiter are ignored for ${format} input`);
     switch (format) {
       case 'jsonl':
         return readJsonLines(input, options, context);

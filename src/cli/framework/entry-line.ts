@@ -12,7 +12,8 @@ import { jsonOf } from './key-value-output.ts';
 
 /**
  * Marks ambiguous text keys in exports of the first release, where the number 7 and the text `7`
- * were different keys. Import still strips this prefix, so keys that match it are exported as hex.
+ * were different keys. Import still strips this prefix from export records, so keys that match it
+ * are exported as hex.
  */
 export const formerTextPrefix = /^text:(?=text:|hex:|\d{1,3}$)/;
 
@@ -36,9 +37,13 @@ export function entryFields(entry: EntryResult): Fields {
   };
 }
 
-/** Parses an entry, or returns the reason why it is invalid. */
-export function entryFromFields(fields: Fields): ImportedEntry | string {
-  const key = readKey(fields['key']);
+/**
+ * Parses an entry, or returns the reason why it is invalid.
+ *
+ * @param isExported false for the output of `list` or `get`, where `text:` is part of the key.
+ */
+export function entryFromFields(fields: Fields, isExported = true): ImportedEntry | string {
+  const key = readKey(fields['key'], isExported);
   if (key === undefined) return 'it has no key';
   const { version } = fields;
   if (typeof version !== 'string' || parseVersion(version) === undefined)
@@ -55,10 +60,10 @@ export function entryFromFields(fields: Fields): ImportedEntry | string {
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-function readKey(spelling: unknown) {
+function readKey(spelling: unknown, isExported: boolean) {
   try {
     if (typeof spelling !== 'string') return undefined;
-    const text = spelling.replace(formerTextPrefix, '');
+    const text = isExported ? spelling.replace(formerTextPrefix, '') : spelling;
     return text === spelling ? parseKey(spelling) : text;
   } catch {
     return undefined;

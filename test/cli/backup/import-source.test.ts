@@ -259,3 +259,24 @@ describe('an export without checksums', () => {
     assert.match((await read(number)).messages, /--legacy-keys yes/);
   });
 });
+
+describe('key conversion for the first release', () => {
+  const listed = { found: true, kind: 'text', value: 'v', version: '0000019b00000000-replica0' };
+
+  it('keeps text: in the keys of a list', async () => {
+    const keys = ['text:1', 'text:hex:00', 'text:text:a'];
+    const records = keys.map((key) => JSON.stringify({ key, ...listed }));
+    for (const content of [records.join('\n'), `[${records.join()}]`])
+      assert.deepEqual(Object.keys((await read(content)).values), keys);
+  });
+
+  it('strips text: from an export record, even without its token', async () => {
+    const { values } = await read(JSON.stringify({ key: 'text:12', ...listed, tombstone: false }));
+    assert.deepEqual(values, { 12: 'v' });
+  });
+
+  it('is not suggested for a list whose values contain "token"', async () => {
+    const record = { key: 'a', ...listed, kind: 'json', value: { token: 1 } };
+    assert.equal((await read(JSON.stringify(record))).messages, '');
+  });
+});

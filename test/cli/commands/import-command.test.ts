@@ -7,6 +7,7 @@ import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { commandLineSession, type Session } from '../../../src/cli/framework/session.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
 import type { ImportedEntry } from '../../../src/client/transport/responses.ts';
+import { runLine } from '../../support/cli/run-line.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 
 it('quorate import reports where to resume when interrupted in a console', async () => {
@@ -38,4 +39,16 @@ it('quorate import reports where to resume when interrupted in a console', async
   folder.remove();
   const advice = `lines up to ${linesDone} are done: .* --from-line ${linesDone + 1} `;
   assert.match(said.at(-1) ?? '', new RegExp(`^quorate: interrupted; ${advice}`));
+});
+
+it('quorate import warns of a wildcard, and of CSV flags for JSON', async (t) => {
+  const folder = temporaryFolder();
+  t.after(folder.remove);
+  const path = join(folder.path, 'all.ndjson');
+  writeFileSync(path, '{"key":"user:1","value":"v"}\n');
+  const line = `import ${path} --verify --prefix user:* --key-column id`;
+  const { code, stderr } = await runLine([importCommand], line);
+  assert.equal(code, 0);
+  assert.match(stderr, /is not a wildcard/);
+  assert.match(stderr, /--key-column.* are ignored for jsonl input/);
 });

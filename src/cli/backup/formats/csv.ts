@@ -49,7 +49,7 @@ function warnOfColumns(
 ): void {
   if (header === undefined) {
     warn(
-      'no header row found, so every row is data (--key-column and --value-column name other headers)',
+      'no header row found, so every row is data, imported as text without expiry (--key-column and --value-column name other headers)',
     );
   }
   for (const [index, name] of names.entries()) {

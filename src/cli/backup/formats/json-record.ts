@@ -112,7 +112,7 @@ export function readRecord(
   if (typeof known === 'string') return known;
   // A list reorders and rounds JSON, so its values must not reuse their versions.
   const plain = { ...fields, tombstone: !hasKind, version: noVersion, expireTime: undefined };
-  const entry = entryFromFields(plain);
+  const entry = entryFromFields(plain, 'token' in fields);
   if (typeof entry === 'string') return entry;
   // Parsing has rounded long numbers in `value`; `text`, if present, is exact.
   const isRounded =

@@ -37,14 +37,14 @@ export async function legacyMapperFor(
   if (legacyKeys === false || !mayBeLegacy(input.head)) return undefined;
   const survey = await surveyKeys(input, numberPrefixes ?? []);
   const isLegacy = legacyKeys ?? survey.isLegacy;
-  if (isLegacy === undefined) {
+  if (isLegacy === undefined && survey.hasTokens) {
     warn(
       'if this export is from the first release, which stored number keys as bytes, import it with --legacy-keys yes, and --number-prefix for views with number keys',
     );
   }
   if (!isLegacy) return undefined;
   warn(
-    'this export stores number keys as bytes: 97 is imported as both "97" and "a"; number keys under a prefix are converted only with --number-prefix',
+    'this export stores number keys as bytes: 97 is imported as both "97" and "a"; number keys under a prefix are converted only with --number-prefix; if the file is not from the first release, pass --legacy-keys no',
   );
   const isLive = (key: Uint8Array): boolean => survey.liveKeys.has(bytesToMapKey(key));
   return (fields, { line, entry }) => {
@@ -72,6 +72,7 @@ async function surveyKeys(input: ImportInput, prefixes: readonly Uint8Array[]): 
   for await (const { bytes } of elementsOf(recordsOf(input.chunks()))) {
     const fields = parseRecord(bytes);
     if (typeof fields === 'string') continue;
+    survey.hasTokens ||= 'token' in fields;
     const entry = entryFromFields(fields);
     if (typeof entry !== 'string') survey.add(fields, entry);
   }
@@ -95,6 +96,8 @@ const collisionCandidate = /^(.|(text:)*\d{2,3})$/s;
 class KeySurvey {
   /** The live keys that can take part in a collision: a few hundred for each prefix. */
   readonly liveKeys = new Set<string>();
+  /** Whether any record has a `token` field, as opposed to a value that contains this word. */
+  hasTokens = false;
   readonly #prefixes: readonly string[];
   /** In format 1, a token is the key's first byte or the top byte of its hash. */
   readonly #legacy = new Hypothesis([(key) => key[0] ?? 0, (key) => murmur3(key) >>> 24]);
