@@ -4,18 +4,21 @@ import {
   existsSync,
   fstatSync,
   ftruncateSync,
+  lstatSync,
   openSync,
   renameSync,
+  rmSync,
   writeSync,
 } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { EntryResult, ImportedEntry } from '../../client/transport/responses.ts';
 import type { KeySpelling } from '../../model/key-bytes.ts';
 import { commitFile } from '../../runtime/replace-file.ts';
+import type { Warn } from '../../server/config/source-line.ts';
 import { entryFromFields, type Fields } from '../framework/entry-line.ts';
 import { usageError } from '../framework/exit-code.ts';
 import { elementsOf } from './formats/chunked.ts';
-import { ExportTotals, isEdited } from './formats/export-format.ts';
+import { clusterIdOf, ExportTotals, isEdited } from './formats/export-format.ts';
 import { parseRecord } from './formats/json-record.ts';
 import { isBlank, linesOf } from './formats/lines.ts';
 
@@ -26,6 +29,14 @@ interface Written {
   bytes: number;
   lastLine?: string | undefined;
   lastKey?: KeySpelling;
+  clusterId?: string | undefined;
+}
+
+interface OpenOptions {
+  /** The file's name until it is complete; `<file>.partial` by default. */
+  readonly partial?: string;
+  /** The ID of the cluster that a resumed export reads, if known. */
+  readonly clusterId?: string | undefined;
 }
 
 /**
@@ -34,11 +45,14 @@ interface Written {
  */
 export class ExportFile {
   readonly #path: string;
+  readonly #partial: string;
   readonly #descriptor: number;
   readonly #written: Written;
+  #hasOtherWriter = false;
 
-  private constructor(path: string, descriptor: number, written: Written) {
+  private constructor(path: string, partial: string, descriptor: number, written: Written) {
     this.#path = path;
+    this.#partial = partial;
     this.#descriptor = descriptor;
     this.#written = written;
   }
@@ -49,23 +63,35 @@ export class ExportFile {
    * @param isResumed whether to continue an earlier export instead of replacing its partial file.
    * @throws QuorateError CONFIGURATION if the file exists already, or cannot be resumed.
    */
-  static async open(path: string, isResumed: boolean): Promise<ExportFile> {
-    const partial = partialOf(path);
+  static async open(
+    path: string,
+    isResumed: boolean,
+    { partial = partialOf(path), clusterId }: OpenOptions = {},
+  ): Promise<ExportFile> {
+    const create = () => new ExportFile(path, partial, openSync(partial, 'w'), nothingWritten());
     try {
       if (!isResumed) {
         if (existsSync(path))
           throw refused(path, 'already exists: choose another file name, or remove the file');
-        return new ExportFile(path, openSync(partial, 'w'), nothingWritten());
+        return create();
       }
       // An export that was truncated elsewhere still has its final name.
       const existing = [partial, path].find((each) => existsSync(each));
       if (existing === undefined)
         throw refused(path, 'has no partial export to resume: omit --resume');
       const { written } = await scan(existing);
+      // A file without a valid record may not be an export, so `finish` must be able to keep it.
+      if (written.lines === 0) return create();
+      if (clusterId && written.clusterId && clusterId !== written.clusterId) {
+        throw refused(
+          existing,
+          `was exported from cluster ${written.clusterId}, not ${clusterId}: name a node of that cluster with -s, or export to another file without --resume`,
+        );
+      }
       renameSync(existing, partial);
       const descriptor = openSync(partial, 'r+');
       ftruncateSync(descriptor, written.bytes);
-      return new ExportFile(path, descriptor, written);
+      return new ExportFile(path, partial, descriptor, written);
     } catch (error: unknown) {
       if (error instanceof QuorateError) throw error;
       throw unwritable(path, error);
@@ -73,8 +99,12 @@ export class ExportFile {
   }
 
   /** Whether an export has finished. @throws QuorateError CONFIGURATION if the file is corrupt. */
-  static async isComplete(path: string): Promise<boolean> {
-    return existsSync(path) && !existsSync(partialOf(path)) && (await scan(path)).isComplete;
+  static async isComplete(path: string, warn?: Warn): Promise<boolean> {
+    if (!existsSync(path) || existsSync(partialOf(path))) return false;
+    const { written, isComplete } = await scan(path);
+    if (isComplete && written.lines > 0 && !written.totals.isVerifiable)
+      warn?.(`${path} has no checksums, so it cannot be checked for truncation`);
+    return isComplete;
   }
 
   /** The number of records so far. */
@@ -97,11 +127,17 @@ export class ExportFile {
   }
 
   /** Adds the total to the last record and renames the file. */
-  finish(): void {
+  finish(warn?: Warn): void {
     const { bytes, lastLine, totals } = this.#written;
     this.#write(`${totals.formatLastLine(lastLine)}\n`, bytes - Buffer.byteLength(lastLine ?? ''));
     ftruncateSync(this.#descriptor, this.#written.bytes);
-    commitFile(this.#descriptor, partialOf(this.#path), this.#path);
+    moveAside(this.#path, warn);
+    commitFile(this.#descriptor, this.#partial, this.#path);
+  }
+
+  /** Deletes the partial file, unless another export has taken it over. */
+  discard(): void {
+    if (!this.#hasOtherWriter) rmSync(this.#partial, { force: true });
   }
 
   close(): void {
@@ -110,6 +146,7 @@ export class ExportFile {
 
   #write(text: string, position: number): void {
     if (fstatSync(this.#descriptor).size !== this.#written.bytes) {
+      this.#hasOtherWriter = true;
       throw refused(this.#path, 'is being written by another export: name another file');
     }
     const bytes = Buffer.from(text);
@@ -127,6 +164,18 @@ export class ExportFile {
 /** The name of an incomplete export. */
 export function partialOf(path: string): string {
   return `${path}.partial`;
+}
+
+/** Renames a file or symbolic link that has the export's final name, unless the file is empty. */
+function moveAside(path: string, warn: Warn | undefined): void {
+  const stats = lstatSync(path, { throwIfNoEntry: false });
+  if (stats === undefined || stats.isDirectory() || stats.size === 0) return;
+  let count = 1;
+  while (lstatSync(`${path}.replaced-${count}`, { throwIfNoEntry: false })) count++;
+  const kept = `${path}.replaced-${count}`;
+  renameSync(path, kept);
+  const kind = stats.isSymbolicLink() ? 'symbolic link' : 'file';
+  warn?.(`the export replaces the ${kind} ${path}, which is kept as ${kept}`);
 }
 
 function nothingWritten(): Written {
@@ -155,6 +204,7 @@ async function scan(path: string): Promise<{ written: Written; isComplete: boole
     written.bytes = nextOffset;
     written.lastLine = `${bytes}\n`;
     written.lastKey = entry.key;
+    written.clusterId ??= clusterIdOf(fields);
   }
   if (hasTotal && all.problem !== undefined) throw corrupt(all.problem);
   // Exports of earlier releases have no total.

@@ -1,10 +1,11 @@
-import { appendFileSync, rmSync } from 'node:fs';
+import { appendFileSync, existsSync, fstatSync, statSync } from 'node:fs';
 import { credentialsOf } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import { isStream, replaceFile, syncFile } from '../../runtime/replace-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import type { Warn } from '../../server/config/source-line.ts';
 import { ExportFile, partialOf } from '../backup/export-file.ts';
 import { exportLines } from '../backup/formats/export-format.ts';
 import { defineCommand } from '../framework/command.ts';
@@ -25,7 +26,7 @@ export const exportCommand = defineCommand({
   flags: {
     ...targetFlags,
     resume: toggle('continue an interrupted export after its last complete line'),
-    discardPartial: toggle('delete the partial file if the export fails, for scheduled backups'),
+    discardPartial: toggle('delete the partial file if the export fails, but not if it is killed'),
     metricsFile: optional('record a successful export in this Prometheus text file', String),
   },
   examples: [
@@ -39,19 +40,20 @@ export const exportCommand = defineCommand({
   run: async (args, session) => {
     limitYoungGeneration();
     const { file = '-', metricsFile, resume } = args;
-    if (resume && file !== '-' && (await ExportFile.isComplete(file))) {
+    const warn = warnTo(session);
+    if (resume && file !== '-' && (await ExportFile.isComplete(file, warn))) {
       session.say(`quorate: ${file} is already complete; nothing was exported`);
       return exitCodes.ok;
     }
     if (resume && file === '-')
-      warnTo(session)('--resume is ignored: an export to stdout starts from the first key');
+      warn('--resume is ignored: an export to stdout starts from the first key');
     const isComplete = await session.askOne(args, async (client) => {
       if (file === '-') return session.list(paced(exportLines(client.exportEntries())));
       await exportToFile(client, { ...args, file }, session);
       return true;
     });
     if (file === '-') syncFile(process.stdout.fd);
-    if (isComplete && metricsFile !== undefined) recordSuccess(metricsFile, session);
+    if (isComplete && metricsFile !== undefined) recordSuccess(metricsFile, file, warn);
     return exitCodes.ok;
   },
 });
@@ -64,14 +66,15 @@ interface FileArgs extends ClientArgs {
 
 async function exportToFile(client: NodeClient, args: FileArgs, session: Session): Promise<void> {
   const { file, resume, discardPartial } = args;
-  const output = await ExportFile.open(file, resume);
+  const clusterId = resume ? (await client.describeCluster()).clusterId : undefined;
+  const output = await ExportFile.open(file, resume, { clusterId });
   try {
     await exportTo(output, client, await countKeys(client, args.timeout), session.interruption);
-    output.finish();
+    output.finish(warnTo(session));
     session.say(`quorate: exported ${countOf(output.lines, 'key')} to ${file}`);
   } catch (error: unknown) {
     const kept = `${partialOf(file)} has ${countOf(output.lines, 'key')}`;
-    if (discardPartial) rmSync(partialOf(file), { force: true });
+    if (discardPartial) output.discard();
     else session.say(`quorate: ${kept}; run the same command with --resume to continue`);
     throw error;
   } finally {
@@ -80,13 +83,26 @@ async function exportToFile(client: NodeClient, args: FileArgs, session: Session
 }
 
 /** An alert on the age of this metric also catches backups that were killed or never started. */
-function recordSuccess(path: string, session: Session): void {
+function recordSuccess(path: string, exportPath: string, warn: Warn): void {
   const name = 'quorate_backup_last_success_timestamp_seconds';
   const seconds = Math.floor(new SystemClock().realtimeMs() / 1_000);
   const help = `# HELP ${name} Time of the last successful export.`;
   const text = `${help}\n# TYPE ${name} gauge\n${name} ${seconds}\n`;
   if (isStream(path)) appendFileSync(path, text);
-  else replaceFile(path, text, 0o644, warnTo(session));
+  else if (isExport(path, exportPath))
+    warn(`no metric is recorded, because ${path} is the export: name another --metrics-file`);
+  else replaceFile(path, text, 0o644, warn);
+}
+
+/** Compares inodes, because a file can have several paths, or be the target of stdout. */
+function isExport(path: string, exportPath: string): boolean {
+  if (!existsSync(path)) return false;
+  const { dev, ino } = statSync(path, { bigint: true });
+  const exported =
+    exportPath === '-'
+      ? fstatSync(process.stdout.fd, { bigint: true })
+      : statSync(exportPath, { bigint: true, throwIfNoEntry: false });
+  return dev === exported?.dev && ino === exported.ino;
 }
 
 async function exportTo(

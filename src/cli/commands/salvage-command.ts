@@ -1,4 +1,3 @@
-import { rmSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { credentialsOf } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
@@ -6,6 +5,7 @@ import type { EntryResult, ImportedEntry } from '../../client/transport/response
 import type { Token } from '../../model/partitioner.ts';
 import { parseTarget } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import type { Warn } from '../../server/config/source-line.ts';
 import { ExportFile, partialOf } from '../backup/export-file.ts';
 import { ImportReport } from '../backup/import-report.ts';
 import { Salvage } from '../backup/salvage.ts';
@@ -48,9 +48,9 @@ export const salvageCommand = defineCommand({
       const salvage = new Salvage(await Promise.all(clients.map(survivorOf)));
       const exported =
         args.export === undefined ? [] : readExport(args.export, args.allowIncomplete, session);
-      await writeExport(args.file, salvage.merge(exported));
-      printRows(session, args.output, summaryOf(salvage));
       const warn = warnTo(session);
+      await writeExport(args.file, salvage.merge(exported), warn);
+      printRows(session, args.output, summaryOf(salvage));
       for (const warning of salvage.warnings()) warn(warning);
       const { lostTokens } = salvage;
       const fate =
@@ -105,8 +105,11 @@ async function* readExport(
 async function writeExport(
   path: string,
   batches: AsyncIterable<readonly EntryResult[]>,
+  warn: Warn,
 ): Promise<void> {
-  const output = await ExportFile.open(path, false);
+  // `<file>.partial` may hold an interrupted export, which can even be the input of this salvage.
+  const partial = partialOf(`${path}.${process.pid}`);
+  const output = await ExportFile.open(path, false, { partial });
   const progress = new ProgressLine(
     { clock: new SystemClock(), stream: process.stderr },
     'salvage',
@@ -116,11 +119,11 @@ async function writeExport(
       output.append(entries);
       progress.show(output.lines, 'keys');
     }
-    output.finish();
+    output.finish(warn);
   } finally {
     progress.close();
     output.close();
-    rmSync(partialOf(path), { force: true });
+    output.discard();
   }
 }
 

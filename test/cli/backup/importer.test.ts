@@ -96,6 +96,7 @@ describe('an export file', () => {
     const second = await write(['a']);
     assert.throws(() => first.append([entryOf('c')]), /is being written by another export/);
     assert.throws(() => first.finish(), /is being written by another export/);
+    first.discard();
     first.close();
     second.append([entryOf('b')]);
     second.finish();

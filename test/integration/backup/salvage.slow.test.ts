@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'node:test';
 import { allCommands } from '../../../src/cli/all-commands.ts';
@@ -46,7 +46,7 @@ it('quorate salvage reads a lone survivor or its snapshot into an importable exp
 
   writeFileSync(path('torn'), read('nightly').slice(0, 5_000));
   await assert.rejects(salvage('partly', 'torn'), /--allow-incomplete/);
-  assert.ok(!existsSync(path('partly')) && !existsSync(path('partly.partial')));
+  assert.ok(!readdirSync(cluster.folder.path).some((name) => name.startsWith('partly')));
   assert.equal((await salvage('partly', 'torn --allow-incomplete')).code, 0);
 
   await cluster.kill('replica1');

@@ -1,0 +1,89 @@
+import assert from 'node:assert/strict';
+import { readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { allCommands } from '../../../src/cli/all-commands.ts';
+import { TestCluster } from '../../../src/testing/index.ts';
+import { runLine } from '../../support/cli/run-line.ts';
+import { temporaryFolder } from '../../support/processes.ts';
+
+describe('export and salvage among existing files', () => {
+  const folder = temporaryFolder();
+  const path = (name: string) => join(folder.path, name);
+  const read = (name: string) => readFileSync(path(name), 'utf8');
+  let cluster: TestCluster;
+  let whole = '';
+  let firstLine = '';
+  const run = (line: string, target = cluster) =>
+    runLine(allCommands, `${line} -s ${target.address('replica0')}`);
+
+  before(async () => {
+    cluster = await TestCluster.start({ nodes: 1 });
+    for (const key of ['a', 'b']) await run(`put ${key} value`);
+    await run(`export ${path('whole')}`);
+    whole = read('whole');
+    firstLine = whole.slice(0, whole.indexOf('\n') + 1);
+  });
+  after(async () => {
+    await cluster.stop();
+    folder.remove();
+  });
+
+  for (const command of ['export', 'salvage']) {
+    it(`${command} keeps a dangling symbolic link, and warns`, async () => {
+      symlinkSync('unmounted/backup', path(command));
+      const { code, stderr } = await run(`${command} ${path(command)}`);
+      assert.equal(code, 0);
+      assert.match(stderr, /warning: the export replaces the symbolic link/);
+      assert.equal(readlinkSync(path(`${command}.replaced-1`)), 'unmounted/backup');
+    });
+  }
+
+  it('--resume keeps a file that has no record', async () => {
+    writeFileSync(path('minified'), '{"port":80}');
+    assert.match((await run(`export ${path('minified')} --resume`)).stderr, /is kept as/);
+    assert.deepEqual(['minified', 'minified.replaced-1'].map(read), [whole, '{"port":80}']);
+  });
+
+  it('--resume keeps a file that exists beside the partial file', async () => {
+    writeFileSync(path('both'), 'newer');
+    writeFileSync(path('both.replaced-1'), 'older');
+    writeFileSync(path('both.partial'), firstLine);
+    assert.match((await run(`export ${path('both')} --resume`)).stderr, /is kept as/);
+    assert.deepEqual(['both', 'both.replaced-1', 'both.replaced-2'].map(read), [
+      whole,
+      'older',
+      'newer',
+    ]);
+  });
+
+  it('--resume refuses another cluster, and keeps the partial file', async (t) => {
+    const other = await TestCluster.start({ nodes: 1 });
+    t.after(() => other.stop());
+    writeFileSync(path('mixed.partial'), firstLine);
+    await assert.rejects(
+      run(`export ${path('mixed')} --resume --discard-partial`, other),
+      /was exported from cluster/,
+    );
+    assert.equal(read('mixed.partial'), firstLine);
+  });
+
+  it('--resume warns that a file without checksums may be truncated', async () => {
+    const record = { key: 'a', tombstone: true, version: '0000019b00000000-replica0' };
+    writeFileSync(path('old'), `${JSON.stringify(record)}\n`);
+    assert.match((await run(`export ${path('old')} --resume`)).stderr, /has no checksums/);
+  });
+
+  it('--metrics-file does not replace the export', async () => {
+    symlinkSync('.', path('alias'));
+    const { stderr } = await run(`export ${path('same')} --metrics-file ${path('alias/same')}`);
+    assert.equal(read('same'), whole);
+    assert.match(stderr, /no metric is recorded/);
+  });
+
+  it('salvage keeps an interrupted export of the same name', async () => {
+    writeFileSync(path('last.partial'), firstLine);
+    await run(`salvage ${path('last')} --export ${path('last.partial')} --allow-incomplete`);
+    assert.equal(read('last.partial'), firstLine);
+  });
+});
