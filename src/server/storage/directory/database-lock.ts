@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { tryLock } from './kernel-lock.ts';
+import { tryLock } from '../../../runtime/kernel-lock.ts';
 
 const mainPath = fileURLToPath(new URL('./database-lock-main.js', import.meta.url));
 

@@ -14,11 +14,11 @@ import { open } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type Clock, sleep } from '../../../runtime/clock.ts';
+import { lockFile } from '../../../runtime/kernel-lock.ts';
 import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
 import { makeFolder } from '../tables/system-file-access.ts';
 import { isDatabaseOpen } from './database-lock.ts';
 import { dataFileName } from './files.ts';
-import { lockFile } from './kernel-lock.ts';
 import { currentProcess, livenessOf, type ProcessIdentity } from './process-identity.ts';
 
 /** Distinguishes this process's locks from those of an earlier process with the same pid. */

@@ -10,8 +10,8 @@ import {
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
+import { lockFile } from '../../../../src/runtime/kernel-lock.ts';
 import { DirectoryLock } from '../../../../src/server/storage/directory/directory-lock.ts';
-import { lockFile } from '../../../../src/server/storage/directory/kernel-lock.ts';
 import {
   currentProcess,
   isAlive,

@@ -6,7 +6,7 @@
  */
 import { closeSync, constants, fchmodSync, fchownSync, openSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { nativeFiles } from '../../../runtime/native-files.ts';
+import { nativeFiles } from './native-files.ts';
 
 export interface LockedFile {
   readonly descriptor: number;
