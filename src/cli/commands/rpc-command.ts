@@ -1,5 +1,8 @@
-import { callDynamically, dynamicMethods } from '../../client/transport/dynamic-call.ts';
-import { methods } from '../../wire/schema/methods.ts';
+import {
+  callDynamically,
+  dynamicMethods,
+  isWritingMethod,
+} from '../../client/transport/dynamic-call.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { preset, required, targetFlags } from '../framework/flags.ts';
@@ -26,10 +29,7 @@ export const rpcCommand = defineCommand({
   ],
   notes: () => ['Methods:', ...dynamicMethods().map((name) => `  ${name}`)].join('\n'),
   uncertainAdvice: 'check its effect before you repeat the call',
-  writes: ({ method }) =>
-    Object.values(methods).some(
-      (each) => (each.isWrite || each === methods.snapshot) && each.path.endsWith(method),
-    ),
+  writes: ({ method }) => isWritingMethod(method),
   run: ({ method, request, ...args }, session) =>
     session.askOne(
       { ...args, changesNode: /\/(DropHints|Snapshot)$/.test(method) },

@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type JsonMethod, jsonMethods } from '../../wire/schema/json-methods.ts';
-import { methodAt } from '../../wire/schema/methods.ts';
+import { methodAt, methods } from '../../wire/schema/methods.ts';
 import { Channel } from './channel.ts';
 import type { Credentials } from './credentials.ts';
 
@@ -14,6 +14,12 @@ export interface DynamicCallOptions extends Credentials {
 /** The methods that can be called, as `package.Service/Method`. */
 export function dynamicMethods(): readonly string[] {
   return jsonMethods().map(({ name }) => name);
+}
+
+/** Whether an RPC changes data or writes files. @throws QuorateError CONFIGURATION if it is unknown. */
+export function isWritingMethod(name: string): boolean {
+  const { path } = methodNamed(name);
+  return path === methods.snapshot.path || methodAt(path)?.isWrite === true;
 }
 
 /**
