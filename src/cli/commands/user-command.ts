@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { quote } from '../../base/quote.ts';
 import { parseChoice } from '../../model/choices.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
@@ -14,11 +15,19 @@ import { unusableFile } from '../../tls/pem.ts';
 import { hashOf, makeSecret } from '../../tls/secret.ts';
 import { securityPaths } from '../cluster/local-security.ts';
 import { defineCommand } from '../framework/command.ts';
-import { exitCodes, usageError } from '../framework/exit-code.ts';
-import { optional, outputFlag, preset, required, toggle } from '../framework/flags.ts';
+import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import {
+  type OutputFormat,
+  optional,
+  outputFlag,
+  preset,
+  required,
+  toggle,
+} from '../framework/flags.ts';
 import { revocablesIn } from '../framework/revocables.ts';
-import { warnTo } from '../framework/session.ts';
+import { type Session, warnTo } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
+import { withEditLock } from './edit-lock.ts';
 
 const actions = ['add', 'remove', 'list', 'revoke'] as const;
 
@@ -52,45 +61,62 @@ export const userCommand = defineCommand({
   notes:
     'Nodes started with --users reload the file within a second; deploy the same file to all of them. The status role can view cluster state, and admin has full access. Define other roles in the file, with lines such as "role shop read,write cart:". Put a prefix in double quotes if it contains spaces or starts with #.',
   writes: ({ action }) => action !== 'list',
-  run: ({ action, name, roles, users: path, certificateOnly, output }, session) => {
-    if (roles !== undefined && action !== 'add') {
-      warnTo(session)(`${quote(roles)} is ignored: only user add takes a second argument`);
-    }
-    const isNew = action === 'add' && !existsSync(path);
-    warnIfUnread(path, isNew, warnTo(session));
-    const text = isNew ? '' : readTextFile(path);
-    const users = parseUsers(text, path, warnTo(session));
-    const revocations = new Revocations(text, path);
-    if (action === 'list') {
-      printRows(session, output, rowsOf(users));
-      return exitCodes.ok;
-    }
-    if (action === 'revoke') {
-      const revoked = readRevocable(name);
-      if (!revocations.includes(revoked))
-        replaceFile(path, withRevocation(text, revoked), fileMode, warnTo(session));
-      session.say(
-        `quorate: revoked this and all earlier certificates of ${revoked.name.kind} ${revoked.name.name}; copy ${path} to every node, and delete ${name} so that it is not renewed`,
-      );
-      return exitCodes.ok;
-    }
-    if (name === undefined)
-      throw usageError(`the user name is missing: use quorate user ${action} NAME`);
-    if (action === 'remove') {
-      replaceFile(path, withoutUser(text, path, name), fileMode, warnTo(session));
-      session.say(`quorate: removed ${name} from ${path}`);
-      return exitCodes.ok;
-    }
-    const secret = certificateOnly ? undefined : makeSecret(new SystemRandom());
-    const user = { name, roles: roles ?? 'status', secretHash: secret && hashOf(secret) };
-    replaceFile(path, withUser(text, path, user), fileMode, warnTo(session));
-    session.say(
-      `quorate: saved ${name} in ${path}${secret === undefined ? '' : '; the API token is'}`,
-    );
-    if (secret !== undefined) session.print(secret);
-    return exitCodes.ok;
-  },
+  run: (args, session) =>
+    args.action === 'list'
+      ? runAction(args, session)
+      : withEditLock(new SystemClock(), args.users, () => runAction(args, session)),
 });
+
+interface UserArgs {
+  readonly action: (typeof actions)[number];
+  readonly name: string | undefined;
+  readonly roles: string | undefined;
+  readonly users: string;
+  readonly certificateOnly: boolean;
+  readonly output: OutputFormat;
+}
+
+function runAction(
+  { action, name, roles, users: path, certificateOnly, output }: UserArgs,
+  session: Session,
+): ExitCode {
+  if (roles !== undefined && action !== 'add') {
+    warnTo(session)(`${quote(roles)} is ignored: only user add takes a second argument`);
+  }
+  const isNew = action === 'add' && !existsSync(path);
+  warnIfUnread(path, isNew, warnTo(session));
+  const text = isNew ? '' : readTextFile(path);
+  const users = parseUsers(text, path, warnTo(session));
+  const revocations = new Revocations(text, path);
+  if (action === 'list') {
+    printRows(session, output, rowsOf(users));
+    return exitCodes.ok;
+  }
+  if (action === 'revoke') {
+    const revoked = readRevocable(name);
+    if (!revocations.includes(revoked))
+      replaceFile(path, withRevocation(text, revoked), fileMode, warnTo(session));
+    session.say(
+      `quorate: revoked this and all earlier certificates of ${revoked.name.kind} ${revoked.name.name}; copy ${path} to every node, and delete ${name} so that it is not renewed`,
+    );
+    return exitCodes.ok;
+  }
+  if (name === undefined)
+    throw usageError(`the user name is missing: use quorate user ${action} NAME`);
+  if (action === 'remove') {
+    replaceFile(path, withoutUser(text, path, name), fileMode, warnTo(session));
+    session.say(`quorate: removed ${name} from ${path}`);
+    return exitCodes.ok;
+  }
+  const secret = certificateOnly ? undefined : makeSecret(new SystemRandom());
+  const user = { name, roles: roles ?? 'status', secretHash: secret && hashOf(secret) };
+  replaceFile(path, withUser(text, path, user), fileMode, warnTo(session));
+  session.say(
+    `quorate: saved ${name} in ${path}${secret === undefined ? '' : '; the API token is'}`,
+  );
+  if (secret !== undefined) session.print(secret);
+  return exitCodes.ok;
+}
 
 /** Reads the user or node certificate in a PEM file. @throws QuorateError CONFIGURATION */
 function readRevocable(path: string | undefined): Revocable {

@@ -1,13 +1,23 @@
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { userCommand } from '../../../src/cli/commands/user-command.ts';
 import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
+import { lockFile } from '../../../src/runtime/kernel-lock.ts';
 import { hashOf } from '../../../src/tls/secret.ts';
 import { runLine } from '../../support/cli/run-line.ts';
 import { temporaryFolder } from '../../support/processes.ts';
+import { settlePromises } from '../../support/simulated-time.ts';
 
 describe('quorate user', () => {
   let folder: ReturnType<typeof temporaryFolder>;
@@ -44,6 +54,24 @@ describe('quorate user', () => {
     assert.match(secret, /^[\w-]{32}$/);
     const text = readFileSync(path, 'utf8');
     assert.equal(text, `user ops admin sha256:${hashOf(secret)}\n`);
+  });
+
+  it('waits for a concurrent edit, and keeps its result', async () => {
+    const other = lockFile(`${path}.quorate-lock`);
+    assert.ok(other);
+    const adding = run('add ada status --certificate-only');
+    await settlePromises();
+    writeFileSync(path, 'user ops admin\n');
+    closeSync(other.descriptor);
+    await adding;
+    assert.equal(readFileSync(path, 'utf8'), 'user ops admin\nuser ada status\n');
+    assert.deepEqual(readdirSync(folder.path), ['users.txt']);
+  });
+
+  it('warns that it removes only one user', async () => {
+    writeFileSync(path, 'user ops admin\nuser bob admin\nuser cy admin\n');
+    await run('remove bob cy');
+    assert.match(messages.join(), /"cy" is ignored/);
   });
 
   it('warns when it replaces a symbolic link, whose target keeps the user', async () => {
