@@ -117,7 +117,7 @@ export class LocalCluster {
     return this.#replicas.filter(({ name }) => this.#nodes.get(name)?.state === 'ready');
   }
 
-  /** Plans and commits a ring change, then waits for it to complete. */
+  /** Plans and commits a ring change, then waits for it to complete. @throws QuorateError if it does not. */
   async #changeRing(action: 'join' | 'leave', node: string): Promise<void> {
     const other = this.#running().find(({ name }) => name !== node);
     if (other === undefined) throw usageError(`${node} is the only running node`);
@@ -126,8 +126,19 @@ export class LocalCluster {
       const { planId } = await client.changeRing(action, { node });
       await client.changeRing(action, { node, planId });
       this.#options.say('streaming data to its new replicas; the cluster keeps serving requests');
-      while (!this.#isStopping && (await client.describeCluster()).ringChange !== undefined) {
+      let cluster = await client.describeCluster();
+      while (cluster.ringChange !== undefined) {
         await sleep(this.#clock, pollMs);
+        if (this.#isStopping) throw usageError(`stopped waiting for ${node} to ${action}`);
+        cluster = await client.describeCluster();
+      }
+      const isInRing = cluster.tokenRanges.some(({ preferenceList }) =>
+        preferenceList.includes(node),
+      );
+      if (isInRing !== (action === 'join')) {
+        throw usageError(
+          `the change was aborted: ${node} did not ${action} the ring, and was not stopped`,
+        );
       }
     } finally {
       client.close();

@@ -65,9 +65,9 @@ export const ringCommand = defineCommand({
   },
   flags: {
     ...clientFlags,
-    commit: optional('execute the plan with this id', String),
+    commit: optional('execute the plan with this id; not used by pause, resume or abort', String),
     without: optionalList('proceed without these permanently lost nodes, as name[,name]', String),
-    watch: toggle('with status: poll every second until the change completes'),
+    watch: toggle('with status: poll every second until the change ends, and print text'),
   },
   examples: [
     ['$0 ring', 'show token ownership'],
@@ -267,12 +267,19 @@ async function showStatus(
     if (summary !== lastSummary) session.print(summary);
     lastSummary = summary;
     if (change === undefined && leaver !== '') {
-      session.print(`${leaver} has handed off all data and can be stopped`);
+      session.print(describeLeaver(leaver, cluster));
     }
     if (!isWatching || change === undefined || session.interruption.aborted) return exitCodes.ok;
     ({ leaver } = change);
     await sleep(new SystemClock(), pollIntervalMs);
   }
+}
+
+/** An abort also ends a change, so only the ring tells whether the node has left. */
+function describeLeaver(node: string, { tokenRanges }: DescribedCluster): string {
+  return tokenRanges.some(({ preferenceList }) => preferenceList.includes(node))
+    ? `the change was aborted: ${node} still holds data, so keep it running`
+    : `${node} has handed off all data and can be stopped`;
 }
 
 function describeChange(
