@@ -42,7 +42,10 @@ export class Keyboard {
     }
   }
 
-  async #run([verb = '', name = '']: readonly string[]): Promise<void> {
+  async #run([verb = '', ...words]: readonly string[]): Promise<void> {
+    const [name = ''] = words;
+    const extra = words.slice(verb === 'add' ? 0 : 1).join(' ');
+    if (extra !== '') this.#say(`"${extra}" is ignored; type help`);
     switch (verb) {
       case '':
         return;

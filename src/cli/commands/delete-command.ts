@@ -69,6 +69,7 @@ async function deleteKeys(
   const options = { consistency, explain };
   const codes: ExitCode[] = [];
   const deleteKey = async (client: NodeClient, key: string): Promise<ExitCode> => {
+    session.interruption.throwIfAborted();
     const parsed = parseKey(key);
     if (ifPresent || ifVersion !== undefined) {
       const deleteIf = () => client.deleteIf(parsed, ifVersion, options);

@@ -49,9 +49,16 @@ export const listCommand = defineCommand({
       return exitCodes.ok;
     }
     const request = listRequest('', { prefix, limit, reverse, keysOnly }, consistency);
+    let hasWarned = false;
     const call = new ListCall(request, (entry) => {
       const listed = toListedResult(entry);
       const key = formatKey(listed.key);
+      if (!hasWarned && listed.value?.kind === 'json' && hasLongInteger(listed.value.json)) {
+        hasWarned = true;
+        warnTo(session)(
+          `a list may round integers above 2^53, as in the value of ${key}: use get or export for exact values`,
+        );
+      }
       if (!keysOnly) return entryLineOf(key, listed, output);
       return output === 'json' ? JSON.stringify({ key, version: listed.version }) : key;
     });
@@ -60,6 +67,11 @@ export const listCommand = defineCommand({
     return exitCodes.ok;
   },
 });
+
+function hasLongInteger(json: unknown): boolean {
+  if (typeof json === 'number') return Math.abs(json) > Number.MAX_SAFE_INTEGER;
+  return typeof json === 'object' && json !== null && Object.values(json).some(hasLongInteger);
+}
 
 async function* linesOf(
   client: NodeClient,

@@ -1,4 +1,5 @@
 import { decodeText, parseHex } from '../../base/bytes.ts';
+import { parseIfRounded } from '../../base/exact-json.ts';
 import { valueBytesMax } from '../../base/limits.ts';
 import type { PlainValue } from '../../client/transport/responses.ts';
 import { parseDuration } from '../../model/duration.ts';
@@ -10,7 +11,7 @@ import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { keyArgument, keyFlags, optional, toggle } from '../framework/flags.ts';
 import { printOutcome, printWrite } from '../framework/key-value-output.ts';
 import { readJson } from '../framework/readers.ts';
-import type { Session } from '../framework/session.ts';
+import { type Session, warnTo } from '../framework/session.ts';
 
 /** `quorate put`: stores one value. */
 export const putCommand = defineCommand({
@@ -82,16 +83,16 @@ function readValue(args: ValueArgs, session: Session): PlainValue {
     );
   }
   // A console reads its commands from standard input, so there a dash is the value itself.
-  if (value === undefined || (value === '-' && !session.isConsole)) return readInput(args);
-  return json || hex ? parseValue(value, json) : { kind: 'text', text: value };
+  if (value === undefined || (value === '-' && !session.isConsole)) return readInput(args, session);
+  return json || hex ? parseValue(value, json, session) : { kind: 'text', text: value };
 }
 
 /** The value in a file or in standard input. */
-function readInput({ json, hex, file }: ValueArgs): PlainValue {
+function readInput({ json, hex, file }: ValueArgs, session: Session): PlainValue {
   const bytes = readBytes(file);
   if (file !== undefined && !json && !hex) return { kind: 'bytes', bytes };
   const text = readText(json || hex ? toUtf8(bytes, file ?? standardInput) : bytes, file);
-  return json || hex ? parseValue(text.trim(), json) : { kind: 'text', text };
+  return json || hex ? parseValue(text.trim(), json, session) : { kind: 'text', text };
 }
 
 function readText(bytes: Buffer, file: string = standardInput): string {
@@ -102,8 +103,16 @@ function readText(bytes: Buffer, file: string = standardInput): string {
   );
 }
 
-function parseValue(text: string, isJson: boolean): PlainValue {
-  if (isJson) return { kind: 'json', json: readJson(text, 'the value', '{"a": 1}') };
+function parseValue(text: string, isJson: boolean, session: Session): PlainValue {
+  if (isJson) {
+    const json = readJson(text, 'the value', '{"a": 1}');
+    // Even if a double holds the number exactly, the node stores its shortest decimal form.
+    if (parseIfRounded(text) !== undefined)
+      warnTo(session)(
+        'a long number in the value is stored rounded: put it in quotes to keep every digit',
+      );
+    return { kind: 'json', json };
+  }
   const bytes = parseHex(text);
   if (bytes !== undefined) return { kind: 'bytes', bytes };
   throw usageError(`"${text.slice(0, 40)}" is not hexadecimal: --hex takes pairs of 0-9 a-f`);

@@ -47,6 +47,8 @@ export async function runLine(
       );
     }
     if (isIgnored(line)) return exitCodes.ok;
+    if (line.includes('\ufffd'))
+      session.say(`warning: a command contains U+FFFD, which replaces invalid bytes: use UTF-8`);
     const words = splitWords(line, (doubt) => {
       if (isMarked || line.includes('\n')) throw usageError(doubt);
       if (session.terminal !== undefined) session.say(`warning: ${doubt}`);

@@ -21,14 +21,16 @@ interface ArgumentContext {
 export function readArguments(
   line: readonly Word[],
   command: Command,
-  { isConsole, isInteractive, warn }: ArgumentContext,
+  context: ArgumentContext,
 ): RawArguments {
+  const { isConsole, isInteractive, warn } = context;
   const words = quoteAfterDashes(line).flatMap((word) => expandShorthand(word, command));
   const plain = splitFlags(words, command, isConsole);
   const joined = joinSwitchValues(words, plain.others.length, command, warn);
   const { typed, others, warnings } =
     joined.length === words.length ? plain : splitFlags(joined, command, isConsole);
-  rejectUnknownFlags(others, command, isConsole);
+  rejectUnknownFlags(others, command, context);
+  checkDeletedKeys(others, command, context);
   for (const warning of warnings) warn(warning);
   const mayEndInLevel = 'consistency' in command.flags && typed.get('consistency') === undefined;
   const [lastKey] = command.positionals['key']?.isMany ? others.slice(1).slice(-1) : [];
@@ -119,7 +121,27 @@ function repetitionWarning(name: string, { flags }: Command): string | undefined
   return name === 'prefix' || name === 'export' ? warning : undefined;
 }
 
-function rejectUnknownFlags(words: readonly Word[], command: Command, isConsole: boolean): void {
+/** Looks for a trailing comment or a second command, whose words a console would delete as keys. */
+function checkDeletedKeys(
+  keys: readonly Word[],
+  { names }: Command,
+  { isConsole, isInteractive, warn }: ArgumentContext,
+): void {
+  if (!isConsole || names[0] !== 'delete') return;
+  const suspect =
+    keys.slice(1).find(({ text, isQuoted }) => !isQuoted && text.startsWith('#')) ??
+    keys.slice(0, -1).find(({ text, isQuoted }) => !isQuoted && text.endsWith(';'));
+  if (suspect === undefined) return;
+  const problem = `${quote(suspect.text)} and the words after it are read as keys to delete: put a comment or another command on its own line, and such a key in quotes`;
+  if (isInteractive) throw usageError(problem);
+  warn(problem);
+}
+
+function rejectUnknownFlags(
+  words: readonly Word[],
+  command: Command,
+  { isConsole, isInteractive, warn }: ArgumentContext,
+): void {
   const positionals = Object.values(command.positionals);
   const allowsDashes = isConsole && needsDashedArguments(words.length, command);
   for (const [index, { text, isQuoted }] of words.entries()) {
@@ -127,6 +149,11 @@ function rejectUnknownFlags(words: readonly Word[], command: Command, isConsole:
     if (positionals[index]?.canBeNegative && /^-\d+(\.\d+)?$/.test(text)) continue;
     const isTypo =
       text.startsWith('--') && nearest(text.replace(/=.*/s, ''), Object.keys(command.flags));
-    if (isTypo || !allowsDashes) throw unknownFlag(text, command);
+    const isTypedFlag = isInteractive && /^--[a-z]/.test(text);
+    if (isTypo || isTypedFlag || !allowsDashes) throw unknownFlag(text, command);
+    if (/^--?[a-z]/i.test(text))
+      warn(
+        `${quote(text)} is not a flag, so it is read as a key or value: if you meant that, put it in quotes`,
+      );
   }
 }

@@ -31,7 +31,7 @@ export function joinSwitchValues(
   for (const word of words) {
     const flag = switchBefore(word, joined.at(-1), command);
     if (flag !== undefined && surplus-- > 0) {
-      joined.splice(-1, 1, joinSwitch(flag, word.text));
+      joined.splice(-1, 1, joinSwitch(flag, word.text, warn));
       continue;
     }
     // `put k --json true` stores the value true, and 0 and 1 are common keys.
@@ -54,10 +54,14 @@ function switchBefore(
   return isSwitch && booleanOf(word.text) !== undefined ? previous.text : undefined;
 }
 
-function joinSwitch(flag: string, value: string): Word {
+function joinSwitch(flag: string, value: string, warn: Warn): Word {
   const text = `${flag}=${value}`;
-  if (/^(true|false)$/i.test(value)) return { text, isQuoted: false };
-  throw usageError(`"${flag} ${value}" is ambiguous: write ${text}, or put ${flag} last`);
+  const advice = `if ${value} is an argument, put ${flag} last; to turn the flag ${booleanOf(value) ? 'on' : 'off'}, write ${text}`;
+  if (!/^(true|false)$/i.test(value))
+    throw usageError(`"${flag} ${value}" is ambiguous: ${advice}`);
+  if (text.toLowerCase() === '--dry-run=false')
+    warn(`"${flag} ${value}" is not a dry run: ${advice}`);
+  return { text, isQuoted: false };
 }
 
 /**

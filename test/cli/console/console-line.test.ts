@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { describe, it } from 'node:test';
+import { KeyValue, ListResponse } from '../../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { completeLine, runLine } from '../../../src/cli/console/console-line.ts';
 import { ConsoleSession } from '../../../src/cli/console/console-session.ts';
@@ -451,4 +452,74 @@ describe('credentials in a console', () => {
     await runLine(session, 'display replica1');
     assert.equal(askOne.mock.calls[0]?.arguments[0]?.secret, 'own');
   });
+});
+
+describe('input that may not mean what it seems to', () => {
+  it('draws a warning in a script, and is refused at the prompt', async () => {
+    for (const line of ['delete old # see config', 'delete a; get b', 'put k --from-file=k.json']) {
+      const { session, said, calls } = startSession();
+      assert.equal(await runLine(session, line), 0);
+      assert.match(said.join(), /read as (keys|a key)/, line);
+      calls.length = 0;
+      session.terminal = new PassThrough();
+      assert.equal(await runLine(session, line), 2);
+      assert.deepEqual(calls, []);
+    }
+  });
+
+  it('is accepted in quotes, or where it has one meaning', async () => {
+    const { session, said } = startSession();
+    session.terminal = new PassThrough();
+    for (const line of [
+      'delete "a;" "#"',
+      'delete #a',
+      'put k "--stdin"',
+      'put -1 -2',
+      'put k --json [9007199254740992]',
+    ]) {
+      assert.equal(await runLine(session, line), 0);
+    }
+    assert.deepEqual(said, []);
+  });
+
+  for (const [line, message] of [
+    ['put caf\ufffd 1', /use UTF-8/],
+    ['put k --json {"id":1541815603606036480}', /stored rounded/],
+    ['delete --dry-run 0 1', /put --dry-run last; to turn the flag off/],
+    ['delete --dry-run false k', /is not a dry run/],
+  ] as const) {
+    it(`is explained: ${line}`, async () => {
+      const { session, said } = startSession();
+      await runLine(session, line);
+      assert.match(said.join(), message);
+    });
+  }
+});
+
+it('warns once if a list may have rounded integers', async () => {
+  const entries = [1, 2 ** 60, -(2 ** 60)].map((id, index) =>
+    KeyValue.fromPartial({
+      keyForm: { $case: 'textKey', value: `k${index}` },
+      valueForm: { $case: 'json', value: { ids: [null, id] } },
+    }),
+  );
+  async function* list() {
+    yield ListResponse.fromPartial({ entries });
+  }
+  const { session, said } = startSession({ list });
+  assert.equal(await runLine(session, 'list -o json'), 0);
+  assert.deepEqual(said.join().match(/value of k\d/g), ['value of k1']);
+});
+
+it('stops a conditional delete of several keys when interrupted', async () => {
+  let deletes = 0;
+  const deleteIf = async () => {
+    deletes++;
+    session.interrupt();
+    return { ...absent, applied: true } as never;
+  };
+  const { session, said } = startSession({ deleteIf });
+  await runLine(session, 'delete a b --if-present');
+  assert.match(said.join(), /interrupted/);
+  assert.equal(deletes, 1);
 });
