@@ -191,7 +191,7 @@ export function checkOptions<Options extends object>(
   if (typeof options !== 'object' || options === null) {
     throw invalid('options', options, { form: `an object such as ${example ?? exampleOf(rules)}` });
   }
-  if (types.isDate(options) || types.isRegExp(options) || options instanceof AbortSignal) {
+  if (options.constructor !== Object && isMistakenForOptions(options)) {
     const message = `the client ignores the ${options.constructor.name} passed in place of options: pass an object such as ${example ?? exampleOf(rules)}`;
     warnOnce('QUORATE_OPTION_IGNORED', message);
   }
@@ -206,6 +206,12 @@ export function checkOptions<Options extends object>(
     }
   }
   return checked;
+}
+
+/** These objects have no enumerable properties, so they would pass for empty options. */
+function isMistakenForOptions(value: object): boolean {
+  const tag = Object.prototype.toString.call(value);
+  return /^\[object (AbortSignal|Date|Map|Promise|RegExp|URLSearchParams)\]$/.test(tag);
 }
 
 function exampleOf(rules: OptionRules): string {

@@ -47,7 +47,7 @@ import type {
   ViewOptions,
   WriteOptions,
 } from './key-view.ts';
-import { clear, getConsistent, mapInBatches } from './many-keys.ts';
+import { clear, getConsistent, keyArray, mapInBatches } from './many-keys.ts';
 import { Mirror } from './mirror.ts';
 import type { Change, ListRange, TextOrBytes, WatchOptions, WatchRange } from './range-options.ts';
 import { list, type RangeView, watch } from './ranges.ts';
@@ -137,8 +137,7 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
     const { consistent, ...options } = this.#checkOptions('get', given, getManyOptions);
     // A copy would lose inherited options.
     const each = Object.hasOwn(given, 'consistent') ? options : given;
-    // JavaScript callers may pass any iterable, as they can to `deleteMany`.
-    const all = Array.from(keys);
+    const all = keyArray(keys);
     if (!consistent) return mapInBatches(all, (key) => this.get(key, each));
     const level = isLinearizable(this.#init.consistency) ? this.#init.consistency : 'QUORUM';
     const { consistency = level, timeoutMs = this.#init.timeoutMs } = options;

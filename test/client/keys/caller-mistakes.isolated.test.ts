@@ -43,6 +43,8 @@ it('reads the keys of any iterable', async () => {
   const keys = new Set(['a', 'b']);
   assert.deepEqual(await client.getMany(keys as never), ['1', '2']);
   assert.deepEqual(await client.getMany(keys.values() as never, { consistent: true }), ['1', '2']);
+  for (const other of ['ab', Buffer.from('ab'), 7, null, Promise.resolve(['a'])])
+    await assert.rejects(client.getMany(other as never), { code: 'INVALID_ARGUMENT' });
 });
 
 it('writes to the key that a reused buffer held at the call', async () => {
@@ -52,9 +54,9 @@ it('writes to the key that a reused buffer held at the call', async () => {
   assert.deepEqual(await client.getMany(['x', 'y']), ['xx', 'yy']);
 });
 
-it('warns of a date, signal or pattern in place of options', async (test) => {
+it('warns of a built-in object in place of options', async (test) => {
   const warn = test.mock.method(process, 'emitWarning', () => undefined);
-  for (const options of [new Date(), AbortSignal.abort(), /a/]) {
+  for (const options of [new Date(), AbortSignal.abort(), /a/, new Map(), new URLSearchParams()]) {
     await client.put('a', '1', options as never);
     assert.match(
       String(warn.mock.calls.at(-1)?.arguments[0]),
