@@ -11,6 +11,8 @@ export interface Touch {
   readonly session: WebSession;
   /** The expiry time that the touch would give the key, in Unix milliseconds. */
   readonly expireTimeMs: number | undefined;
+  /** See {@link isRenewal}. */
+  readonly isRenewal: boolean;
   /** The entry that the request loaded, if known. */
   readonly loaded: KeyEntry<string> | undefined;
 }
@@ -45,22 +47,33 @@ export function isRedundant(touch: Touch, current: KeyEntry<string>, skipMs: num
   return distanceMs < skipMs && current.value !== undefined && keepsCookie(touch, current.value);
 }
 
-/** Whether a touch would only restore the cookie that another request has since changed or extended. */
+/** Whether a touch would only restore the cookie that another request has since changed. */
 export function revertsCookie(touch: Touch, current: string): boolean {
   const loaded = touch.loaded?.value;
   if (loaded === undefined || loaded === current) return false;
-  if (isRenewal(touch) && expiryOf(touch.session) < expiryOf(JSON.parse(current))) return true;
   return keepsCookie(touch, loaded) && !keepsCookie(touch, current);
 }
 
 /**
- * Whether a touch only extends the cookie that its request loaded. Such a touch must never shorten a
- * session: express-session sets the expiry time with the headers, but touches when the response ends.
+ * Whether a touch comes from a request that means to keep its session. Its cookie may still have expired:
+ * express-session sets the expiry time with the headers, but touches the store when the response ends.
+ * A request that ends its session through the cookie leaves a `maxAge` of under a second.
  */
-export function isRenewal(touch: Touch): boolean {
-  const loaded = touch.loaded?.value;
-  if (loaded === undefined || !keepsCookie(touch, loaded)) return false;
-  return expiryOf(touch.session) >= expiryOf(JSON.parse(loaded));
+export function isRenewal(session: WebSession): boolean {
+  return 'req' in session && Number(session.cookie?.originalMaxAge) >= 1_000;
+}
+
+/** Whether a renewal would only shorten the session, because a later request has renewed it. */
+export function isOutdated(touch: Touch, { value, expireTimeMs = 0 }: KeyEntry<string>): boolean {
+  const expiresAtMs = expiryOf(touch.session);
+  const mayBeOutdated = touch.isRenewal && value !== undefined && expiresAtMs < expireTimeMs;
+  // The key's expiry time alone would also look later if this machine's clock were slow.
+  return mayBeOutdated && expiresAtMs < expiryOf(JSON.parse(value)) && keepsCookie(touch, value);
+}
+
+/** Whether a request has changed the settings of the cookie that it loaded, as for "remember me". */
+export function changesCookie(touch: Touch): boolean {
+  return touch.loaded?.value !== undefined && !keepsCookie(touch, touch.loaded.value);
 }
 
 function keepsCookie({ session: { cookie } }: Touch, stored: string): boolean {
