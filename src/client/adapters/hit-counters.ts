@@ -1,7 +1,7 @@
 import { afterEffect } from '../../base/execution.ts';
 import { dateAt } from '../../runtime/format-time.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import { type Codec, text } from '../keys/codec.ts';
+import { anyKind, type Codec, text } from '../keys/codec.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { CallOrder } from './call-order.ts';
 import { type OptionalView, prefixView } from './prefix-view.ts';
@@ -30,13 +30,11 @@ interface Change {
 /** Increments need this level whatever the client's default is. */
 const consistency = 'QUORUM';
 
-/** A counter is text, or a JSON number if a program has put one. Increments keep the kind. */
+/** Reads a counter that a program has put as a JSON number or as bytes too. Increments keep its kind. */
 const count: Codec<string> = {
   encode: text.encode,
   decode: (stored) =>
-    stored.kind === 'json' && typeof stored.json === 'number'
-      ? String(stored.json)
-      : text.decode(stored),
+    stored.kind === 'bytes' ? Buffer.from(stored.bytes).toString() : String(anyKind.decode(stored)),
 };
 
 /**
