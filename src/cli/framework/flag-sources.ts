@@ -63,6 +63,10 @@ export function resolveValues(
   const configured = Object.fromEntries(
     entries.map(({ key, value }) => [kebab(key), String(value)]),
   );
+  // The container image sets this variable, which would silently put the data on an anonymous volume.
+  const { given, origin } = merged.get('dataDir') ?? {};
+  if (origin === environmentName('data-dir') && given !== (configured['data-dir'] ?? given))
+    warn(`${origin} overrides "data-dir" in ${path}, so the data is in ${given}`);
   return {
     values: Object.fromEntries(flags.map(([name, flag]) => [name, parse(flag, merged.get(name))])),
     settings: { ...configured, ...settings },

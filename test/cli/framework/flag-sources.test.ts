@@ -106,6 +106,13 @@ describe('settings', () => {
     assert.equal(await parses('get k', {}, { ...config({ dataDir: 'x' }), url: 'x' }), '');
   });
 
+  it('warns if a variable overrides its data directory', async () => {
+    const settings = (dataDir: string) => ({ ...config({ dataDir }), 'data-dir': '/image' });
+    assert.match(await parses('replica n', {}, settings('/mine')), /QUORATE_DATA_DIR overrides/);
+    assert.equal(await parses('replica n', {}, settings('/image')), '');
+    assert.equal(await parses('replica n --data-dir /flag', {}, settings('/mine')), '');
+  });
+
   it('reads arrays, a BOM, and false for a flag that can be off', async () => {
     await parses('get k', { server: 'a:1,b:2' }, config('\ufeff{"server": ["a:1", "b:2"]}\r\n'));
     await parses('cluster', { zookeeper: false }, config({ zookeeper: false }));
