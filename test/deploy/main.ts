@@ -8,6 +8,7 @@ import { buildImage } from './image.ts';
 const controlPlaneTools = ['helm', 'kubectl', 'kube-apiserver', 'etcd', 'curl'];
 const toolsOfCheck: Record<string, readonly string[]> = {
   'api-server': [...controlPlaneTools, 'git'],
+  backup: ['helm'],
   compose: ['docker-compose', 'java', 'setpriv'],
   controller: [...controlPlaneTools, 'kube-controller-manager', 'setpriv'],
   pods: ['helm', 'curl', 'setpriv'],
@@ -32,7 +33,7 @@ if (process.getuid?.() !== 0) fail('run as root, to create namespaces and switch
 const folder = temporaryFolder();
 try {
   chmodSync(folder.path, 0o755);
-  const needsImage = checks.some((check) => check !== 'api-server');
+  const needsImage = checks.some((check) => check !== 'api-server' && check !== 'backup');
   const env = {
     ...process.env,
     TMPDIR: folder.path,

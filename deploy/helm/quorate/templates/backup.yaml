@@ -29,11 +29,14 @@ spec:
                 - |
                   folder={{ include "quorate.name" . }}-exports
                   mkdir -p $folder
-                  find $folder -name '*.ndjson.partial' -mmin +720 -delete
+                  pattern='[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]-[0-9][0-9][0-9][0-9][0-9][0-9].ndjson'
+                  find $folder -maxdepth 1 -name "$pattern.partial" -mmin +720 -delete
                   file=$folder/$(date -u +%F-%H%M%S).ndjson
                   quorate export $file --discard-partial
                   quorate import $file --verify
-                  find $folder -name '*.ndjson' -mtime +{{ sub .Values.backup.retentionDays 1 }} -delete
+                  {{- with .Values.backup.retentionDays }}
+                  find $folder -maxdepth 1 -name "$pattern" -mtime +{{ sub . 1 }} -delete
+                  {{- end }}
               env:
                 - name: QUORATE_SERVER
                   value: {{ include "quorate.name" . }}.{{ include "quorate.domain" . }}:9090

@@ -1,0 +1,26 @@
+/** Checks what the chart's backup script deletes. `pods.check.ts` runs it against real nodes. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { it } from 'node:test';
+import { temporaryFolder } from '../support/processes.ts';
+import { deletedBy, oldExport } from './backup-folder.ts';
+import { podSpecOf, render, secureValues } from './chart.ts';
+
+for (const [days, expired] of [
+  ['14', [oldExport]],
+  ['1', [oldExport]],
+  ['null', []],
+] as const) {
+  it(`deletes only its own expired and partial exports with retentionDays=${days}`, async (context) => {
+    const folder = temporaryFolder();
+    context.after(() => folder.remove());
+    const manifests = await render([...secureValues, `backup.retentionDays=${days}`]);
+    const pod = podSpecOf(manifests.find(({ kind }) => kind === 'CronJob'));
+    const script = `quorate() { :; }\n${pod?.containers[0].command.at(-1)}`;
+    const deleted = deletedBy(join(folder.path, 'quorate-exports'), () =>
+      execFileSync('sh', ['-ec', script], { cwd: folder.path }),
+    );
+    assert.deepEqual(deleted, [...expired, `${oldExport}.partial`]);
+  });
+}
