@@ -30,7 +30,7 @@ resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 1Gi }
 
-# Consistency level of the readiness probe. With "", a pod is ready once it accepts requests.
+# Consistency level of the readiness probe. With "" or null, a pod is ready once it accepts requests.
 readinessConsistency: QUORUM
 # true: a degraded pod stays ready unless it can read nothing or another pod would serve better.
 # false: a pod must serve every request for every key. Quorate 0.2.0 always behaves this way.
@@ -41,11 +41,14 @@ updateStrategy: RollingUpdate
 # Pause after each pod of a rollout. Kubernetes 1.33 ignores it.
 minReadySeconds: 35
 
-# Use "::" on IPv6 clusters.
+# Use "::" on IPv6 clusters. Pods beyond `founders` listen on their own DNS name instead.
 listenAddress: 0.0.0.0
 # HTTP host names besides those of the Services, such as an Ingress host.
 allowedHosts: []
-# Additional variables, such as QUORATE_WORKERS or QUORATE_ZOOKEEPER_AUTH, in the pod spec's format.
+# Additional variables for the nodes, such as QUORATE_WORKERS or QUORATE_ZOOKEEPER_AUTH, in the pod
+# spec's format. Backup and ZooKeeper pods do not get them.
+# They cannot override clusterName, replicationFactor, allowedHosts, the TLS and users Secrets or the
+# ZooKeeper servers, which the chart passes as flags.
 extraEnv: []
 
 service:
@@ -73,6 +76,7 @@ spread:
   hosts: ScheduleAnyway
 nodeSelector: {}
 tolerations: []
+# For the nodes only, not for backup or ZooKeeper pods.
 podAnnotations: {}
 
 podSecurityContext:
@@ -92,8 +96,9 @@ serviceMonitor:
 backup:
   enabled: false
   schedule: "17 3 * * *"
+  # null keeps every export.
   retentionDays: 14
-  # An existing PersistentVolumeClaim for the exports.
+  # An existing PersistentVolumeClaim that holds only this release's exports.
   claimName: ""
   # With TLS: Secret with backup.pem, the certificate of an admin user.
   secretName: ""

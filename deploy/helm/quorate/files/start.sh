@@ -17,6 +17,8 @@ if [ -f "$config/rebuild-$POD_NAME" ]; then
     printf '%s\n' "$label" >>$applied
     sync $applied /var/lib/quorate
     set -- "$@" --rebuild
+  else
+    echo "rebuild label $label was already used; to start another rebuild, set a new label" >&2
   fi
   # A sole founder has no peer in the replicas file, so it needs a seed even to resume a rebuild.
   if [ "$(grep -c . $config/replicas.txt)" = 1 ] && [ "$(cat $config/pods)" != 1 ] &&
