@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -190,4 +190,22 @@ describe('the metrics of a node', () => {
     assert.equal(promtool(['check', 'config', 'deploy/prometheus/prometheus.yml']), '');
     assert.equal(promtool(['test', 'rules', alertsTest]), '');
   });
+});
+
+it('counts nodes that left service discovery as down in Grafana', { skip }, (context) => {
+  const folder = temporaryFolder();
+  context.after(() => folder.remove());
+  const [nodesDown] = JSON.parse(readFileSync(join(root, board), 'utf8')).panels;
+  const expr = nodesDown.targets[0].expr.replaceAll('$job', 'quorate');
+  const tests = [0, 1].map((peerUp) => ({
+    input_series: [
+      { series: 'up{job="quorate"}', values: '1' },
+      { series: 'quorate_info{job="quorate",node="a"}', values: '1' },
+      { series: 'quorate_peer_up{job="quorate",peer="b"}', values: String(peerUp) },
+    ],
+    promql_expr_test: [{ expr, exp_samples: [{ labels: '{}', value: 1 - peerUp }] }],
+  }));
+  const path = join(folder.path, 'test.yml');
+  writeFileSync(path, JSON.stringify({ tests }));
+  assert.equal(promtool(['test', 'rules', path]), '');
 });
