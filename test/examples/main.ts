@@ -97,6 +97,11 @@ joinall([spawn(work) for _ in range(3)], raise_error=True)
   assert.equal(await outputOf(cwd, [program, '-c', source]), '()()()');
 });
 
+it('Go passes its unit tests', async () => {
+  await go();
+  await outputOf(join(checkout, 'examples/go'), ['go', 'test', './lock']);
+});
+
 it('Go resends the pipelined calls that a stopping node did not execute', async (context) =>
   checkPipeline(context, (await go()).pipeline, 'SIGTERM'));
 

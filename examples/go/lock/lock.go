@@ -30,6 +30,7 @@ var ErrLockLost = errors.New("lock lost")
 
 // WithLock waits for a lock and renews it while work runs. Work must stop when its context is
 // cancelled, and should send the fencing token with every write that the lock protects.
+// Cancelling ctx also stops the renewals.
 // The error matches ErrLockLost if the lease ran out before work returned.
 func WithLock(ctx context.Context, locks kv.LockServiceClient, name string, ttl time.Duration,
 	work func(ctx context.Context, token string) error) error {
@@ -51,7 +52,8 @@ func WithLock(ctx context.Context, locks kv.LockServiceClient, name string, ttl 
 		}
 	}
 	err = work(checkedContext{ctx, check}, held.token)
-	if check(); context.Cause(ctx) == ErrLockLost {
+	// If the caller cancelled first, the cause does not show a lease that ran out afterwards.
+	if held.remaining() <= 0 || context.Cause(ctx) == ErrLockLost {
 		return errors.Join(ErrLockLost, err)
 	}
 	return err

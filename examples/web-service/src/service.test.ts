@@ -56,6 +56,13 @@ describe('the web service', () => {
     assert.equal(new Set(reports).size, reports.length);
   });
 
+  it('exits if its port is taken', async (context) => {
+    const service = startService(cluster.connectionString, new URL(urls[0] ?? '').port);
+    context.after(() => service.kill('SIGKILL'));
+    for await (const output of service.stdout) assert.doesNotMatch(String(output), /listening/);
+    assert.equal(service.exitCode ?? (await once(service, 'exit'))[0], 1);
+  });
+
   it('enforces a rate limit that is changed at runtime', async () => {
     const client = await cluster.connect();
     await client.put('config:calls-a-minute', 40);
@@ -76,12 +83,12 @@ async function fetchWithRetry(url: string, options: RequestInit): Promise<Respon
   return response.status < 500 ? response : fetchWithRetry(url, options);
 }
 
-function startService(url: string) {
+function startService(url: string, port = '0') {
   return spawn(process.execPath, [fileURLToPath(new URL('service.js', import.meta.url))], {
     env: {
       ...process.env,
       QUORATE_URL: url,
-      PORT: '0',
+      PORT: port,
       // Each second instead of each night.
       REPORT_AT: '* * * * * *',
     },

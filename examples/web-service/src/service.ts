@@ -74,7 +74,8 @@ app.get('/me', ({ session: { user } }, response) => {
   response.status(user === undefined ? 401 : 200).json(user ?? null);
 });
 
-const server = app.listen(Number(PORT), () => {
+const server = app.listen(Number(PORT), (error) => {
+  if (error) throw error;
   const address = server.address();
   const port = typeof address === 'object' ? address?.port : PORT;
   process.stdout.write(`listening on ${port}\n`);

@@ -153,7 +153,7 @@ describe('the package', () => {
     );
     symlinkSync(library, join(example, 'node_modules', 'quorate'));
     const stdout = await testExample(example);
-    assert.match(stdout, /^# pass 2$/m);
+    assert.match(stdout, /^# pass 3$/m);
     assert.match(stdout, /^# fail 0$/m);
   });
 
