@@ -74,9 +74,11 @@ export interface Outcome {
 
 const methods = { read: 'Get', write: 'Put', delete: 'Delete' } as const;
 
+/** A browser silently resends a request whose connection closed, so a write can conflict with itself. */
 const conflict: KeyError = {
-  message: 'The key changed after you read it. Your draft is kept: read the key, then write again.',
-  mayHaveApplied: false,
+  message:
+    'Either another client changed it, or your write succeeded and the browser sent it twice. Your draft is kept: read the key, then write again if needed.',
+  mayHaveApplied: true,
   isConflict: true,
 };
 
@@ -168,7 +170,7 @@ const prettyPrint = (json: string) =>
 
 /** The hex digits of a key written as `hex:00ff`, the same syntax as on the command line. */
 function digitsOf(key: string): string | undefined {
-  return /^hex:((?:[0-9a-f]{2})+)$/i.exec(key)?.[1];
+  return /^hex:((?:[0-9a-fA-F]{2})+)$/.exec(key)?.[1];
 }
 
 /** The bytes of a key that is written as text or as `hex:00ff`. */
@@ -187,13 +189,28 @@ function urlOf(key: string): string {
   return `./v1/keys/?key=${formatHexKey(keyBytes(key))}`;
 }
 
-/** The editor's initial text and kind, taken from the last read of `key`. */
-export function draftOf(outcome: Outcome | undefined, key: string | undefined) {
+export interface Draft {
+  readonly value: string;
+  readonly kind: ValueKind;
+  /** Set if the editor cannot represent the stored value. */
+  readonly warning?: string;
+}
+
+const bytesWarning =
+  'The stored value is bytes, which this editor cannot show. Writing replaces it.';
+const lineEndingWarning =
+  'The stored value has CR or CRLF line endings. Writing changes them to LF.';
+
+/** The editor's initial text and kind, taken from the last read or write of `key`. */
+export function draftOf(outcome: Outcome | undefined, key: string | undefined): Draft {
   const none = { value: '', kind: 'text' } as const;
   if (outcome === undefined || outcome.request.key !== key || isError(outcome.result)) return none;
-  const { value = '', jsonText } = outcome.result;
-  if (jsonText === undefined) return { value, kind: 'text' } as const;
-  return { value: jsonText, kind: 'json' } as const;
+  const { request } = outcome;
+  if (request.verb === 'write') return { value: request.value, kind: request.kind };
+  const { value = '', jsonText, rawValue } = outcome.result;
+  if (rawValue !== undefined) return { ...none, warning: bytesWarning };
+  const draft: Draft = { value: jsonText ?? value, kind: jsonText === undefined ? 'text' : 'json' };
+  return draft.value.includes('\r') ? { ...draft, warning: lineEndingWarning } : draft;
 }
 
 /** Matches the `(name=value, ...)` details at the end of an error message. */
@@ -219,6 +236,7 @@ export function outcomeLabel(
   const done = verb === 'delete' ? 'deleted' : 'written';
   if (isError(result)) {
     if (verb === 'read') return 'Read failed';
+    if (result.isConflict) return 'The key changed after you read it';
     return result.mayHaveApplied ? `It may have been ${done}: read it again` : `Not ${done}`;
   }
   if (result.explanation?.superseded) {

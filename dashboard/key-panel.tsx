@@ -1,4 +1,4 @@
-import type { JSX, RefObject, TargetedSubmitEvent } from 'preact';
+import type { JSX, RefObject, TargetedKeyboardEvent, TargetedSubmitEvent } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { type ConsistencyLevel, consistencyLevels } from '../src/model/consistency-level.ts';
 import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
@@ -66,13 +66,13 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
           ref={keyInput}
           name="key"
           aria-label="Key"
-          placeholder="key or prefix"
+          placeholder={verb === 'read' ? 'key or prefix' : 'key'}
+          onKeyDown={verb === 'read' ? undefined : readOnEnter(choose)}
           onInput={({ currentTarget }) => {
             onFound(undefined);
             setPrefix(currentTarget.value);
           }}
           required
-          maxLength={1024}
           autocomplete="off"
           autocapitalize="off"
           spellcheck={false}
@@ -110,17 +110,28 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
         <div class="answer" aria-live="polite" aria-relevant="additions">
           {outcome === undefined ? (
             <p class="faint">Choose a key to see its value and each replica's response.</p>
+          ) : isCalling && verb !== 'read' ? (
+            <p class="faint">Waiting for the node…</p>
           ) : (
             <OutcomeView
               state={state}
               outcome={outcome}
-              onReadAgain={() => void call({ ...outcome.request, verb: 'read' })}
+              onReadAgain={() => void call({ ...outcome.request, verb: 'read', level })}
             />
           )}
         </div>
       </div>
     </section>
   );
+}
+
+/** The key field is also the search field, so Enter in it must not submit a write or a delete. */
+function readOnEnter(read: (key: string) => void) {
+  return (event: TargetedKeyboardEvent<HTMLInputElement>) => {
+    if (event.key !== 'Enter' || event.isComposing) return;
+    event.preventDefault();
+    if (event.currentTarget.reportValidity()) read(event.currentTarget.value);
+  };
 }
 
 interface VerbChoiceProps {
@@ -182,7 +193,8 @@ interface OutcomeViewProps {
 
 function OutcomeView({ state, outcome, onReadAgain }: OutcomeViewProps) {
   const { request, result } = outcome;
-  const ago = (time: string) => formatSpan(Date.now() - Date.parse(time));
+  const nowMs = Date.now() + (isError(result) ? 0 : (result.clockOffsetMs ?? 0));
+  const ago = (time: string) => formatSpan(nowMs - Date.parse(time));
   const tone = !isError(result) ? '' : result.mayHaveApplied ? 'warning' : 'bad';
   const { replicas = [], required } = (!isError(result) && result.explanation) || {};
   return (
@@ -194,9 +206,9 @@ function OutcomeView({ state, outcome, onReadAgain }: OutcomeViewProps) {
         <p class={`sentence ${tone}`}>
           <b>{outcomeLabel(outcome, ago)}</b>
           {!isError(result) && result.found && result.expireTime !== undefined && (
-            <span>, expires in {formatSpan(Date.parse(result.expireTime) - Date.now())}</span>
+            <span>, expires in {formatSpan(Date.parse(result.expireTime) - nowMs)}</span>
           )}
-          {isError(result) && (result.mayHaveApplied || result.isConflict) && (
+          {isError(result) && result.mayHaveApplied && (
             <button type="button" class="plain" onClick={onReadAgain}>
               Read it
             </button>

@@ -36,7 +36,9 @@ function Bytes({ base64 }: { readonly base64: string }) {
     Object.entries(imageSignatures).find(([start]) => base64.startsWith(start)) ?? [];
   const length = (base64.length * 3) / 4 - (/=*$/.exec(base64)?.[0].length ?? 0);
   const size = formatBytes(length);
-  if (type !== undefined) {
+  // Other formats, such as WAV, also start with RIFF.
+  const isOtherRiff = type === 'webp' && !atob(base64.slice(0, 16)).endsWith('WEBP');
+  if (type !== undefined && !isOtherRiff) {
     return <img src={`data:image/${type};base64,${base64}`} alt={`The value, ${size}`} />;
   }
   const first = atob(base64.slice(0, Math.ceil(shownBytesMax / 3) * 4)).slice(0, shownBytesMax);

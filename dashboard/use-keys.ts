@@ -40,7 +40,8 @@ export function useKeys({ prefix, level, limit }: KeyQuery, written: unknown): L
   const list = async (signal: AbortSignal) => {
     const query = new URLSearchParams({ prefix, consistency: level, limit: String(limit) });
     const response = await fetch(`./v1/keys?${query}`, { signal });
-    const { keys = [], next, message } = (await response.json()) as ListResponse;
+    const failure = response.ok ? undefined : `HTTP status ${response.status}`;
+    const { keys = [], next, message = failure } = (await response.json()) as ListResponse;
     setListed({ keys, hasMore: next !== undefined, problem: message && withoutDetails(message) });
   };
   usePoll(list, [prefix, level, limit, written]);
@@ -49,6 +50,15 @@ export function useKeys({ prefix, level, limit }: KeyQuery, written: unknown): L
 
 /** A change in a `WatchResponse`, in protobuf's JSON mapping. */
 type Change = Pick<KeyResponse, 'version' | 'found'>;
+
+interface WatchResponse {
+  readonly changes?: readonly Change[];
+  readonly isCurrent?: boolean;
+  readonly restart?: boolean;
+}
+
+/** Reported for a key that a watch's snapshot omits. */
+export const absent: Change = { found: false };
 
 /**
  * Watches a key and reports its current state, then its changes. A hidden tab closes the stream,
@@ -62,7 +72,7 @@ export function useChanges(key: string | undefined, onChange: (change: Change) =
     let changes: EventSource | undefined;
     let throttleTimer: ReturnType<typeof setTimeout> | undefined;
     let reconnectTimer: ReturnType<typeof setTimeout> | undefined;
-    let last: Change = {};
+    let last = absent;
     const notify = () => {
       throttleTimer = undefined;
       latest.current(last);
@@ -71,11 +81,13 @@ export function useChanges(key: string | undefined, onChange: (change: Change) =
       changes?.close();
       changes = undefined;
       if (document.hidden) return;
+      last = absent;
       changes = new EventSource(`./v1/watch?${new URLSearchParams({ key, current: 'true' })}`);
       changes.onmessage = ({ data }) => {
-        const { changes: [change] = [] } = JSON.parse(data) as { changes?: readonly Change[] };
-        if (change === undefined) return;
-        last = change;
+        const { changes: [change] = [], isCurrent, restart } = JSON.parse(data) as WatchResponse;
+        if (restart) last = absent;
+        if (change === undefined && !isCurrent) return;
+        last = change ?? last;
         throttleTimer ??= setTimeout(notify, throttleMs);
       };
       // EventSource does not reconnect after an HTTP error, such as one from a starting node.

@@ -7,7 +7,7 @@ import {
   type KeyResponse,
   type Outcome,
 } from './key-call.ts';
-import { useChanges } from './use-keys.ts';
+import { absent, useChanges } from './use-keys.ts';
 
 /** The selected key, which the ring marks at its token. */
 export interface FoundKey {
@@ -37,7 +37,9 @@ export function useOutcome(onFound: (found: FoundKey | undefined) => void) {
     setOutcome((last) => (last?.request === request ? next : last));
   };
   useChanges(read?.request.key, (change) => {
-    if (read !== undefined && stateOf(change) !== stateOf(read.result)) void refresh(read);
+    if (read === undefined) return;
+    const isStillAbsent = change === absent && !isError(read.result) && !read.result.found;
+    if (!isStillAbsent && stateOf(change) !== stateOf(read.result)) void refresh(read);
   });
   return { outcome, isCalling, call };
 }

@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { type ConsistencyLevel, isLinearizable } from '../src/model/consistency-level.ts';
 import { type EditBase, keepTtl } from './edit-base.ts';
-import type { draftOf } from './key-call.ts';
+import type { Draft } from './key-call.ts';
 
 const ttlChoices = [
   ['', 'never expires'],
@@ -12,7 +12,7 @@ const ttlChoices = [
 ] as const;
 
 interface ValueFieldsProps {
-  readonly initial: ReturnType<typeof draftOf>;
+  readonly initial: Draft;
   /** `undefined` unless the key was read first. */
   readonly base: EditBase | undefined;
   readonly level: ConsistencyLevel;
@@ -53,6 +53,11 @@ export function ValueFields({ initial, base, level }: ValueFieldsProps): JSX.Ele
           </option>
         ))}
       </select>
+      {initial.warning !== undefined && (
+        <p class="sentence warning" role="alert">
+          <b>{initial.warning}</b>
+        </p>
+      )}
       {base !== undefined && !isLinearizable(level) && (
         <p class="faint">A write at {level} can overwrite concurrent changes.</p>
       )}

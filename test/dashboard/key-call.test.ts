@@ -5,6 +5,7 @@ import {
   draftOf,
   type KeyError,
   type KeyResponse,
+  keyBytes,
   outcomeLabel,
   replicaLabel,
   type Verb,
@@ -94,6 +95,12 @@ describe('the outcome of a dashboard request', () => {
     }
   });
 
+  it('provides the value and kind of a write to the editor', () => {
+    const { request, result } = outcomeOf('write', { version: '1' });
+    const draft = { value: '[1]', kind: 'json' } as const;
+    assert.deepEqual(draftOf({ request: { ...request, ...draft }, result }, 'k'), draft);
+  });
+
   it('reports invalid JSON before sending a request', async () => {
     const { request } = outcomeOf('write', {});
     const { result } = await callKey({ ...request, kind: 'json', value: '{total: 1}' });
@@ -112,6 +119,31 @@ it("treats a proxy's error as an unknown outcome", async (context) => {
     }
     context.mock.restoreAll();
   }
+});
+
+it('does not take a conflict as proof that nothing was written', async (context) => {
+  const { request } = outcomeOf('write', {});
+  // The second value is written through the REST route.
+  for (const [value, status] of [
+    ['1', 200],
+    ['1.10', 412],
+  ] as const) {
+    context.mock.method(globalThis, 'fetch', async () => Response.json({}, { status }));
+    const outcome = await callKey({
+      ...request,
+      kind: 'json',
+      value,
+      condition: { ifVersion: '1' },
+    });
+    assert.equal(outcomeLabel(outcome, ago), 'The key changed after you read it');
+    assert.equal((outcome.result as KeyError).mayHaveApplied, true);
+    context.mock.restoreAll();
+  }
+});
+
+it('decodes a key only if its hex prefix is in lower case', () => {
+  assert.equal(Buffer.from(keyBytes('HEX:4A')).toString(), 'HEX:4A');
+  assert.equal(Buffer.from(keyBytes('hex:4A')).toString(), 'J');
 });
 
 describe('JSON on the dashboard', () => {

@@ -75,7 +75,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
       await page.clock.setSystemTime(Date.now() - 3_600_000);
       await page.goto(`http://${cluster.address('replica0')}`);
       await choose('session');
-      await shown('expires in');
+      await shown('expires in 10 min');
       await turnTo('Write');
       await page.getByLabel('Value').fill(draft);
       await client.put('session', ['theirs'], { ttlMs: 600_000 });
@@ -93,6 +93,113 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
       assert.ok(Math.abs(Number(saved.expireTimeMs) - Number(theirs.expireTimeMs)) < 10_000);
     });
   }
+
+  const keyField = () => page.getByLabel('Key', { exact: true });
+
+  for (const [verb, done] of [
+    ['Write', 'Written'],
+    ['Delete', 'Deleted'],
+  ] as const) {
+    it(`only reads the key that is looked up after ${verb}`, async () => {
+      for (const key of ['first', 'second']) await put(key, `the ${key} value`);
+      await page.goto(server.address);
+      await choose('first');
+      await shown('the first value');
+      await turnTo(verb);
+      await choose(verb);
+      await page.getByText(done, { exact: true }).waitFor();
+      await page.keyboard.press('/');
+      await page.keyboard.type('second');
+      const sent = page.waitForRequest(/KeyValueService\/(Get|Put|Delete)/);
+      await page.keyboard.press('Enter');
+      assert.match((await sent).url(), /Get$/);
+      await shown('the second value');
+    });
+  }
+
+  for (const [type, warning] of [
+    ['application/octet-stream', 'is bytes'],
+    ['text/plain', 'CRLF'],
+  ] as const) {
+    it(`warns of ${type} that the editor cannot represent`, async () => {
+      await put('file', 'one\r\ntwo', type);
+      await page.goto(server.address);
+      await choose('file');
+      await page.locator('.said pre').waitFor();
+      await turnTo('Write');
+      await page.getByRole('alert').getByText(warning).waitFor();
+    });
+  }
+
+  it('shows a delete that happened while the tab was hidden', async (context) => {
+    const cluster = await TestCluster.start({ nodes: 1 });
+    context.after(() => cluster.stop());
+    const client = await cluster.connect();
+    const setHidden = (isHidden: boolean) =>
+      page.evaluate(`
+        Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true });
+        document.dispatchEvent(new Event('visibilitychange'))`);
+    await client.put('seat', 'free');
+    await page.unroute('**/v1/watch?*');
+    await page.goto(`http://${cluster.address('replica0')}`);
+    await choose('seat');
+    await shown('free');
+    await client.put('seat', 'taken');
+    await shown('taken');
+    await setHidden(true);
+    await client.delete('seat');
+    await setHidden(false);
+    await shown('Deleted');
+  });
+
+  it('hides the previous outcome while a write is pending', async () => {
+    await page.goto(server.address);
+    await turnTo('Write');
+    await keyField().fill('seat');
+    await choose('Write');
+    await shown('Written');
+    await page.route('**/*KeyValueService/Put', () => undefined);
+    await choose('Write');
+    await page.locator('.said').waitFor({ state: 'detached' });
+  });
+
+  it('reads at the selected level after a failed write', async () => {
+    await page.route('**/*KeyValueService/Put', (route) => route.abort());
+    await page.goto(server.address);
+    await turnTo('Write');
+    await keyField().fill('seat');
+    await choose('Write');
+    await page.getByLabel('Consistency').selectOption('ONE');
+    const sent = page.waitForRequest('**/*KeyValueService/Get');
+    await choose('Read it');
+    assert.equal((await sent).postDataJSON().consistency, 'ONE');
+  });
+
+  it('asks for one whole key to delete', async () => {
+    await page.goto(server.address);
+    await turnTo('Delete');
+    await keyField().fill('k'.repeat(1_030));
+    assert.equal((await keyField().inputValue()).length, 1_030);
+    assert.equal(await keyField().getAttribute('placeholder'), 'key');
+    await choose('Delete');
+    await shown('Not deleted');
+  });
+
+  it("does not show a proxy's error as an empty list", async () => {
+    await page.route('**/v1/keys?*', (route) => route.fulfill({ status: 429, json: {} }));
+    await page.goto(server.address);
+    await page.getByText('HTTP status 429').waitFor();
+  });
+
+  it('shows a RIFF value as an image only if it is WebP', async () => {
+    for (const form of ['WEBP', 'WAVE'])
+      await put(form, `RIFF0000${form}`, 'application/octet-stream');
+    await page.goto(server.address);
+    await choose('WEBP');
+    await page.locator('.said img').waitFor();
+    await choose('WAVE');
+    await shown('52 49 46 46');
+  });
 
   it('lists a key as soon as it is written, with all its spaces', async () => {
     await page.goto(server.address);
