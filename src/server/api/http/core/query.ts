@@ -44,11 +44,16 @@ function decode(piece: string): string {
   }
 }
 
-/** Drops empty parameters and `ttl=never`, which ask for nothing on routes that accept any parameter. */
-export function withoutDefaults(query: Query): Query {
-  return new Map(
-    [...query].filter(([name, text]) => text !== '' && `${name}=${text}` !== 'ttl=never'),
-  );
+/**
+ * Drops the parameters that ask for no expiry, or for none of Quorate's levels, such as `ttl=0` and
+ * `consistency=strong`. Routes that accept any parameter have always served such requests correctly.
+ */
+export function effectiveParameters(query: Query): Query {
+  const hasEffect = ([name, text]: readonly [string, string]): boolean =>
+    name === 'consistency'
+      ? parseConsistencyLevel(text) !== undefined
+      : !/^(|never|0s?|-1)$/.test(text);
+  return new Map([...query].filter(hasEffect));
 }
 
 /** Parses the `consistency` parameter. @throws QuorateError INVALID_CONSISTENCY */

@@ -3,7 +3,7 @@ import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { Condition } from '../../../../model/condition.ts';
 import type { ConsistencyLevel } from '../../../../model/consistency-level.ts';
 import type { WriteRequest } from '../../../../model/request.ts';
-import { expireTimeIn, levelIn, ttlIn, withoutDefaults } from '../core/query.ts';
+import { effectiveParameters, expireTimeIn, levelIn, ttlIn } from '../core/query.ts';
 import type { HttpRequest } from '../core/route.ts';
 import { conditionsIn } from './conditions.ts';
 
@@ -29,7 +29,7 @@ const includedLevels: Readonly<Record<ConsistencyLevel, readonly ConsistencyLeve
  * @throws QuorateError naming the parameter or header.
  */
 export function checkRestOptions(request: HttpRequest, message: WriteMessage): void {
-  const query = withoutDefaults(request.query);
+  const query = effectiveParameters(request.query);
   const { ttlMs, value, condition } = message.change ?? message;
   const refuse = (name: string): never => {
     const text = `an RPC does not read ${name} from its URL or headers: nothing was written. Use the fields of the request message, or /v1/keys`;

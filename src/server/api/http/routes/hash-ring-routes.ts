@@ -14,7 +14,7 @@ import { valueFromJsonText, valueFromWire } from '../../../../wire/value-proto.t
 import type { Handlers } from '../../request/engine.ts';
 import { refusal } from '../core/errors.ts';
 import { parseJsonBody } from '../core/json-body.ts';
-import { levelIn, withoutDefaults } from '../core/query.ts';
+import { effectiveParameters, levelIn } from '../core/query.ts';
 import {
   type HttpRequest,
   type HttpResponse,
@@ -41,7 +41,7 @@ export function hashRingRoutes(handlers: PlainHandlers): readonly Route[] {
         const { key, value } = parsePair(request.body);
         const written = withExpiry(
           storedValue(value, request.body),
-          withoutDefaults(request.query),
+          effectiveParameters(request.query),
         );
         const base = { ...baseOf(key), level: await writeLevel(handlers, request, key) };
         const response = await writeKey(handlers, request, { kind: 'put', ...base, ...written });
@@ -104,7 +104,7 @@ async function writeLevel(
   { query, context }: HttpRequest,
   key: WireKeySpelling,
 ): Promise<ConsistencyLevel> {
-  const level = levelIn(withoutDefaults(query));
+  const level = levelIn(effectiveParameters(query));
   if (level === 'ALL') return level;
   if (level === 'ONE' || level === 'QUORUM') return 'QUORUM';
   const { preferenceList } = await handlers.locateKey({ keyForm: spellingToWire(key) }, context);

@@ -49,7 +49,7 @@ describe('/put and /delete', () => {
   });
 
   it('accept parameters that ask for nothing', async () => {
-    for (const query of ['trace=7', 'ttl=&consistency=', 'ttl=never']) {
+    for (const query of ['trace=7', 'ttl=&consistency=', 'ttl=never', 'ttl=0&consistency=strong']) {
       assert.equal(await send(`/put?${query}`, { key: query, value: 'x' }), 200);
       assert.equal(await client.ttl(query), Number.POSITIVE_INFINITY);
     }
