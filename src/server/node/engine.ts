@@ -80,6 +80,7 @@ export class Engine {
       this.#onRingMembers(ring.nodes);
     });
     watchLostBacklogs({ ...parts, node, mode: this.#options.mode, dirty: parts.backlog.dirty });
+    // Hint replay starts when a ZooKeeper watch or a peer's handshake reports that a node is back.
     parts.membership.onRecovered(() => this.#wakeRepairSchedulers());
     parts.links.onLive((node) => {
       parts.readRepair.forget(node);

@@ -10,7 +10,8 @@ import type { ComparedVersion } from '../../protocol/repair-messages.ts';
 import { RecentComparisons } from './recent-comparisons.ts';
 
 /** Dependencies of {@link ReadRepair}. */
-export interface ReadRepairContext extends Pick<NodeContext, 'clock' | 'ring' | 'capacity'> {
+export interface ReadRepairContext
+  extends Pick<NodeContext, 'clock' | 'ring' | 'capacity' | 'logger'> {
   readonly replicas: ReplicaDirectory;
   readonly dirty: DirtyTokenSink;
   readonly mode: RepairMode;
@@ -36,6 +37,8 @@ const batchMax = 256;
 /** How long a partial batch waits for more keys. */
 const lingerMs = 100;
 const repairTimeoutMs = 2_000;
+/** Minimum time between log lines about one replica. */
+const logIntervalMs = 10_000;
 
 /** The version that a replica is expected to hold. */
 interface Comparison extends ComparedVersion {
@@ -71,6 +74,8 @@ export class ReadRepair {
   readonly dropped = { repair: 0, comparison: 0 };
   readonly #context: ReadRepairContext;
   readonly #comparisons = new Map<string, Comparisons>();
+  /** Acknowledged repairs by replica, for the log. */
+  readonly #delivered = new Map<string, { total: number; nextLogMs: number }>();
   #repairsInFlight = 0;
   #sent = 0;
   #isStopped = false;
@@ -182,8 +187,20 @@ export class ReadRepair {
     this.#context.replicas.clientOf(node).send(request, this.#deadlineMs(), (reply) => {
       this.#repairsInFlight--;
       const isObsolete = reply.outcome === 'refused' && reply.reason === 'below-gc-threshold';
-      if (reply.outcome !== 'ok' && !isObsolete) this.#drop('repair', node, [{ key }]);
+      if (reply.outcome === 'ok') this.#logDelivery(node);
+      else if (!isObsolete) this.#drop('repair', node, [{ key }]);
     });
+  }
+
+  #logDelivery(target: string): void {
+    const { clock, logger } = this.#context;
+    const nowMs = clock.monotonicMs();
+    const delivered = this.#delivered.get(target) ?? { total: 0, nextLogMs: nowMs };
+    this.#delivered.set(target, delivered);
+    delivered.total++;
+    if (nowMs < delivered.nextLogMs) return;
+    delivered.nextLogMs = nowMs + logIntervalMs;
+    logger.info('read repair delivered', { target, total: delivered.total });
   }
 
   #drop(

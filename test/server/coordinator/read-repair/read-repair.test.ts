@@ -26,9 +26,11 @@ describe('read repair', () => {
   let isWritable: boolean;
   let repair: ReadRepair;
   let marked: string[];
+  let logged: unknown[];
 
   const create = (mode: RepairMode) => {
     marked = [];
+    logged = [];
     time = new SimulatedTime();
     asked = [];
     isWritable = true;
@@ -44,7 +46,8 @@ describe('read repair', () => {
     const mark = async (node: string, tokens: TokenSet) =>
       void marked.push(`${node} ${tokens.tokens()}`);
     const context = contextOf(new SimulatedHost(time));
-    repair = new ReadRepair({ ...context, replicas, dirty: { mark }, mode });
+    const logger = { ...context.logger, info: (...line: unknown[]) => void logged.push(line) };
+    repair = new ReadRepair({ ...context, logger, replicas, dirty: { mark }, mode });
   };
   beforeEach(() => create('READ-REPAIR'));
 
@@ -89,6 +92,26 @@ describe('read repair', () => {
     reply(compared());
     await time.advance(10_000);
     assert.deepEqual(take(), []);
+  });
+
+  it('logs acknowledged repairs at most every 10 s per replica, without keys or values', async () => {
+    const deliver = (node: string, reply = ok(r2)) => {
+      found(7, { stale: [node], unheard: [] });
+      takeOne(node, 'replicate').reply(reply);
+    };
+    deliver('b', refused('below-gc-threshold'));
+    assert.equal(logged.length, 0);
+    deliver('b');
+    await time.advance(9_999);
+    deliver('b');
+    deliver('c');
+    await time.advance(1);
+    deliver('b');
+    assert.deepEqual(logged, [
+      ['read repair delivered', { target: 'b', total: 1 }],
+      ['read repair delivered', { target: 'c', total: 1 }],
+      ['read repair delivered', { target: 'b', total: 3 }],
+    ]);
   });
 
   it('sends a full batch immediately', () => {
