@@ -661,7 +661,11 @@ export interface Explanation {
   replicas: ReplicaReport[];
   /** Number of replicas to which a QUORUM or ALL read wrote the newest version before responding. */
   writeBacks: number;
-  /** Number of stale replicas for which this read started a background repair. */
+  /**
+   * Number of replicas that answered this read with a stale version, and are repaired in the
+   * background. Read repair compares the other live replicas after the response, so their repairs
+   * are not counted.
+   */
   repairsStarted: number;
   /** Number of replicas that missed this write and for which a hint is stored. */
   hintsStarted: number;

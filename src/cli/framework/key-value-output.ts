@@ -34,7 +34,7 @@ export function printGet(
   if (format === 'json') return session.print(stringifyExact({ key, ...entryJson(response) }));
   if (value === undefined) session.say(`Key does not exist${absenceSuffix(response)}`);
   else printValue(session, value, format);
-  if (explanation) sayExplanation(session, explanation, version);
+  if (explanation) sayExplanation(session, explanation, version, readRepairLines(explanation));
 }
 
 /** Formats one line of a listing. `-o raw` separates key and value with a tab. */
@@ -101,7 +101,8 @@ export function printWrite(
     return;
   }
   session.print(format === 'raw' ? version : `${writeSummaries[operation]} at ${version}`);
-  if (explanation) sayExplanation(session, explanation, version);
+  if (explanation)
+    sayExplanation(session, explanation, version, [`hints started ${explanation.hintsStarted}`]);
 }
 
 /**
@@ -164,14 +165,31 @@ export function rawOf(value: PlainValue): Uint8Array {
   return value.kind === 'bytes' ? value.bytes : Buffer.from(textOf(value));
 }
 
-function sayExplanation(session: Session, explanation: Explanation, version: string): void {
-  for (const text of formatExplanation(explanation, version)) session.say(text);
+function sayExplanation(
+  session: Session,
+  explanation: Explanation,
+  version: string,
+  repairLines: readonly string[],
+): void {
+  for (const text of [...formatExplanation(explanation, version), ...repairLines])
+    session.say(text);
+}
+
+/**
+ * Describes how a read updates stale replicas. Most read repairs start after the response, so a
+ * `repairsStarted` of 0 does not rule one out. The response does not include the node's mode.
+ */
+function readRepairLines({ writeBacks, repairsStarted, replicas }: Explanation): readonly string[] {
+  const counts = `write-backs ${writeBacks}${repairsStarted > 0 ? `, repairs started ${repairsStarted}` : ''}`;
+  const unchecked = replicas.filter(({ state }) => state !== 'answered' && state !== 'down');
+  if (unchecked.length === 0) return [counts];
+  const names = unchecked.map(({ node }) => node).join(', ');
+  return [counts, `read repair, if enabled, checks ${names} after the response`];
 }
 
 /** Formats the `--explain` report, marking replicas whose version differs from `version`. */
 function formatExplanation(explanation: Explanation, version: string): readonly string[] {
   const { coordinator, ringEpoch, token, consistency, required, received } = explanation;
-  const { writeBacks, repairsStarted, hintsStarted, isSuperseded } = explanation;
   const rows = explanation.replicas.map((replica) => [
     replica.node,
     replica.isHinted ? `${replica.state}, hinted` : replica.state,
@@ -179,10 +197,9 @@ function formatExplanation(explanation: Explanation, version: string): readonly 
     replica.state === 'answered' ? `${replica.milliseconds.toFixed(1)} ms` : '-',
     replica.state === 'answered' && replica.version !== version ? 'differs' : '',
   ]);
-  const end = isSuperseded ? '; superseded by a newer write' : '';
+  const end = explanation.isSuperseded ? '; superseded by a newer write' : '';
   return [
     `coordinator ${coordinator}, ring epoch ${ringEpoch}, token ${token}; ${consistency} needs ${required}, had ${received}${end}`,
     formatTable(['replica', 'state', 'version', 'after', ''], rows),
-    `write-backs ${writeBacks}, repairs started ${repairsStarted}, hints started ${hintsStarted}`,
   ];
 }
