@@ -3,6 +3,7 @@
 import { parseChoice, parseMode } from '../../model/choices.ts';
 import type { KeySpelling } from '../../model/key-bytes.ts';
 import { parseHostPort } from '../../model/node-address.ts';
+import type { RepairMode } from '../../model/repair-mode.ts';
 import { parseZoneName } from '../../model/zones.ts';
 import { parseZookeeper, parseZookeeperAuth } from '../../model/zookeeper-address.ts';
 import { resourceLimits, workersThatFit } from '../../runtime/resource-limits.ts';
@@ -25,14 +26,17 @@ export const replicaArguments = {
     'file with all nodes, one "name host port" per line; the same for every node [default: replicas.txt]',
     (path) => ({ path, nodes: readReplicas(path) }),
   ),
-  mode: optional(`${modeHelp} [default: BOTH]`, parseMode),
+  repairMode: optional('the same as --mode', parseMode),
 };
 
 export const replicaFlags = {
+  // The variable and the config key belong to `quorate cluster`. Reading them here would change the
+  // mode of existing nodes that share its settings.
+  mode: { isCommandLineOnly: true, ...optional(`${modeHelp} [default: BOTH]`, parseMode) },
   ...nodeFlags,
   ...dataFlags('data directory [default: .quorate/<name>]'),
   join: optional(
-    'join a running cluster through this node, as host:port; needed only on the first start, where it replaces the replicas file, and to announce a new address',
+    'join a running cluster through this node, as host:port; needed only on the first start, where it replaces the replicas file, with --rebuild, and to announce a new address',
     parseHostPort,
     'Connection',
   ),
@@ -82,7 +86,7 @@ export const replicaFlags = {
     aliases: ['doors'],
   },
   rebuild: toggle(
-    'start empty and copy the data from the other replicas; the old data is set aside',
+    'set the old data aside and copy the data from the other replicas; also pass --join with a running node',
     'Storage',
   ),
   acceptLostRecords: {
@@ -125,8 +129,19 @@ const tlsModes = ['required', 'accept', 'off'] as const;
 
 export type ReplicaArgs = ValuesOf<typeof replicaArguments & typeof replicaFlags>;
 
+/** The node's repair mode. @throws QuorateError CONFIGURATION if the flag and the argument differ. */
+export function modeOf({ mode, repairMode }: ReplicaArgs): RepairMode {
+  if (mode !== undefined && repairMode !== undefined && mode !== repairMode) {
+    throw usageError(
+      `--mode ${mode} conflicts with the argument ${repairMode}: remove one of them`,
+    );
+  }
+  return mode ?? repairMode ?? 'BOTH';
+}
+
 /** The flags that the command interprets itself. Every other flag is a field of `NodeSettings`. */
 const commandFlags = [
+  'mode',
   'logLevel',
   'dataDir',
   'inMemory',

@@ -39,7 +39,7 @@ export const nodeFlags = {
   tombstoneAge: {
     setting: 'tombstoneAgeMs',
     ...optional(
-      'age after which tombstones are garbage-collected; not a guaranteed minimum: on tokens with expired keys, released locks or a full disk, GC removes them after 5m to 10m [default: 10d, or 5m where tombstones outnumber live keys]',
+      'how long to keep tombstones, the markers of deleted keys. Expired keys, released locks or a full disk can shorten this to 5m [default: 10d, or 5m after bulk deletes]',
       parseDuration,
       'Storage',
     ),

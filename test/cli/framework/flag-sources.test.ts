@@ -101,6 +101,8 @@ describe('settings', () => {
     assert.match(await parses('get k', {}, config({ team: 'x' })), /json:2: .*"team" is ignored/);
     assert.match(await parses('replica a', {}, { 'users-file': 'x' }), /mean QUORATE_USERS\?/);
     assert.match(await parses('replica a', {}, { secure: '1' }), /ignores the setting "secure"/);
+    for (const settings of [{ mode: 'NONE' }, config({ mode: 'NONE' })])
+      assert.match(await parses('replica a', { mode: undefined }, settings), /"mode": pass --mode/);
     const twice = config('{"limit": 1,\n"limit": 2}');
     assert.match(await parses('list', { limit: 2 }, twice), /json:1: .* overridden by line 2/);
     assert.equal(await parses('get k', {}, { ...config({ dataDir: 'x' }), url: 'x' }), '');
@@ -226,6 +228,8 @@ describe('ignored input', () => {
       'expire k 1m',
       'lock l -- x',
       'hints drop n',
+      'replica a --rebuild',
+      'replica a --restore',
       'snapshot d',
       'export f',
       'ring abort',
@@ -237,6 +241,7 @@ describe('ignored input', () => {
       'delete k',
       'import f',
       'hints',
+      'replica a',
       'export',
       'ring',
       'ring join n',

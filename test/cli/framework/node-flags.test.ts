@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
+import { join, relative } from 'node:path';
 import { describe, it } from 'node:test';
 import {
+  modeOf,
   replicaArguments,
   replicaFlags,
   settingsOf,
@@ -10,8 +12,10 @@ import { forwardedArgs, forwardedFlags } from '../../../src/cli/framework/node-f
 import type { Settings } from '../../../src/server/config/settings.ts';
 import type { NodeSettings } from '../../../src/server/node/node-settings.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { repositoryRoot } from '../../support/docs/pages.ts';
 
 let forwarded: readonly string[] = [];
+let mode = '';
 let received: NodeSettings = {};
 
 const commands = [
@@ -31,6 +35,7 @@ const commands = [
     flags: replicaFlags,
     run: (args) => {
       received = settingsOf(args);
+      mode = modeOf(args);
       return 0;
     },
   }),
@@ -72,5 +77,28 @@ describe('node flags', () => {
     await runLine(commands, 'replica replica0 --tls off --accept-lost-records --audit-writes *');
     assertReceived({ acceptsLoss: true, auditedPrefixes: [''] });
     assert.ok(!('tls' in received));
+  });
+});
+
+describe('the repair mode of a node', () => {
+  const listed = `replica replica0 9090 ${relative('.', join(repositoryRoot, 'replicas.txt'))}`;
+
+  it('comes from the flag or the fourth argument', async () => {
+    for (const [line, expected] of [
+      [listed, 'BOTH'],
+      [`${listed} NONE`, 'NONE'],
+      [`${listed} READ-REPAIR --mode read-repair`, 'READ-REPAIR'],
+      ['replica replica4 --join 127.0.0.1:9090 --mode HINTED-HANDOFF', 'HINTED-HANDOFF'],
+    ] as const) {
+      await runLine(commands, line);
+      assert.equal(mode, expected, line);
+    }
+  });
+
+  it('is refused if the two differ', async () => {
+    await assert.rejects(runLine(commands, `${listed} BOTH --mode NONE`), {
+      code: 'CONFIGURATION',
+      message: /--mode NONE conflicts with the argument BOTH/,
+    });
   });
 });
