@@ -14,7 +14,7 @@ import type { ObservedCluster } from '../../server/status/observed-cluster.ts';
 import { failureLines } from '../../server/status/request-failures.ts';
 import { defineCommand } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
-import { clientFlags, optional, toggle } from '../framework/flags.ts';
+import { clientFlags, type OutputFormat, optional, toggle } from '../framework/flags.ts';
 import { countOf } from '../framework/progress-line.ts';
 import type { Session } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
@@ -59,13 +59,23 @@ export const statusCommand = defineCommand({
     const cluster = await (args.wait
       ? waitUntilHealthy(describe, args.duration ?? waitMsDefault, new SystemClock(), session)
       : describe());
-    printRows(session, args.output, { json: cluster, ...tableOf(cluster) });
-    if (args.output === 'table') for (const line of summaryOf(cluster)) session.say(line);
+    printStatus(session, args.output, cluster);
     return args.check || args.wait ? healthExitCode(cluster) : exitCodes.ok;
   },
 });
 
 const waitMsDefault = 60_000;
+
+/** Prints the verdict, the table of nodes and the facts. Only the table goes to stdout. */
+export function printStatus(
+  session: Pick<Session, 'print' | 'say'>,
+  format: OutputFormat,
+  cluster: DescribedCluster,
+): void {
+  if (format === 'table') for (const line of [...verdictLines(cluster), '']) session.say(line);
+  printRows(session, format, { json: cluster, ...tableOf(cluster) });
+  if (format === 'table') for (const line of ['', ...factLines(cluster)]) session.say(line);
+}
 
 const head = [
   'node',
@@ -112,26 +122,42 @@ function formatMs(ms: number | undefined, plus: string): string {
   return `${ms >= 0 ? plus : ''}${ms.toFixed(1)} ms`;
 }
 
-function summaryOf(cluster: DescribedCluster): readonly string[] {
-  const { node, serverId, nodeCount, clusterName, status } = cluster;
-  const { ringEpoch, partitioner, replicationFactor } = cluster;
-  const headline = summarizeHealth(cluster);
+/** The cluster's health, and everything that needs the operator's attention. */
+function verdictLines(cluster: DescribedCluster): readonly string[] {
+  const { state, effect, advice } = summarizeHealth(cluster);
   const zones = zoneTolerance(cluster);
   return [
-    `${headline.state}: ${headline.effect}`,
-    ...(headline.advice === undefined ? [] : [headline.advice]),
+    paintFor(process.stderr, `${state}: ${effect}`, 'bold'),
+    ...(advice === undefined ? [] : [advice]),
     ...failureLines(cluster).map((line) => `failing: ${line}`),
-    ...(zones && zones.message !== headline.effect ? [`zones: ${zones.message}`] : []),
-    `seen by node ${serverId} of ${nodeCount} (${node}) of ${clusterName}, which is ${status}; its clock ${clockDescriptions[cluster.clock]}`,
-    `ring epoch ${ringEpoch}, ${partitioner}, replication factor ${replicationFactor}, mode ${cluster.mode}`,
-    `membership ${membershipOf(cluster)}, storage ${cluster.storage}, ${countOf(cluster.entries, 'entry', 'entries')} on this node`,
-    versionsSummary(cluster.nodes),
-    backlogSummary(cluster),
-    ...spaceLines(cluster.nodes),
-    ...(cluster.ringChange ? [`ring change: ${changeSummary(cluster.ringChange)}`] : []),
+    ...(zones && zones.message !== effect ? [`zones: ${zones.message}`] : []),
     ...problemLines(cluster),
     ...cluster.warnings.map((message) => `warning: ${message}`),
   ];
+}
+
+/** Facts about the cluster, then about the reporting node. */
+function factLines(cluster: DescribedCluster): readonly string[] {
+  const { node, serverId, nodeCount, status, ringEpoch, partitioner, replicationFactor } = cluster;
+  return alignValues([
+    `cluster: ${cluster.clusterName}`,
+    versionsSummary(cluster.nodes),
+    `ring: epoch ${ringEpoch}, ${partitioner} partitioner, replication factor ${replicationFactor}`,
+    ...(cluster.ringChange ? [`ring change: ${changeSummary(cluster.ringChange)}`] : []),
+    `membership: ${membershipOf(cluster)}`,
+    backlogSummary(cluster),
+    ...spaceLines(cluster.nodes).map((line) => `disk space: ${line}`),
+    `seen by: ${node} (node ${serverId} of ${nodeCount}), ${status}`,
+    `repair mode: ${cluster.mode}`,
+    `storage: ${cluster.storage}, ${countOf(cluster.entries, 'entry', 'entries')} on this node`,
+    `clock: ${clockDescriptions[cluster.clock]}`,
+  ]);
+}
+
+/** Pads `label: value` lines so that all values start in the same column. */
+function alignValues(lines: readonly string[]): readonly string[] {
+  const width = Math.max(...lines.map((line) => line.indexOf(':') + 1));
+  return lines.map((line) => line.replace(/^[^:]*:/, (label) => label.padEnd(width)));
 }
 
 function problemLines({ rebuild, damagedKeys, nodes }: DescribedCluster): readonly string[] {
@@ -153,16 +179,17 @@ function problemLines({ rebuild, damagedKeys, nodes }: DescribedCluster): readon
 
 function membershipOf(cluster: DescribedCluster): string {
   const { membership, membershipState, leader, standby, nodes } = cluster;
-  if (membership === 'static') return 'static';
+  if (membership === 'static') return 'static, without ZooKeeper';
   const registered = nodes.filter((node) => node.registered).length;
-  const leadership = leader === '' ? '' : `; leader ${leader}, standby ${standby || 'none'}`;
-  return `by ${membership} (${membershipState}, ${registered} of ${nodes.length} registered${leadership})`;
+  const leadership =
+    leader === '' ? '' : `; startup leader ${leader}, standby ${standby || 'none'}`;
+  return `ZooKeeper ${membershipState}, ${registered} of ${nodes.length} registered${leadership}`;
 }
 
 const clockDescriptions = {
-  agrees: 'agrees with the others',
-  uncompared: 'is not confirmed by the other nodes, so it rejects writes at ONE, TWO or THREE',
-  apart: 'differs from the others, so it rejects writes',
+  agrees: 'agrees with the other nodes',
+  uncompared: 'not confirmed by the other nodes, so this node rejects writes at ONE, TWO or THREE',
+  apart: 'differs from the other nodes, so this node rejects writes',
 } as const;
 
 /** The line of `quorate status` that shows how far a rolling upgrade has come. */
@@ -175,7 +202,7 @@ function versionsSummary(nodes: DescribedCluster['nodes']): string {
     ([version, names]) =>
       `${version} on ${names.length === nodes.length ? 'all nodes' : names.join(', ')}`,
   );
-  return `version ${groups.join('; ')}`;
+  return `version: ${groups.join('; ')}`;
 }
 
 /**

@@ -204,7 +204,7 @@ describe('client commands', () => {
     assert.equal((status['nodes'] as readonly unknown[]).length, 4);
     const shown = await run('replica3', ['status']);
     assert.match(shown.stdout, /^node .*\nreplica0 .* up /);
-    assert.match(shown.stderr, /seen by node 4 of 4 \(replica3\) of quorate/);
+    assert.match(shown.stderr, /^cluster: +quorate$.*^seen by: +replica3 \(node 4 of 4\)/ms);
 
     const ring = await json('replica0', ['ring']);
     assert.deepEqual((ring['ranges'] as readonly unknown[])[3], {

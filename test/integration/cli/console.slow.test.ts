@@ -86,7 +86,7 @@ describe('the console in a pipe', () => {
     const [host = '', port = ''] = cluster.address('replica1').split(':');
     const { code, stderr } = await runCli(['console', host, port], { input: 'status' });
     assert.equal(code, 0);
-    assert.match(stderr, /^seen by node 2 of 4 \(replica1\) of quorate/m);
+    assert.match(stderr, /^cluster: +quorate$.*^seen by: +replica1 \(node 2 of 4\)/ms);
   });
 
   it('exits with 1 if the last command was a get of an absent key', async () => {
