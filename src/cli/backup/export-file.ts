@@ -1,5 +1,6 @@
 import {
   closeSync,
+  copyFileSync,
   createReadStream,
   existsSync,
   fstatSync,
@@ -37,6 +38,8 @@ interface OpenOptions {
   readonly partial?: string;
   /** The ID of the cluster that a resumed export reads, if known. */
   readonly clusterId?: string | undefined;
+  /** Whether a failure discards the partial file, so that an existing backup must be resumed in a copy. */
+  readonly mayDiscard?: boolean;
 }
 
 /**
@@ -66,7 +69,7 @@ export class ExportFile {
   static async open(
     path: string,
     isResumed: boolean,
-    { partial = partialOf(path), clusterId }: OpenOptions = {},
+    { partial = partialOf(path), clusterId, mayDiscard }: OpenOptions = {},
   ): Promise<ExportFile> {
     const create = () => new ExportFile(path, partial, openSync(partial, 'w'), nothingWritten());
     try {
@@ -88,7 +91,8 @@ export class ExportFile {
           `was exported from cluster ${written.clusterId}, not ${clusterId}: name a node of that cluster with -s, or export to another file without --resume`,
         );
       }
-      renameSync(existing, partial);
+      if (mayDiscard && existing === path) copyFileSync(path, partial);
+      else renameSync(existing, partial);
       const descriptor = openSync(partial, 'r+');
       ftruncateSync(descriptor, written.bytes);
       return new ExportFile(path, partial, descriptor, written);
@@ -131,7 +135,8 @@ export class ExportFile {
     const { bytes, lastLine, totals } = this.#written;
     this.#write(`${totals.formatLastLine(lastLine)}\n`, bytes - Buffer.byteLength(lastLine ?? ''));
     ftruncateSync(this.#descriptor, this.#written.bytes);
-    moveAside(this.#path, warn);
+    // If the partial file is gone, an overlapping export has given it the final name.
+    if (existsSync(this.#partial)) moveAside(this.#path, warn);
     commitFile(this.#descriptor, this.#partial, this.#path);
   }
 

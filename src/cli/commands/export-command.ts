@@ -67,7 +67,7 @@ interface FileArgs extends ClientArgs {
 async function exportToFile(client: NodeClient, args: FileArgs, session: Session): Promise<void> {
   const { file, resume, discardPartial } = args;
   const clusterId = resume ? (await client.describeCluster()).clusterId : undefined;
-  const output = await ExportFile.open(file, resume, { clusterId });
+  const output = await ExportFile.open(file, resume, { clusterId, mayDiscard: discardPartial });
   try {
     await exportTo(output, client, await countKeys(client, args.timeout), session.interruption);
     output.finish(warnTo(session));

@@ -1,8 +1,17 @@
 import assert from 'node:assert/strict';
-import { readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { allCommands } from '../../../src/cli/all-commands.ts';
+import { ExportFile } from '../../../src/cli/backup/export-file.ts';
+import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 import { runLine } from '../../support/cli/run-line.ts';
 import { temporaryFolder } from '../../support/processes.ts';
@@ -72,6 +81,24 @@ describe('export and salvage among existing files', () => {
     const record = { key: 'a', tombstone: true, version: '0000019b00000000-replica0' };
     writeFileSync(path('old'), `${JSON.stringify(record)}\n`);
     assert.match((await run(`export ${path('old')} --resume`)).stderr, /has no checksums/);
+  });
+
+  it('--discard-partial keeps the backup that a failed export resumed', async ({ mock }) => {
+    mock.method(NodeClient.prototype, 'exportEntries', () => {
+      throw new Error('no quorum');
+    });
+    writeFileSync(path('cut'), whole.trimEnd());
+    await assert.rejects(run(`export ${path('cut')} --resume --discard-partial`), /no quorum/);
+    assert.equal(read('cut'), whole.trimEnd());
+    assert.equal(existsSync(path('cut.partial')), false);
+  });
+
+  it('does not move the file that an overlapping export has finished', async (t) => {
+    const output = await ExportFile.open(path('shared'), false);
+    t.after(() => output.close());
+    renameSync(path('shared.partial'), path('shared'));
+    assert.throws(() => output.finish());
+    assert.ok(existsSync(path('shared')));
   });
 
   it('--metrics-file does not replace the export', async () => {
