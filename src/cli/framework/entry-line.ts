@@ -40,10 +40,10 @@ export function entryFields(entry: EntryResult): Fields {
 /**
  * Parses an entry, or returns the reason why it is invalid.
  *
- * @param isExported false for the output of `list` or `get`, where `text:` is part of the key.
+ * @param mayBeLegacy whether the record may be from the first release, which escaped keys with `text:`.
  */
-export function entryFromFields(fields: Fields, isExported = true): ImportedEntry | string {
-  const key = readKey(fields['key'], isExported);
+export function entryFromFields(fields: Fields, mayBeLegacy = true): ImportedEntry | string {
+  const key = readKey(fields['key'], mayBeLegacy);
   if (key === undefined) return 'it has no key';
   const { version } = fields;
   if (typeof version !== 'string' || parseVersion(version) === undefined)
@@ -60,10 +60,10 @@ export function entryFromFields(fields: Fields, isExported = true): ImportedEntr
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-function readKey(spelling: unknown, isExported: boolean) {
+function readKey(spelling: unknown, mayBeLegacy: boolean) {
   try {
     if (typeof spelling !== 'string') return undefined;
-    const text = isExported ? spelling.replace(formerTextPrefix, '') : spelling;
+    const text = mayBeLegacy ? spelling.replace(formerTextPrefix, '') : spelling;
     return text === spelling ? parseKey(spelling) : text;
   } catch {
     return undefined;

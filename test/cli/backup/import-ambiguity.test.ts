@@ -44,6 +44,7 @@ const samples: readonly Sample[] = [
   ['in', '{"key":"a","value":"1","ttl":false}', { a: '1' }, silent],
   ['in', '{"key":"a","ttl":"1h"}', { key: 'a', ttl: '1h' }, /record without a value/],
   ['in.json', consul, { a: 'aGVsbG8=', b: 'null' }, /base64 \(--format consul\)/],
+  ['in.json', '[{"Key":"a","Session":"1"}]', { a: '' }, /will not expire/, { format: 'consul' }],
   ['in.json', consul, { a: 'hello', b: '' }, silent, { format: 'consul' }],
   ['in.json', consul, { a: 'aGVsbG8=', b: 'null' }, silent, { format: 'json' }],
   ['in', '{"Key":"a","Value":"Pz8\\/"}\n'.repeat(2), { a: 'Pz8/' }, /--format consul/],

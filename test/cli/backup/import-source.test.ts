@@ -275,6 +275,12 @@ describe('key conversion for the first release', () => {
     assert.deepEqual(values, { 12: 'v' });
   });
 
+  it('keeps text: in an edited record of a current export', async () => {
+    const record = { key: 'text:1', ...listed, tombstone: false, format: 2, checksum: '0' };
+    const { values } = await read(JSON.stringify(record), { asNew: true });
+    assert.deepEqual(values, { 'text:1': 'v' });
+  });
+
   it('is not suggested for a list whose values contain "token"', async () => {
     const record = { key: 'a', ...listed, kind: 'json', value: { token: 1 } };
     assert.equal((await read(JSON.stringify(record))).messages, '');

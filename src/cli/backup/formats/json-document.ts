@@ -48,6 +48,7 @@ export function* readConsul(bytes: Buffer, { warn }: ReadContext): Iterable<Impo
   yield* readRecords(elementsOf({ bytes, line: 1 }), (fields) => {
     const { key = fields['Key'], value = fields['Value'], flags = fields['Flags'] } = fields;
     if (flags) warn('Consul flags are ignored');
+    if (fields['Session']) warn('Consul sessions are ignored, so their keys will not expire');
     return typeof key === 'string' ? base64Entry(key, value) : 'it has no key';
   });
 }

@@ -134,7 +134,8 @@ function readExported(
       `line ${line} has export format ${format}, which needs a newer release`,
     );
   }
-  const entry = entryFromFields(version === fields['version'] ? fields : { ...fields, version });
+  const versioned = version === fields['version'] ? fields : { ...fields, version };
+  const entry = entryFromFields(versioned, !hasChecksum(fields));
   if (typeof entry === 'string') return entry;
   for (const name of Object.keys(fields)) {
     if (quorateFields.includes(name) || fields[name] === null) continue;
