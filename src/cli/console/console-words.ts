@@ -26,7 +26,8 @@ export function splitWords(line: string, onDoubt?: (doubt: string) => void): rea
     const unquoted = line.slice(inQuotes.end, end);
     const doubt = isQuoted ? quotingDoubt(line.slice(at, inQuotes.end), unquoted) : undefined;
     if (doubt !== undefined) onDoubt?.(doubt);
-    words.push({ text: inQuotes.text + unquoted, isQuoted });
+    const text = inQuotes.text + unquoted;
+    words.push({ text, isQuoted, ...(isQuoted && unquoted !== '' && { suffix: unquoted }) });
     if (words.length > wordsMax)
       throw usageError(
         `the command has more than ${wordsMax} words: put text with spaces in quotes`,

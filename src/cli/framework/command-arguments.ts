@@ -1,21 +1,13 @@
 /** Assigns the words of a line to a command's flags and positional arguments. */
 import { quote } from '../../base/quote.ts';
 import { parseConsistencyLevel } from '../../model/consistency-level.ts';
-import type { Warn } from '../../server/config/source-line.ts';
-import { nearest } from '../../server/config/suggestion.ts';
 import type { Command, RawArguments, Word } from './command.ts';
 import { parseWords, usageOf } from './command-parser.ts';
-import { joinSwitchValues, needsDashedArguments } from './deprecated-syntax.ts';
+import { joinSwitchValues } from './deprecated-syntax.ts';
 import { usageError } from './exit-code.ts';
 import { kebab } from './flags.ts';
 import { checkLastKey, resembledLevel } from './mistyped-level.ts';
-import { unknownFlag } from './unknown-words.ts';
-
-interface ArgumentContext {
-  readonly isConsole: boolean;
-  readonly isInteractive: boolean;
-  readonly warn: Warn;
-}
+import { type ArgumentContext, checkWords, repetitionWarning } from './suspicious-words.ts';
 
 /** @throws QuorateError CONFIGURATION if the words do not fit the command. */
 export function readArguments(
@@ -29,8 +21,7 @@ export function readArguments(
   const joined = joinSwitchValues(words, plain.others.length, command, warn);
   const { typed, others, warnings } =
     joined.length === words.length ? plain : splitFlags(joined, command, isConsole);
-  rejectUnknownFlags(others, command, context);
-  checkDeletedKeys(others, command, context);
+  checkWords(line, others, command, context);
   for (const warning of warnings) warn(warning);
   const mayEndInLevel = 'consistency' in command.flags && typed.get('consistency') === undefined;
   const [lastKey] = command.positionals['key']?.isMany ? others.slice(1).slice(-1) : [];
@@ -111,49 +102,4 @@ function splitFlags(
     typed.set('consistency', others.pop()?.text);
   }
   return { typed, others, warnings };
-}
-
-/** Overriding a flag is normal, but a user who repeats a list or a selection expects all values to count. */
-function repetitionWarning(name: string, { flags }: Command): string | undefined {
-  const { isList, isRepeatable } = flags[name] ?? {};
-  const warning = `--${kebab(name)} is repeated, and all but its last value are ignored`;
-  if (isList && !isRepeatable) return `${warning}: separate several values with commas`;
-  return name === 'prefix' || name === 'export' ? warning : undefined;
-}
-
-/** Looks for a trailing comment or a second command, whose words a console would delete as keys. */
-function checkDeletedKeys(
-  keys: readonly Word[],
-  { names }: Command,
-  { isConsole, isInteractive, warn }: ArgumentContext,
-): void {
-  if (!isConsole || names[0] !== 'delete') return;
-  const suspect =
-    keys.slice(1).find(({ text, isQuoted }) => !isQuoted && text.startsWith('#')) ??
-    keys.slice(0, -1).find(({ text, isQuoted }) => !isQuoted && text.endsWith(';'));
-  if (suspect === undefined) return;
-  const problem = `${quote(suspect.text)} and the words after it are read as keys to delete: put a comment or another command on its own line, and such a key in quotes`;
-  if (isInteractive) throw usageError(problem);
-  warn(problem);
-}
-
-function rejectUnknownFlags(
-  words: readonly Word[],
-  command: Command,
-  { isConsole, isInteractive, warn }: ArgumentContext,
-): void {
-  const positionals = Object.values(command.positionals);
-  const allowsDashes = isConsole && needsDashedArguments(words.length, command);
-  for (const [index, { text, isQuoted }] of words.entries()) {
-    if (isQuoted || !/^-./.test(text)) continue;
-    if (positionals[index]?.canBeNegative && /^-\d+(\.\d+)?$/.test(text)) continue;
-    const isTypo =
-      text.startsWith('--') && nearest(text.replace(/=.*/s, ''), Object.keys(command.flags));
-    const isTypedFlag = isInteractive && /^--[a-z]/.test(text);
-    if (isTypo || isTypedFlag || !allowsDashes) throw unknownFlag(text, command);
-    if (/^--?[a-z]/i.test(text))
-      warn(
-        `${quote(text)} is not a flag, so it is read as a key or value: if you meant that, put it in quotes`,
-      );
-  }
 }

@@ -17,6 +17,8 @@ export interface Word {
   readonly text: string;
   /** A quoted word is never a flag or a level. */
   readonly isQuoted: boolean;
+  /** The part of `text` that follows the closing quote, if any. */
+  readonly suffix?: string;
 }
 
 /** The headings under which help lists flags, in display order. */

@@ -59,8 +59,7 @@ function joinSwitch(flag: string, value: string, warn: Warn): Word {
   const advice = `if ${value} is an argument, put ${flag} last; to turn the flag ${booleanOf(value) ? 'on' : 'off'}, write ${text}`;
   if (!/^(true|false)$/i.test(value))
     throw usageError(`"${flag} ${value}" is ambiguous: ${advice}`);
-  if (text.toLowerCase() === '--dry-run=false')
-    warn(`"${flag} ${value}" is not a dry run: ${advice}`);
+  if (/^--dry-?run=false$/i.test(text)) warn(`"${flag} ${value}" is not a dry run: ${advice}`);
   return { text, isQuoted: false };
 }
 

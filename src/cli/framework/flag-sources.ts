@@ -92,7 +92,7 @@ function settable(flags: Flags): readonly (readonly [string, Flag])[] {
 }
 
 /** Every name under which the command reads a variable or a config key. */
-export function settingNames({ flags }: Command): readonly string[] {
+export function settingNames({ flags }: Pick<Command, 'flags'>): readonly string[] {
   return settable(flags).flatMap(([name, flag]) => spellingsOf(name, flag));
 }
 
@@ -114,7 +114,8 @@ function checkNames(
   }
   // Applications have QUORATE_* variables of their own, so a near miss is only a warning.
   for (const name of Object.keys(settings).filter((name) => !known.includes(name))) {
-    const similar = similarSetting(name, own);
+    // A dry run also concerns commands without that flag, such as the console.
+    const similar = similarSetting(name, [...own, 'dry-run']);
     if (similar === undefined) continue;
     warn(`${environmentName(name)} is ignored. Did you mean ${environmentName(similar)}?`);
   }

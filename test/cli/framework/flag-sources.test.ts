@@ -6,6 +6,7 @@ import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
 import { clusterCommand } from '../../../src/cli/commands/cluster-command.ts';
 import { lockCommand } from '../../../src/cli/commands/lock-command.ts';
 import { replicaCommand } from '../../../src/cli/commands/replica-command.ts';
+import { consoleCommand } from '../../../src/cli/console/console-command.ts';
 import type { Command } from '../../../src/cli/framework/command.ts';
 import { completionScript } from '../../../src/cli/framework/command-parser.ts';
 import { targetOf } from '../../../src/cli/framework/target.ts';
@@ -19,7 +20,13 @@ after(() => folder.remove());
 
 let received: Readonly<Record<string, unknown>> = {};
 /** The real declarations, recording their values instead of running. */
-const commands = [clusterCommand, replicaCommand, lockCommand, ...clientCommands].map(
+const commands = [
+  clusterCommand,
+  consoleCommand,
+  replicaCommand,
+  lockCommand,
+  ...clientCommands,
+].map(
   (command): Command => ({
     ...command,
     run: (values) => {
@@ -268,6 +275,24 @@ describe('ignored input', () => {
     assert.match(await parses('replica n --audit-writes a --audit-writes b', {}), /is repeated/);
     assert.equal(await parses('get k -s a:1 -s a:1 --timeout 1s --timeout 3s', {}), '');
     assert.equal(await parses('import f --number-prefix a --number-prefix b', {}), '');
+  });
+
+  it('warns about a repeated config file', async () => {
+    const line = `get k --config first.json --config ${config({})['config']}`;
+    assert.match(await parses(line, {}), /--config is repeated/);
+  });
+
+  it('warns about a misspelled dry run for a console', async () => {
+    assert.match(await parses('console', {}, { dryrun: '1' }), /mean QUORATE_DRY_RUN\?/);
+  });
+
+  it('warns about a flag with a typographic dash', async () => {
+    assert.match(await parses('delete k —dry-run', { dryRun: false }), /typographic dash/);
+    assert.equal(await parses('delete —other -- —dry-run', {}), '');
+  });
+
+  it('warns about an argument that is not UTF-8', async () => {
+    assert.match(await parses('put caf\ufffd v', {}), /use UTF-8/);
   });
 
   it('warns if a trailing level overrides -c', async () => {
