@@ -76,6 +76,8 @@ export class LocalCluster {
     const node = this.#node(name);
     if (node === undefined) return;
     await node.stop();
+    // A concurrent restart may have started the node already.
+    if (this.#isStopping || node.state !== 'stopped') return;
     await this.#startNode(node);
     this.#options.say(`${name} is ready again`);
   }

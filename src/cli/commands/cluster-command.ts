@@ -7,6 +7,7 @@ import { ignoreSignals } from '../../runtime/ignore-signals.ts';
 import { formatLogLine, isRoutine } from '../../runtime/log-line.ts';
 import { openStderrQueue } from '../../runtime/stderr-queue.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { type Settings, settingsOfEnvironment } from '../../server/config/settings.ts';
 import { nodesOnDisk } from '../../server/node/nodes-on-disk.ts';
 import { banner } from '../cluster/banner.ts';
 import {
@@ -28,7 +29,8 @@ import {
   rootDefault,
 } from '../framework/data-flags.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
-import { preset, toggle } from '../framework/flags.ts';
+import { settingNames } from '../framework/flag-sources.ts';
+import { credentialFlags, preset, toggle } from '../framework/flags.ts';
 import {
   forwardedArgs,
   forwardedFlags,
@@ -39,8 +41,10 @@ import {
 import { countOf } from '../framework/progress-line.ts';
 import { readReplicas } from '../framework/readers.ts';
 import { requireServerPlatform } from '../framework/server-platform.ts';
+import { type Session, warnTo } from '../framework/session.ts';
 import { stopRequest } from '../framework/stop-request.ts';
 import { type Colour, paintFor, print } from '../framework/terminal.ts';
+import { replicaFlags } from './replica-flags.ts';
 
 const clusterFlags = {
   ...layoutFlags,
@@ -62,6 +66,8 @@ const clusterFlags = {
   },
 } as const;
 
+const ignoredSettings = { users: 'use --secure', tls: 'use --secure' };
+
 /** `quorate cluster`: runs a local cluster with one process per node. */
 export const clusterCommand = defineCommand({
   names: ['cluster'],
@@ -75,11 +81,30 @@ export const clusterCommand = defineCommand({
   ],
   notes:
     'While the cluster runs, type help for commands that control the nodes. Ctrl-C stops all of its processes.',
-  ignoredSettings: { users: 'use --secure', tls: 'use --secure' },
-  run: runCluster,
+  ignoredSettings,
+  run: (args, session, _execution, settings = {}) => {
+    if ('config' in args && args.config !== settings['config'])
+      warnOfNodeSettings(settings, session);
+    return runCluster(args);
+  },
 });
 
 type ClusterArgs = ValuesOf<typeof clusterFlags>;
+
+/** Nodes inherit the environment, including QUORATE_CONFIG, but do not read the file of `--config`. */
+function warnOfNodeSettings(settings: Settings, session: Session): void {
+  const handled = [
+    ...settingNames({ flags: { ...clusterFlags, ...credentialFlags } }),
+    ...Object.keys(ignoredSettings),
+    ...Object.keys(settingsOfEnvironment(process.env)),
+  ];
+  for (const name of settingNames({ flags: replicaFlags })) {
+    if (name in settings && !handled.includes(name))
+      warnTo(session)(
+        `cluster ignores the setting "${name}" in --config: it is for quorate replica`,
+      );
+  }
+}
 
 async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   requireServerPlatform();
