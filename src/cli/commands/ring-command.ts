@@ -17,7 +17,7 @@ import {
 } from '../framework/flags.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { readWholeNumber } from '../framework/readers.ts';
-import type { Session } from '../framework/session.ts';
+import { type Session, warnTo } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
 
 const changes = ['join', 'replace', 'leave', 'move', 'balance', 'zone', 'replicas'] as const;
@@ -93,6 +93,7 @@ export const ringCommand = defineCommand({
       if (extra !== undefined) {
         throw usageError(`unexpected argument ${quote(extra)} for ring ${action}`);
       }
+      warnOfUnusedFlags(action, args, session);
       if (action === undefined) return showRing(client, session, output);
       if (action === 'status') return showStatus(client, session, output, watch);
       if (isChange(action)) {
@@ -119,6 +120,19 @@ type ChangeName = (typeof changes)[number];
 
 function isChange(action: (typeof actions)[number]): action is ChangeName {
   return changes.some((change) => change === action);
+}
+
+function warnOfUnusedFlags(
+  action: (typeof actions)[number] | undefined,
+  { watch, without }: { readonly watch: boolean; readonly without: string | undefined },
+  session: Session,
+): void {
+  const warn = warnTo(session);
+  const hasPlan = action !== undefined && isChange(action);
+  if (watch && (hasPlan || action === undefined))
+    warn('--watch is ignored: to wait for a change, run quorate ring status --watch');
+  if (without && !hasPlan && action !== 'resume')
+    warn('--without is ignored: it applies only to a new change and to ring resume');
 }
 
 /** Parses each action's arguments. `words` repeats them for the suggested `--commit` command. */
@@ -197,7 +211,7 @@ async function showRing(
       preferenceList.join(', '),
     ]),
   });
-  if (cluster.ringChange !== undefined) session.say(describeChange(cluster.ringChange, cluster));
+  if (cluster.ringChange !== undefined) session.say(describeChange(cluster));
   return exitCodes.ok;
 }
 
@@ -260,17 +274,16 @@ async function showStatus(
   }
   for (let lastSummary = '', leaver = ''; ; ) {
     const cluster = await client.describeCluster();
-    const { ringChange: change, ringEpoch } = cluster;
-    const summary = change
-      ? describeChange(change, cluster)
-      : `epoch ${ringEpoch}: no change is under way`;
+    const change = cluster.ringChange;
+    const summary = describeChange(cluster);
     if (summary !== lastSummary) session.print(summary);
     lastSummary = summary;
     if (change === undefined && leaver !== '') {
       session.print(describeLeaver(leaver, cluster));
     }
     if (!isWatching || change === undefined || session.interruption.aborted) return exitCodes.ok;
-    ({ leaver } = change);
+    // The rollback of an aborted change has no leaver.
+    if (!change.isAborted) ({ leaver } = change);
     await sleep(new SystemClock(), pollIntervalMs);
   }
 }
@@ -282,9 +295,8 @@ function describeLeaver(node: string, { tokenRanges }: DescribedCluster): string
     : `${node} has handed off all data and can be stopped`;
 }
 
-function describeChange(
-  change: NonNullable<DescribedCluster['ringChange']>,
-  cluster: DescribedCluster,
-): string {
+function describeChange(cluster: DescribedCluster): string {
+  const { ringChange: change, ringEpoch } = cluster;
+  if (change === undefined) return `epoch ${ringEpoch}: no change is under way`;
   return [changeSummary(change), changeObstacle(change, cluster)].filter(Boolean).join('; ');
 }

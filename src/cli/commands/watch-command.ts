@@ -84,6 +84,8 @@ export const watchCommand = defineCommand({
       }
       await pause({ clock: new SystemClock() }, retryMs, signal);
     }
+    if (args.limit !== undefined && printed < limit)
+      warnTo(session)(`interrupted before --limit ${limit} was reached; the exit code is still 0`);
     return exitCodes.ok;
   },
 });

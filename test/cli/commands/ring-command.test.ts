@@ -43,7 +43,8 @@ describe('after an aborted ring change', () => {
 
   it('ring status --watch does not say that the node can be stopped', async (context) => {
     const ringChange = { command: 'leave b', leaver: 'b', waitsFor: [] };
-    const polls = [{ ...unchanged, ringChange }, unchanged];
+    const rollback = { ...ringChange, leaver: '', isAborted: true };
+    const polls = [{ ...unchanged, ringChange }, { ...unchanged, ringChange: rollback }, unchanged];
     const client = { describeCluster: async () => polls.shift() };
     context.mock.method(
       commandLineSession,
