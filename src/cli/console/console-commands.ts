@@ -4,6 +4,7 @@ import { entryLines } from '../commands/entries-command.ts';
 import { type Command, defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, required } from '../framework/flags.ts';
+import type { Session } from '../framework/session.ts';
 import { readTarget } from '../framework/target.ts';
 import type { ConsoleSession } from './console-session.ts';
 
@@ -36,7 +37,7 @@ export function consoleCommands(console: ConsoleSession): readonly Command[] {
       names: ['display'],
       describe: 'List the local records of every node, or of one',
       positionals: { node: optional('the name of a node', String) },
-      run: ({ node }) => display(console, node),
+      run: ({ node }, session) => display(console, session, node),
     }),
     defineCommand({
       names: ['use'],
@@ -44,7 +45,10 @@ export function consoleCommands(console: ConsoleSession): readonly Command[] {
       positionals: {
         node: required('node name or host:port; several addresses enable failover', String),
       },
-      run: async ({ node }) => {
+      run: async ({ node }, { interruption }) => {
+        // Unlike the prompt, a script does not fetch the node list when it starts.
+        if (console.nodes.size === 0 && !node.includes(':')) await console.meet();
+        interruption.throwIfAborted();
         const address = console.nodes.get(node);
         if (address === undefined && !node.includes(':')) throw unknownNode(console, node);
         await console.use(address ?? readTarget(node));
@@ -75,7 +79,7 @@ const clearScreen = '\u001b[H\u001b[2J';
 const displayTimeoutMs = 5_000;
 
 /** Prints each node's local records. */
-async function display(console: ConsoleSession, only: string | undefined) {
+async function display(console: ConsoleSession, session: Session, only: string | undefined) {
   // If the coordinator is unreachable, use the last known node list.
   const problem = await console.meet();
   if (problem !== undefined && console.nodes.size === 0) throw problem;
@@ -90,14 +94,14 @@ async function display(console: ConsoleSession, only: string | undefined) {
       timeout: displayTimeoutMs,
     };
     try {
-      const isComplete = await console.askOne(args, (client) => {
-        console.print(`${node} holds`);
-        return console.list(entryLines(client, 'table'));
+      const isComplete = await session.askOne(args, (client) => {
+        session.print(`${node} holds`);
+        return session.list(entryLines(client, 'table'));
       });
       if (!isComplete) break;
     } catch (error: unknown) {
       const { details, message } = QuorateError.from(error);
-      console.say(`${node} cannot be reached (${details['reason'] ?? message})`);
+      session.say(`${node} cannot be reached (${details['reason'] ?? message})`);
     }
   }
   return exitCodes.ok;

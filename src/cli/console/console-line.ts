@@ -17,6 +17,7 @@ import {
   nextStep,
   usageError,
 } from '../framework/exit-code.ts';
+import type { Session } from '../framework/session.ts';
 import { visible } from '../framework/terminal.ts';
 import { commandLengthMax, isIgnored } from './command-splitter.ts';
 import { consoleCommands } from './console-commands.ts';
@@ -47,13 +48,11 @@ export async function runLine(
       );
     }
     if (isIgnored(line)) return exitCodes.ok;
-    if (line.includes('\ufffd'))
-      session.say(`warning: a command contains U+FFFD, which replaces invalid bytes: use UTF-8`);
     const words = splitWords(line, (doubt) => {
       if (isMarked || line.includes('\n')) throw usageError(doubt);
       if (session.terminal !== undefined) session.say(`warning: ${doubt}`);
     });
-    return await session.run(() => runConsoleWords(session, words));
+    return await session.run((commandSession) => runConsoleWords(session, commandSession, words));
   } catch (thrown: unknown) {
     const error = QuorateError.from(thrown);
     const [cause = '', ...advice] = describeConsoleError(error, session);
@@ -63,15 +62,19 @@ export async function runLine(
   }
 }
 
-function runConsoleWords(session: ConsoleSession, words: readonly Word[]): Promise<ExitCode> {
+function runConsoleWords(
+  console: ConsoleSession,
+  session: Session,
+  words: readonly Word[],
+): Promise<ExitCode> {
   const [first = plain(''), second, ...others] = words;
   const verb = first.text.toLowerCase();
-  const { settings } = session;
-  const isInteractive = session.terminal !== undefined;
-  const commands = commandsOf(session);
+  const { settings } = console;
+  const isInteractive = console.terminal !== undefined;
+  const commands = commandsOf(console);
   const init = { commands, hints, session, settings, isConsole: true, isInteractive };
   if (verb === 'explain' && second !== undefined && !/^(on|off)$/i.test(second.text)) {
-    return runWords([plain(second.text.toLowerCase()), plain('--explain'), ...others], init);
+    return runWords([plain(second.text.toLowerCase()), plain('--explain=true'), ...others], init);
   }
   return runWords([plain(verb), ...words.slice(1)], init);
 }

@@ -159,15 +159,27 @@ export class ConsoleSession implements Session {
   }
 
   /** Runs a command. Rejects if it is interrupted and does not finish within the grace period. */
-  run<Result>(command: () => Promise<Result>): Promise<Result> {
+  run<Result>(command: (session: Session) => Promise<Result>): Promise<Result> {
     const interruption = new AbortController();
     this.#interruption = interruption;
     return new Promise((resolve, reject) => {
       interruption.signal.addEventListener('abort', () => {
         new SystemClock().schedule(interruptGraceMs, () => reject(interruption.signal.reason));
       });
-      command().then(resolve, reject);
+      command(this.#commandSession(interruption.signal)).then(resolve, reject);
     });
+  }
+
+  /** Each command keeps its own signal, because an interrupted command can outlive its line. */
+  #commandSession(interruption: AbortSignal): Session {
+    return {
+      ...this.#components.commandLine,
+      isConsole: true,
+      interruption,
+      list: (lines) => this.list(lines, interruption),
+      ask: (args, call) => this.ask(args, call),
+      askOne: (args, call) => this.askOne(args, call),
+    };
   }
 
   close(): void {
@@ -201,8 +213,7 @@ export class ConsoleSession implements Session {
     );
   }
 
-  async list(lines: AsyncIterable<string>): Promise<boolean> {
-    const { interruption } = this;
+  async list(lines: AsyncIterable<string>, interruption = this.interruption): Promise<boolean> {
     for await (const line of lines) {
       if (closedOutput.signal.aborted) break;
       if (interruption.aborted || !(await this.makeRoom(line))) return false;

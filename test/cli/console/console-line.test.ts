@@ -456,7 +456,15 @@ describe('credentials in a console', () => {
 
 describe('input that may not mean what it seems to', () => {
   it('draws a warning in a script, and is refused at the prompt', async () => {
-    for (const line of ['delete old # see config', 'delete a; get b', 'put k --from-file=k.json']) {
+    for (const line of [
+      'delete old # see config',
+      'delete a; get b',
+      'delete "a"; get b',
+      'delete a;get b',
+      'delete a && get b',
+      'delete a // see b',
+      'put k --from-file=k.json',
+    ]) {
       const { session, said, calls } = startSession();
       assert.equal(await runLine(session, line), 0);
       assert.match(said.join(), /read as (keys|a key)/, line);
@@ -486,6 +494,7 @@ describe('input that may not mean what it seems to', () => {
     ['put caf\ufffd 1', /use UTF-8/],
     ['put k --json {"id":1541815603606036480}', /stored rounded/],
     ['delete --dry-run 0 1', /put --dry-run last; to turn the flag off/],
+    ['delete --dryRun false k', /is not a dry run/],
     ['delete --dry-run false k', /is not a dry run/],
   ] as const) {
     it(`is explained: ${line}`, async () => {
@@ -522,4 +531,55 @@ it('stops a conditional delete of several keys when interrupted', async () => {
   await runLine(session, 'delete a b --if-present');
   assert.match(said.join(), /interrupted/);
   assert.equal(deletes, 1);
+});
+
+it('does not revive an interrupted command when the next line runs', async () => {
+  let deletes = 0;
+  const deleteIf = async () => {
+    if (++deletes === 1) {
+      session.interrupt();
+      await runLine(session, 'level');
+    }
+    return { ...absent, applied: true } as never;
+  };
+  const { session } = startSession({ deleteIf });
+  await runLine(session, 'delete a b --if-present');
+  assert.equal(deletes, 1);
+});
+
+it('warns if a watch is interrupted before its limit', async () => {
+  for (const line of ['watch job --limit 1', 'watch job']) {
+    const watch = () => {
+      session.interrupt();
+      throw new QuorateError('CANCELLED');
+    };
+    const { session, said } = startSession({ watch });
+    assert.equal(await runLine(session, line), 0);
+    assert.equal(said.join().includes('interrupted before'), line.includes('--limit'));
+  }
+});
+
+it('switches to a node by name on the first line of a script', async () => {
+  const { session, targets } = startSession();
+  assert.equal(await runLine(session, 'use replica1'), 0);
+  assert.equal(targets.at(-1), '127.0.0.1:9091');
+});
+
+it('warns about flags that a ring action does not use', async () => {
+  const changeRing = async () => ({ planId: '1', isBegun: true, ringEpoch: 1, shares: [] });
+  for (const [line, ignored] of [
+    ['ring leave a --commit 1 --watch --without a', ['--watch']],
+    ['ring pause --watch --without a', ['--without']],
+    ['ring resume --watch --without a', null],
+  ] as const) {
+    const { session, said } = startSession({ changeRing });
+    assert.equal(await runLine(session, line), 0);
+    assert.deepEqual(said.join().match(/--\w+(?= is ignored)/g), ignored);
+  }
+});
+
+it('does not read the first key as the value of a leading explain', async () => {
+  const { session, calls } = startSession();
+  assert.equal(await runLine(session, 'explain delete 1 2'), 0);
+  assert.equal(calls.length, 2);
 });
