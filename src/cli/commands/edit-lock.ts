@@ -16,11 +16,8 @@ export async function withEditLock<Result>(
   edit: () => Result,
 ): Promise<Result> {
   const lockPath = `${path}.quorate-lock`;
-  for (
-    const endMs = clock.monotonicMs() + waitMsMax;
-    clock.monotonicMs() < endMs;
-    await sleep(clock, pollMs)
-  ) {
+  const deadlineMs = clock.monotonicMs() + waitMsMax;
+  while (clock.monotonicMs() < deadlineMs) {
     let descriptor: number | undefined;
     try {
       descriptor = acquire(lockPath);
@@ -28,7 +25,10 @@ export async function withEditLock<Result>(
       // The directory may be missing or read-only. The edit creates it or reports the problem.
       return edit();
     }
-    if (descriptor === undefined) continue;
+    if (descriptor === undefined) {
+      await sleep(clock, pollMs);
+      continue;
+    }
     try {
       return edit();
     } finally {
