@@ -62,7 +62,7 @@ export const benchCommand = defineCommand({
     ['$0 bench -c ONE --in-flight 16,64', 'at ONE, with increasing load'],
   ],
   notes:
-    'Benchmark keys have ":bench:" after their first byte and are deleted afterwards. A single process generates the load and may be the bottleneck. A flag marked "full benchmark" selects a longer benchmark with its own report, which starts temporary clusters unless --server or --zookeeper is given.',
+    'Benchmark keys have ":bench:" after their first byte and are deleted afterwards. Concurrent benchmarks share these keys, so run one at a time. A single process generates the load and may be the bottleneck. A flag marked "full benchmark" selects a longer benchmark with its own report, which starts temporary clusters unless --server or --zookeeper is given.',
   writes: () => true,
   run: runBench,
 });

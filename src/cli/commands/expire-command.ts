@@ -21,7 +21,7 @@ export const expireCommand = defineCommand({
     ['$0 expire session:7 never', 'removes the TTL'],
   ],
   notes:
-    'The value is unchanged and gets a new version, and concurrent writes are kept. The exit code is 1 if the key does not exist or has expired.',
+    'The value is unchanged and gets a new version, and concurrent writes are kept. The level is always QUORUM, also in a console. The exit code is 1 if the key does not exist or has expired.',
   writes: () => true,
   run: async (args, session) => {
     const { key, ttl: ttlMs, output } = args;
