@@ -4,7 +4,8 @@
  * - `ts` and `js` blocks are complete programs. Their output must match the comments after each
  *   `console.log(…);`, or the `text` block that follows.
  * - `console` blocks have shell commands after `$ ` and input for `npm start` after `> `, each
- *   followed by its output.
+ *   followed by its output. `npm start -- --mode MODE` replaces the cluster with an empty one.
+ * - `log` blocks have lines that must appear in the terminal of `npm start`.
  *
  * Versions, times, durations and column widths may differ, and `…` matches anything. To run one
  * page, pass its path to `--test-name-pattern`.
@@ -37,7 +38,11 @@ const generatedPage = /^docs\/reference\/(cli|grpc-api|client-api|errors|metrics
 /** Diagrams and program output. */
 const illustrations = ['mermaid', 'text'];
 
+/** This page runs last, because the others need the default repair mode. */
+const modesPage = 'docs/repair.md';
+
 const samples = readPages()
+  .toSorted((left, right) => Number(left.path === modesPage) - Number(right.path === modesPage))
   .filter(({ path }) => !generatedPage.test(path))
   .flatMap(({ path, text }) => samplesOf(text).map((sample) => ({ ...sample, path })))
   .filter(({ language }) => !illustrations.includes(language))
@@ -68,12 +73,20 @@ describe('the manual', () => {
 
   for (const sample of samples) {
     const skip = skipWithoutToolsOf(sample);
-    it(`shows the output of ${sample.path}:${sample.line}`, { skip }, () => check(runner, sample));
+    it(`shows the output of ${sample.path}:${sample.line}`, { skip }, async () => {
+      const [, mode] = /^\$ npm start -- --mode (\S+)/.exec(sample.text) ?? [];
+      if (mode !== undefined) {
+        await runner.stop();
+        runner = new SampleRunner(await freePorts(4), ['--mode', mode]);
+        await runner.ready();
+      }
+      await check(runner, sample);
+    });
   }
 });
 
-async function check(runner: SampleRunner, sample: Sample): Promise<void> {
-  const { language, text, shownBelow } = sample;
+async function check(runner: SampleRunner, sample: (typeof samples)[number]): Promise<void> {
+  const { language, text, shownBelow, path } = sample;
   if (isProgram(language)) {
     const printed = await runner.program(sample);
     assertShown(shownBelow ?? commentedOutput(text), printed);
@@ -81,10 +94,12 @@ async function check(runner: SampleRunner, sample: Sample): Promise<void> {
   } else if (language === 'console') {
     for (const step of stepsOf(text)) assertShown(step.shown, await runner.step(step));
     // Later samples expect a healthy cluster, and a restarted node may still be catching up.
-    if (text.includes('> restart'))
+    if (text.includes('> restart') && path !== modesPage)
       await runner.step({ prompt: '$', input: 'quorate status --wait', shown: '' });
+  } else if (language === 'log') {
+    for (const line of text.trim().split('\n')) await runner.untilLogged(line);
   } else {
-    assert.fail(`cannot run a "${language}" block: use ts, js or console`);
+    assert.fail(`cannot run a "${language}" block: use ts, js, console or log`);
   }
 }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { freePorts, temporaryFolder, until, writeReplicas } from '../processes.ts';
 import { seededBytes } from '../seed.ts';
-import type { Sample, Step } from './page-samples.ts';
+import { isShown, type Sample, type Step } from './page-samples.ts';
 import { repositoryRoot as root } from './pages.ts';
 
 const startsCluster = /^(npm start|quorate cluster)\b/;
@@ -26,7 +26,8 @@ export class SampleRunner {
   readonly #compiled = new Map<Sample, string>();
   #lastCode = 0;
 
-  constructor(ports: readonly number[]) {
+  /** @param flags additional flags of `npm start`. */
+  constructor(ports: readonly number[], flags: readonly string[] = []) {
     this.#ports = ports;
     const { path } = this.#folder;
     writeReplicas(path, ports);
@@ -43,7 +44,7 @@ export class SampleRunner {
     for (const name of ['@grpc', '@types', 'express', 'express-rate-limit', 'express-session']) {
       symlinkSync(join(root, 'node_modules', name), join(modules, name));
     }
-    this.#cluster = this.#spawn('npm', ['start', '--', '--no-zookeeper']);
+    this.#cluster = this.#spawn('npm', ['start', '--', '--no-zookeeper', ...flags]);
     this.#cluster.stdout?.on('data', (chunk) => {
       this.#stdout += chunk;
     });
@@ -58,6 +59,14 @@ export class SampleRunner {
       () => `a cluster: ${this.#stderr}`,
       () => /^Type help/m.test(this.#stdout),
       60_000,
+    );
+  }
+
+  /** Waits until the terminal of `npm start` shows a log line. */
+  async untilLogged(shown: string): Promise<void> {
+    await until(
+      () => `the line "${shown}" in:\n${this.#stderr}`,
+      () => this.#stderr.split('\n').some((line) => isShown(shown, line)),
     );
   }
 
