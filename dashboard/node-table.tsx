@@ -1,4 +1,5 @@
 import { formatHostPort } from '../src/model/node-address.ts';
+import { keepsHints, type RepairMode } from '../src/model/repair-mode.ts';
 import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import { clockSkewMsMax } from '../src/server/protocol/clock-monitor.ts';
 import { formatBytes, formatCount, formatMs, formatSpan } from './format.ts';
@@ -8,8 +9,6 @@ type NodeState = DashboardState['nodes'][number];
 
 /** Lists all nodes, with links to their own dashboards. */
 export function NodeTable({ state }: { readonly state: DashboardState }) {
-  // An unreachable node may hold the only record of which writes other replicas missed.
-  const seesAll = state.nodes.every(({ liveness }) => liveness === 'up');
   const hasZones = state.nodes.some(({ zone }) => zone !== undefined);
   return (
     <section class="card nodes">
@@ -35,7 +34,7 @@ export function NodeTable({ state }: { readonly state: DashboardState }) {
               key={node.name}
               node={node}
               index={index}
-              seesAll={seesAll}
+              emptyBacklog={formatEmptyBacklog(state)}
               hasZones={hasZones}
               isSelf={node.name === state.node}
             />
@@ -50,11 +49,11 @@ interface RowProps {
   readonly node: NodeState;
   readonly index: number;
   readonly isSelf: boolean;
-  readonly seesAll: boolean;
+  readonly emptyBacklog: string | false;
   readonly hasZones: boolean;
 }
 
-function Row({ node, index, isSelf, seesAll, hasZones }: RowProps) {
+function Row({ node, index, isSelf, emptyBacklog, hasZones }: RowProps) {
   const address = formatHostPort(node);
   const { name, liveness, entries, roundTripMs, clockAheadMs, problem } = node;
   const missed = formatBacklog(node);
@@ -87,8 +86,8 @@ function Row({ node, index, isSelf, seesAll, hasZones }: RowProps) {
       <StatCell label="disk" value={formatDisk(node)} />
       <StatCell label={node.downForMs === undefined ? 'uptime' : ''} value={formatUptime(node)} />
       <StatCell
-        label="missed"
-        value={missed || (!seesAll && 'unknown')}
+        label="missed writes"
+        value={missed || emptyBacklog}
         isAlarming={missed !== false}
       />
     </tr>
@@ -133,6 +132,13 @@ function formatClockOffset(ms: number): string {
 function formatBacklog({ missedWrites, mayLack }: NodeState): string | false {
   if (mayLack > missedWrites) return `up to ${formatCount(mayLack)}`;
   return missedWrites > 0 && formatCount(missedWrites);
+}
+
+/** The text for a node that is not known to have missed writes; `false` if it has missed none. */
+function formatEmptyBacklog({ mode, nodes }: DashboardState): string | false {
+  if (!keepsHints(mode as RepairMode)) return 'not tracked';
+  // An unreachable node may hold the only record of which writes other replicas missed.
+  return nodes.some(({ liveness }) => liveness !== 'up') && 'unknown';
 }
 
 function formatDisk({ health }: NodeState): string | false {

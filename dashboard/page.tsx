@@ -27,6 +27,7 @@ export function Page() {
           seen by {state.node}
           {state.user !== undefined && ` · signed in as ${state.user}`}
         </span>
+        <NodeFacts state={state} />
       </header>
       <Status cluster={cluster} state={state} />
       {state.failures.map((line) => (
@@ -74,6 +75,21 @@ export function Page() {
         <LockPanel />
       </main>
     </div>
+  );
+}
+
+/** The repair mode and ZooKeeper session of the node that serves the page. */
+function NodeFacts({ state }: { readonly state: DashboardState }) {
+  const { mode, membership, membershipState } = state;
+  const usesZookeeper = membership !== 'static';
+  const isDisconnected = usesZookeeper && membershipState !== 'connected';
+  return (
+    <span class="node-facts">
+      <span class="tag">repair mode {mode}</span>
+      <span class={isDisconnected ? 'tag warning' : 'tag'}>
+        ZooKeeper {usesZookeeper ? membershipState : 'not used'}
+      </span>
+    </span>
   );
 }
 

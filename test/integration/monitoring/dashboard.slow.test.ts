@@ -67,6 +67,21 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
       await page.close();
     });
 
+    it('shows the repair mode and the state of ZooKeeper', async () => {
+      const page = await browser.newPage();
+      let state = invent({}, Date.now());
+      await page.route('**/dashboard/state?*', (route) => route.fulfill({ json: state }));
+      await page.goto(server.address);
+      await page.getByText('repair mode BOTH').waitFor();
+      await page.getByText('ZooKeeper not used').waitFor();
+      assert.equal(await page.getByText('not tracked').count(), 0);
+      state = { ...state, mode: 'READ-REPAIR', membership: 'zookeeper', membershipState: 'lost' };
+      await page.getByText('repair mode READ-REPAIR').waitFor();
+      assert.equal(await page.locator('header .warning').textContent(), 'ZooKeeper lost');
+      assert.equal(await page.getByText('not tracked').count(), 4);
+      await page.close();
+    });
+
     for (const [name, situation] of Object.entries(situations)) {
       it(`${name}: leads with the health summary and fits on a phone`, async () => {
         const page = await browser.newPage({ viewport: { width: 360, height: 740 } });
