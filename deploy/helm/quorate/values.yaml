@@ -96,7 +96,7 @@ serviceMonitor:
 backup:
   enabled: false
   schedule: "17 3 * * *"
-  # null keeps every export.
+  # To keep every export, set a large number. On an upgrade, Helm can reset null to this default.
   retentionDays: 14
   # An existing PersistentVolumeClaim that holds only this release's exports.
   claimName: ""

@@ -56,7 +56,7 @@ securityContext:
 {{- end }}
 
 {{- define "quorate.allowedHosts" -}}
-{{- $hosts := append .Values.allowedHosts "$(POD_HOST)" }}
+{{- $hosts := append (.Values.allowedHosts | default list) "$(POD_HOST)" }}
 {{- range list "" "-ready" }}
 {{- $service := print (include "quorate.name" $) . }}
 {{- $qualified := print $service "." $.Release.Namespace }}
