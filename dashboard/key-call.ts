@@ -77,7 +77,7 @@ const methods = { read: 'Get', write: 'Put', delete: 'Delete' } as const;
 /** A browser silently resends a request whose connection closed, so a write can conflict with itself. */
 const conflict: KeyError = {
   message:
-    'Either another client changed it, or your write succeeded and the browser sent it twice. Your draft is kept: read the key, then write again if needed.',
+    'Either another client changed it, or your write succeeded and the browser sent it twice. Your draft is kept: choose "Read it", then write again if needed.',
   mayHaveApplied: true,
   isConflict: true,
 };
@@ -201,12 +201,10 @@ const bytesWarning =
 const lineEndingWarning =
   'The stored value has CR or CRLF line endings. Writing changes them to LF.';
 
-/** The editor's initial text and kind, taken from the last read or write of `key`. */
+/** The editor's initial text and kind, taken from the last read of `key`. */
 export function draftOf(outcome: Outcome | undefined, key: string | undefined): Draft {
   const none = { value: '', kind: 'text' } as const;
   if (outcome === undefined || outcome.request.key !== key || isError(outcome.result)) return none;
-  const { request } = outcome;
-  if (request.verb === 'write') return { value: request.value, kind: request.kind };
   const { value = '', jsonText, rawValue } = outcome.result;
   if (rawValue !== undefined) return { ...none, warning: bytesWarning };
   const draft: Draft = { value: jsonText ?? value, kind: jsonText === undefined ? 'text' : 'json' };

@@ -7,6 +7,7 @@ import { formatMs, formatSpan } from './format.ts';
 import {
   draftOf,
   isError,
+  type KeyRequest,
   type Outcome,
   outcomeLabel,
   replicaLabel,
@@ -38,25 +39,17 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
   const base = useEditBase(outcome, verb === 'write');
   const typedKey = keyInput.current?.value;
   const shown = outcome?.request;
+  const isChanging = isCalling && verb !== 'read';
   const choose = (key: string) => {
+    // Another key's value would replace the outcome of the pending change.
+    if (isChanging) return;
     if (keyInput.current !== null) keyInput.current.value = key;
     setVerb('read');
     void call({ verb: 'read', key, level, value: '', kind: 'text', ttl: '' });
   };
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>) => {
     event.preventDefault();
-    if (isCalling) return;
-    const form = new FormData(event.currentTarget);
-    const text = (name: string) => String(form.get(name) ?? '');
-    const request = {
-      verb,
-      key: text('key'),
-      level,
-      value: text('value'),
-      kind: text('kind') as ValueKind,
-      ttl: text('ttl'),
-    };
-    void call(asEdit(request, base));
+    if (!isCalling) void call(asEdit({ verb, level, ...fieldsOf(event.currentTarget) }, base));
   };
   return (
     <section class="card keys" aria-label="Keys">
@@ -67,7 +60,7 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
           name="key"
           aria-label="Key"
           placeholder={verb === 'read' ? 'key or prefix' : 'key'}
-          onKeyDown={verb === 'read' ? undefined : readOnEnter(choose)}
+          onKeyDown={verb === 'read' ? undefined : interceptEnter(choose)}
           onInput={({ currentTarget }) => {
             onFound(undefined);
             setPrefix(currentTarget.value);
@@ -110,7 +103,7 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
         <div class="answer" aria-live="polite" aria-relevant="additions">
           {outcome === undefined ? (
             <p class="faint">Choose a key to see its value and each replica's response.</p>
-          ) : isCalling && verb !== 'read' ? (
+          ) : isChanging ? (
             <p class="faint">Waiting for the node…</p>
           ) : (
             <OutcomeView
@@ -125,12 +118,25 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
   );
 }
 
+function fieldsOf(form: HTMLFormElement): Omit<KeyRequest, 'verb' | 'level'> {
+  const data = new FormData(form);
+  const text = (name: string) => String(data.get(name) ?? '');
+  return {
+    key: text('key'),
+    value: text('value'),
+    kind: text('kind') as ValueKind,
+    ttl: text('ttl'),
+  };
+}
+
 /** The key field is also the search field, so Enter in it must not submit a write or a delete. */
-function readOnEnter(read: (key: string) => void) {
+function interceptEnter(read: (key: string) => void) {
   return (event: TargetedKeyboardEvent<HTMLInputElement>) => {
     if (event.key !== 'Enter' || event.isComposing) return;
     event.preventDefault();
-    if (event.currentTarget.reportValidity()) read(event.currentTarget.value);
+    const editor = event.currentTarget.form?.querySelector('textarea');
+    if (editor) editor.focus();
+    else if (event.currentTarget.reportValidity()) read(event.currentTarget.value);
   };
 }
 

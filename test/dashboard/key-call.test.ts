@@ -95,12 +95,6 @@ describe('the outcome of a dashboard request', () => {
     }
   });
 
-  it('provides the value and kind of a write to the editor', () => {
-    const { request, result } = outcomeOf('write', { version: '1' });
-    const draft = { value: '[1]', kind: 'json' } as const;
-    assert.deepEqual(draftOf({ request: { ...request, ...draft }, result }, 'k'), draft);
-  });
-
   it('reports invalid JSON before sending a request', async () => {
     const { request } = outcomeOf('write', {});
     const { result } = await callKey({ ...request, kind: 'json', value: '{total: 1}' });

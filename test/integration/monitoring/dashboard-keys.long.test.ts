@@ -100,7 +100,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     ['Write', 'Written'],
     ['Delete', 'Deleted'],
   ] as const) {
-    it(`only reads the key that is looked up after ${verb}`, async () => {
+    it(`does not change the key that is looked up after ${verb}`, async () => {
       for (const key of ['first', 'second']) await put(key, `the ${key} value`);
       await page.goto(server.address);
       await choose('first');
@@ -112,6 +112,10 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
       await page.keyboard.type('second');
       const sent = page.waitForRequest(/KeyValueService\/(Get|Put|Delete)/);
       await page.keyboard.press('Enter');
+      if (verb === 'Write') {
+        assert.equal(await page.locator('textarea:focus').inputValue(), 'the first value');
+        await choose('second');
+      }
       assert.match((await sent).url(), /Get$/);
       await shown('the second value');
     });
@@ -161,6 +165,8 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     await page.route('**/*KeyValueService/Put', () => undefined);
     await choose('Write');
     await page.locator('.said').waitFor({ state: 'detached' });
+    await choose('seat');
+    assert.ok(await page.getByLabel('Value').isVisible());
   });
 
   it('reads at the selected level after a failed write', async () => {
