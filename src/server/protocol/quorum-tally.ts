@@ -47,10 +47,6 @@ export class QuorumTally {
     return countBits(this.#failed);
   }
 
-  hasSucceeded(node: string): boolean {
-    return (this.#succeeded & bitOf(node, this.#candidates)) !== 0;
-  }
-
   hasFailed(node: string): boolean {
     return (this.#failed & bitOf(node, this.#candidates)) !== 0;
   }

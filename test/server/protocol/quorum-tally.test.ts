@@ -64,7 +64,6 @@ describe('QuorumTally', () => {
           assert.equal(tally.received, successes);
           assert.equal(tally.failed, failures);
           assert.equal(tally.hasFailed(node), first.get(node) === false);
-          assert.equal(tally.hasSucceeded(node), first.get(node) === true);
           const isPossible = 5 - failures >= required;
           const rest = isPossible ? 'pending' : 'unreachable';
           assert.equal(tally.outcome(), successes >= required ? 'reached' : rest);
