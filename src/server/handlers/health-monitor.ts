@@ -58,6 +58,7 @@ export class HealthMonitor implements StorageHealth {
   #checkDueMs: number | undefined;
   readonly #lastLiveMs = new Map<string, number>();
   readonly #quorums = new WeakMap<Ring, Map<ConsistencyLevel, RingQuorums>>();
+  /** The state of nodes, disks and clocks at the last tick, as text that is only compared. */
   #conditions = '';
   #diskStats: DiskStats | undefined;
   readonly #warnings: RepeatedWarnings;
@@ -73,6 +74,15 @@ export class HealthMonitor implements StorageHealth {
   }
 
   start(): void {
+    this.#tick();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  /** Runs every second: samples event loop delay, liveness and storage, and notifies listeners. */
+  #tick(): void {
     const { clock, clocks, links, ring } = this.#context;
     const now = readClock(clock);
     this.#delays.addTick(now.monotonicMs - (this.#checkDueMs ?? now.monotonicMs));
@@ -89,11 +99,7 @@ export class HealthMonitor implements StorageHealth {
       for (const listener of this.#refusalListeners) listener();
     }
     if (now.monotonicMs >= this.#measureAtMs) void this.#measureDisk();
-    this.#timer = clock.schedule(checkEveryMs, () => this.start());
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
+    this.#timer = clock.schedule(checkEveryMs, () => this.#tick());
   }
 
   /** The latest measurement; `undefined` for in-memory storage. */
@@ -216,6 +222,12 @@ export class HealthMonitor implements StorageHealth {
     ];
   }
 
+  /**
+   * Returns a function that predicts the error for a kind of request; `undefined` means success. One
+   * failing token range is enough. Every request needs a quorum that serves reads. A write also needs,
+   * in this order: working local storage, a usable clock, a quorum that can store it and, if it is
+   * conditional, links that are fast enough.
+   */
   #predictor(level: ConsistencyLevel): (kind: RequestKind) => QuorateErrorCode | undefined {
     const { clock, clocks, links } = this.#context;
     const { reads, writes: quorums } = this.#quorumsAt(level);
@@ -224,8 +236,10 @@ export class HealthMonitor implements StorageHealth {
       return () => 'NOT_ENOUGH_REPLICAS';
     }
     const hasSpace = isMet(quorums, (node) => links.replicaStatusOf(node).takesWrites);
+    // Deletes may use the disk reserve, so they can succeed where puts cannot.
     const mayDelete = isMet(quorums, (node) => canStore(links.replicaStatusOf(node), true));
-    const hasDisks = isMet(
+    // Distinguishes replicas that are only full from those that are down or have failing disks.
+    const hasWorkingDisks = isMet(
       quorums,
       (node) =>
         links.replicaStatusOf(node).takesWrites ||
@@ -235,19 +249,20 @@ export class HealthMonitor implements StorageHealth {
     const now = readClock(clock);
     const verdict = clocks.monitor.verdict(now);
     const isTrusted = clocks.monitor.isTrusted(now);
-    const mayWrite =
+    // Weak writes are ordered by the clock alone, so they need proof that clocks agree.
+    const clockAllowsWrites =
       (isLinearizable(level) ? verdict !== 'apart' : verdict === 'agrees') &&
       !clocks.monitor.isAheadOfAll();
     const isTooSlow = this.#isTooSlow(quorums, now.monotonicMs);
     const predictReplicas = (kind: RequestKind): QuorateErrorCode | undefined => {
       if (!(kind === 'delete' ? mayDelete : hasSpace))
-        return hasDisks ? 'DISK_FULL' : 'NOT_ENOUGH_REPLICAS';
+        return hasWorkingDisks ? 'DISK_FULL' : 'NOT_ENOUGH_REPLICAS';
       return isTooSlow && conditionalKinds.includes(kind) ? 'WRITE_TIMEOUT' : undefined;
     };
     return (kind) => {
       if (readKinds.includes(kind)) return undefined;
       if (isRefusing) return 'NODE_NOT_READY';
-      if (!mayWrite || (kind === 'ttl' && !isTrusted)) return 'CLOCK_SKEW';
+      if (!clockAllowsWrites || (kind === 'ttl' && !isTrusted)) return 'CLOCK_SKEW';
       return predictReplicas(kind);
     };
   }

@@ -30,12 +30,22 @@ export class ClusterEntry {
     });
   }
 
-  /** Resolves when the engine may open or `isAborted` holds. @returns why it must not open, if so. */
+  /**
+   * Waits until the engine may open, the node is refused, or `isAborted` holds.
+   *
+   * @param zookeeper its `problem` also ends the wait, but is not returned. The caller must check
+   * both that and `isAborted` before it opens the engine.
+   * @returns why the engine must not open. In order of precedence: the peers refused the handshake,
+   * a peer refused this node's data, or clock skew prevents a rebuild.
+   */
   async complete(isAborted: () => boolean, zookeeper?: RootStatus): Promise<string | undefined> {
-    const isOver = () => isAborted() || (zookeeper?.problem ?? this.#dataRefusal) !== undefined;
-    const rejection = await this.#untilJoined(isOver, zookeeper);
-    if (rejection === undefined) await this.#restore.commit(this.#engine, isOver);
-    return (rejection ?? this.#dataRefusal)?.message ?? this.#engine.rebuildProblem;
+    const isOver = () =>
+      isAborted() || zookeeper?.problem !== undefined || this.#dataRefusal !== undefined;
+    const handshakeRefusal = await this.#untilJoined(isOver, zookeeper);
+    if (handshakeRefusal === undefined) await this.#restore.commit(this.#engine, isOver);
+    const refusal = handshakeRefusal ?? this.#dataRefusal;
+    if (refusal !== undefined) return refusal.message;
+    return this.#engine.rebuildProblem;
   }
 
   /**

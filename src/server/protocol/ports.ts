@@ -1,3 +1,12 @@
+/**
+ * The interfaces through which the parts of a node use each other without importing each other's
+ * implementations.
+ *
+ * They cover the coordinator's access to replicas, hints and storage health; the register in which
+ * a new cluster agrees on its identity; the admission of streamed records during repair and GC; and
+ * a replica's lease timers.
+ */
+
 import type { QuorateError } from '../../base/quorate-error.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { TokenSet } from '../../model/token-set.ts';
@@ -5,8 +14,6 @@ import type { Version } from '../../model/version.ts';
 import type { KeyedRecord, VersionedValue } from '../../model/versioned-value.ts';
 import type { Uptime } from '../../runtime/clock.ts';
 import type { ReplicaReply, ReplicaRequest } from './replica-messages.ts';
-
-/** The interfaces through which the coordinator uses the rest of the node. */
 
 /** A local or remote replica. */
 export interface ReplicaClient {

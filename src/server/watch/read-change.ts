@@ -8,7 +8,14 @@ import type { Reading } from './feed-core.ts';
 
 const timeoutMs = 2_000;
 
-/** Reads a key for a feed. Errors are those of a get, and are returned, not thrown. */
+/**
+ * Reads a changed key for a watch feed. Errors are those of a get, and are returned, not thrown.
+ *
+ * An event must not show a write that a later read could miss, which normally takes a QUORUM read.
+ * A version is **agreed** if a majority of the replicas has reported it as durable, which already
+ * gives that guarantee. A version names exactly one value, so any replica that still holds the
+ * version can supply it. See docs/adr/0015-watches.md.
+ */
 export async function readChange(
   context: WatchComponents,
   reading: Reading,

@@ -1,10 +1,22 @@
+/**
+ * The coordinator's rules for leases, the records with a TTL that hold locks, leaderships and
+ * claims.
+ *
+ * A **takeover** is an `if_absent` write that replaces an abandoned lease. That lease is the
+ * write's **base**: the record on which its condition is evaluated. The expiry time does not prove
+ * that the holder has given up, because wall clocks can jump forward. Replicas therefore time each
+ * lease on their monotonic clocks (see `LeaseTimers`), and report the timer when they reply to a
+ * Paxos prepare.
+ *
+ * Invariant: a takeover succeeds only after a replica's timer has ended. See
+ * docs/adr/0025-clock-steps.md.
+ */
+
 import { reached } from '../../../base/rare-paths.ts';
 import { isLeaseKey, leaseWriteTime } from '../../../model/lease.ts';
 import type { ConditionalRequest, ReadResult } from '../../../model/request.ts';
 import { compareVersions } from '../../../model/version.ts';
 import type { Base } from './prepare-core.ts';
-
-/** The coordinator's rules for leases; replicas time them in `LeaseTimers`. */
 
 /** How often a takeover checks a timer that is about to end. */
 export const leasePollMs = 25;
@@ -12,8 +24,11 @@ export const leasePollMs = 25;
 const leaseLagMsMax = 2_000;
 
 /**
- * The write time of a request's record, which also holds the duration if the record may be a lease.
+ * The write time of a request's record: normally `clock`. Replicas need a lease's duration to time
+ * it, and a record has no field for that. If the record may be a lease, `clock` is therefore
+ * advanced until its low counter bits encode the duration; see {@link leaseWriteTime}.
  *
+ * @param clock a new value of the coordinator's hybrid clock.
  * @param ttlExpiryMs the expiry time that was derived from the request's TTL.
  * @param elapsedMs monotonic time since the request arrived, which the holder counts toward its term.
  */
@@ -31,7 +46,10 @@ export function writeTimeOf(
   return leaseWriteTime(clock, leftMs, expireTimeMs);
 }
 
-/** Only a prepare reports the timers, so any other base that may be a lease counts as running. */
+/**
+ * Marks a possible lease as still running. Use it for a base that did not come from a prepare, as
+ * with a cached ballot: the replicas' timers are then unknown, so a takeover must prepare first.
+ */
 export function presumedRunning(key: Uint8Array, base: Base): Base {
   const mayBeLease = base.record?.value?.expireTimeMs !== undefined && isLeaseKey(key);
   return mayBeLease ? { ...base, isLeaseRunning: true } : base;
