@@ -62,7 +62,7 @@ const put = (id: number, value: string): Call => ({
 });
 
 /** A pipeline whose calls the test completes manually. */
-class ToldPipeline {
+class ManualPipeline {
   readonly time = new SimulatedTime();
   readonly messages: PipelineAnswer[][] = [];
   readonly log: string[] = [];
@@ -148,7 +148,7 @@ it('queues the response of an applied write without the written value', () => {
 
 describe('a pipeline', () => {
   it('responds in completion order, batching each event-loop turn', async () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.send(get(1), put(2, 'x'), get(3));
     pipeline.writes[0]?.resolve();
     pipeline.reads[1]?.resolve(absent);
@@ -161,14 +161,14 @@ describe('a pipeline', () => {
   });
 
   it('gives each call its own timeout, minus the response margin', () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.send(get(1, '7', 0), get(2, '7', 1_000), get(3, '7', 4_000_000));
     const times = pipeline.reads.map(({ request }) => request.timeoutMs);
     assert.deepEqual(times, [1_950, 950, 30_000]);
   });
 
   it('fails an invalid call individually, like a unary call', async () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.send(get(1), get(2, ''), { id: 3, timeoutMs: 0, request: undefined });
     pipeline.reads[0]?.resolve(absent);
     await pipeline.time.advance(0);
@@ -179,7 +179,7 @@ describe('a pipeline', () => {
   });
 
   it('rejects a duplicate id only while the first call is open', async () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.send(get(1), get(1));
     await pipeline.time.advance(0);
     assert.equal(pipeline.error(1).details['field'], 'id');
@@ -193,7 +193,7 @@ describe('a pipeline', () => {
   });
 
   it('returns a coordinator error only to the affected call', async () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.send(put(1, 'x'), put(2, 'y'));
     const details = { required: 2, received: 1, mayHaveApplied: true };
     pipeline.writes[0]?.reject(new QuorateError('WRITE_TIMEOUT', details));
@@ -204,7 +204,7 @@ describe('a pipeline', () => {
   });
 
   it('ends after a half-close once all calls complete', async () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.send(get(1));
     pipeline.session.onHalfClose();
     await pipeline.time.advance(10);
@@ -215,13 +215,13 @@ describe('a pipeline', () => {
   });
 
   it('ends at once after a half-close when nothing is open', () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.session.onHalfClose();
     assert.deepEqual(pipeline.log, ['end']);
   });
 
   it('completes only accepted calls on shutdown', async () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.send(put(1, 'x'));
     pipeline.session.stop();
     pipeline.send(put(2, 'y'));
@@ -232,27 +232,34 @@ describe('a pipeline', () => {
   });
 
   it('cancels reads but not writes when the client disconnects', async () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.send(get(1), put(2, 'x'));
-    let isCancelled = false;
-    pipeline.reads[0]?.request.onCancel?.(() => {
-      isCancelled = true;
+    const [read] = pipeline.reads;
+    const [write] = pipeline.writes;
+    assert.ok(read !== undefined && write !== undefined, 'both calls have started');
+    const cancelled = { read: false, write: false };
+    read.request.onCancel?.(() => {
+      cancelled.read = true;
+    });
+    write.request.onCancel?.(() => {
+      cancelled.write = true;
     });
     pipeline.session.onClosed();
-    assert.ok(isCancelled);
-    pipeline.writes[0]?.resolve();
+    assert.deepEqual(cancelled, { read: true, write: false });
+    // The write completes, and its response is discarded.
+    write.resolve();
     await pipeline.time.advance(10);
     assert.deepEqual([pipeline.ids, pipeline.log], [[], []]);
   });
 
   it('fails on a malformed message', () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.session.onMessage(Buffer.of(10, 200));
     assert.deepEqual(pipeline.log, ['fail INVALID_ARGUMENT']);
   });
 
   it('stops reading at its limit of open calls', async () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.send(get(1));
     // Small responses lower the reservation per call.
     for (let id = 1; id < 200; id++) {
@@ -276,7 +283,7 @@ describe('a pipeline', () => {
   });
 
   it('bounds buffered responses for a client that does not read', async () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     pipeline.isReading = false;
     const value = { kind: 'bytes', bytes: Buffer.alloc(1024 * 1024) } as const;
     const large = { ...absent, record: { version, value } };
@@ -285,17 +292,19 @@ describe('a pipeline', () => {
       for (; known < pipeline.reads.length; known++) pipeline.reads[known]?.resolve(large);
       await pipeline.time.advance(0);
     }
-    const megabytes = pipelineBytesMax / (1024 * 1024);
-    assert.ok(pipeline.reads.length <= 5 * megabytes, `read ${pipeline.reads.length} MiB`);
+    // The window admits this many calls before it knows their response size. Their responses overfill it.
+    const firstCallsMax = 64;
+    assert.ok(pipeline.reads.length <= firstCallsMax, `read ${pipeline.reads.length} MiB`);
     // The response size is now known, so only calls that fit are started.
     const before = pipeline.reads.length;
     pipeline.untaken.shift()?.();
-    assert.ok(pipeline.reads.length - before <= megabytes + 1);
+    const responsesPerWindow = pipelineBytesMax / value.bytes.length;
+    assert.ok(pipeline.reads.length - before <= responsesPerWindow + 1);
     assert.equal(pipeline.messages.length, 2, 'one message for each that was taken');
   });
 
   it('pauses while other clients exhaust the quota, then resumes', async () => {
-    const pipeline = new ToldPipeline();
+    const pipeline = new ManualPipeline();
     const greedy = new Delivery(client);
     pipeline.responseQuota.add(greedy, responseQuotaBytesMax);
     pipeline.send(get(1));
@@ -308,7 +317,7 @@ describe('a pipeline', () => {
 
   it('releases its response quota however it ends', async () => {
     for (const end of ['taken', 'closed', 'stopped']) {
-      const pipeline = new ToldPipeline();
+      const pipeline = new ManualPipeline();
       pipeline.isReading = end === 'taken';
       pipeline.send(get(1), get(2));
       for (const { resolve } of pipeline.reads) resolve(absent);
