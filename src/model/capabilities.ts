@@ -1,11 +1,14 @@
-import type { RingView } from './ring.ts';
-
 /**
- * Feature negotiation for rolling upgrades. The peer protocol number never changes; each node
- * announces its version and capabilities in the handshake instead. A peer fails an unknown
- * operation, ignores an unknown request field and closes the link on an unknown frame, so a sender
- * must check the gate before it relies on any of them.
+ * Feature negotiation for rolling upgrades. Nodes reject peers with another protocol number, so
+ * raising it would require stopping the whole cluster. Each node announces its version and
+ * capabilities in the handshake instead.
+ *
+ * Invariant: a sender checks the gate each time it relies on a capability. An older peer fails an
+ * unknown operation, ignores an unknown request field and closes the link on an unknown frame. See
+ * docs/adr/0021-capability-negotiation.md.
  */
+
+import type { RingView } from './ring.ts';
 
 /** The capabilities of this release. The names are sent to peers: never rename or reuse one. */
 export const capabilities = [

@@ -1,10 +1,14 @@
 /**
- * Replica placement. A token's replicas are its owner and the next owners clockwise. With zones the
- * walk skips nodes whose zone already has a replica, as Cassandra does for racks. If there are fewer
- * zones than replicas, each further lap adds at most one more replica per zone.
+ * Replica placement. A token's replicas are its owner and the next owners clockwise. That alone
+ * could put a majority in one zone, so the walk skips nodes whose zone already has a replica, as
+ * Cassandra does for racks. If there are fewer zones than replicas, each further lap adds at most
+ * one more replica per zone.
  *
- * Every node derives the first ring from these functions, so their results must never change.
+ * Invariant: the results of these functions never change between releases, because every node
+ * derives the first ring from them. See docs/adr/0004-token-ring.md and
+ * docs/adr/0024-zone-aware-placement.md.
  */
+
 import { noZones, type Zones } from './zones.ts';
 
 /** The replicas of each token, owner first. Consecutive tokens of one owner share their list. */

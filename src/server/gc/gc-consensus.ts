@@ -9,6 +9,8 @@
  * same records below the closed timestamp. A recovering replica proposes the outcome accepted under
  * the highest ballot, or "abort" if there is none. An acceptor that has no state for a round
  * abstains, so state can be deleted at any time without affecting safety.
+ *
+ * Invariant: at most one outcome is chosen for a round. See docs/adr/0022-gc-consensus.md.
  */
 
 import { assert } from '../../base/assert.ts';

@@ -1,3 +1,17 @@
+/**
+ * Removes old tombstones and expired values without resurrecting the data that they shadow. Age
+ * alone does not make removal safe: a replica that missed the delete would bring the value back.
+ *
+ * A tombstone can be removed once no replica, hint or message can deliver an older value, and an
+ * "absent" response carries as much weight as the tombstone did. A token's **GC threshold**
+ * provides both. It is a past clock below which replicas accept nothing new, and every absent key
+ * is reported as a tombstone with that version. Each node deletes records below its threshold
+ * lazily, but responds as if they were already gone.
+ *
+ * Invariant: replicas that have adopted a threshold agree on the live records below it.
+ * See docs/adr/0012-tombstone-gc.md.
+ */
+
 import type { Token } from '../../model/partitioner.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
@@ -32,13 +46,7 @@ const retryEveryMs = 5_000;
 /** How often a round may restart because of too many concurrent writes. */
 const attemptsMax = 3;
 /**
- * Removes old tombstones and expired values without resurrecting the data that they shadow.
- *
- * A tombstone can be removed once no replica, hint or message can deliver an older value, and an
- * "absent" response carries as much weight as the tombstone did. A token's **GC threshold**
- * provides both. It is a past clock below which replicas accept nothing new, and every absent key
- * is reported as a tombstone with that version. Each node deletes records below its threshold
- * lazily, but responds as if they were already gone.
+ * Scans for collectable records and starts GC rounds.
  *
  * The first node in a token's preference list leads the rounds that raise its threshold to F. A
  * round needs all of the token's replicas, and a clock that a majority of the nodes confirms.

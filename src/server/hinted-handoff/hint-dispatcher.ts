@@ -1,3 +1,15 @@
+/**
+ * Hinted handoff brings a replica up to date after it has missed writes.
+ *
+ * Read repair reaches only the keys that are read, and anti-entropy scans all keys. A coordinator
+ * therefore keeps each missed write as a hint, and replays it when the replica returns.
+ * RepairScheduler decides when to replay.
+ *
+ * Invariant: replay removes a hint, by exact key and version, only if the target has acknowledged
+ * it durably, it is below the GC threshold, or the target is not a replica of the key. See
+ * docs/architecture.md, and docs/adr/0005-durable-storage.md for hints lost in a crash.
+ */
+
 import { reached } from '../../base/rare-paths.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
 import { sleep } from '../../runtime/clock.ts';
@@ -27,8 +39,7 @@ const pauseMsMin = 5;
 const slowBatchMs = 100;
 
 /**
- * Delivers hints to one target. A hint is deleted, by exact key and version, only after the target
- * has acknowledged it durably.
+ * Delivers hints to one target.
  *
  * Delivery is throttled in favor of the target's clients. One batch is in flight at a time. It is
  * sent in small bursts. Batches halve while the target is slow, and double again afterward.

@@ -1,3 +1,16 @@
+/**
+ * Keeps writes available after wall clocks are set back. Existing versions, ballots and GC
+ * thresholds then lie in the future, and waiting for them would block writes for the length of the
+ * step.
+ *
+ * Once the peers confirm the new wall time, the version clock continues from the highest of them on
+ * monotonic time, slightly slowed, until the wall clock catches up. Heartbeats spread the highest
+ * version clock to all nodes. It needs no storage of its own, because a restarted node derives it
+ * again. TTLs and garbage collection always use the wall clock.
+ *
+ * Invariant: recovery lowers no version, ballot or GC threshold. See docs/adr/0025-clock-steps.md.
+ */
+
 import { clockToMs, laterClock } from '../../model/version.ts';
 import { readClock, sleep, type Timer } from '../../runtime/clock.ts';
 import type { LinkSet } from '../peers/link-set.ts';
@@ -19,15 +32,7 @@ const versionLeadMsMax = 100 * 365 * 24 * 60 * 60 * 1_000;
 /** Speed of the version clock while it is ahead: an hour's lead is gone after 20 hours. */
 const versionClockRate = 0.95;
 
-/**
- * Owns a node's clocks, logs changes in their state, and recovers from a backward correction.
- *
- * After such a correction, existing versions, ballots and GC thresholds lie in the future, and none
- * of them may be lowered. Once the peers confirm the new wall time, the version clock continues
- * from the highest of them on monotonic time, slightly slowed, until the wall clock catches up.
- * Heartbeats spread the highest version clock to all nodes. It needs no storage of its own, because
- * a restarted node derives it again. TTLs and garbage collection always use the wall clock.
- */
+/** Owns a node's clocks, logs changes in their state, and recovers from a backward correction. */
 export class ClockSupervisor {
   readonly monitor: ClockMonitor;
   readonly hybridClock: HybridClock;

@@ -1,6 +1,7 @@
 /**
  * Rules for assigning the random cluster ID, which distinguishes clusters that share a name. The ID
- * is stored on every disk and sent in every handshake.
+ * is stored on every disk and sent in every handshake. Without it, one wrong address could merge
+ * two clusters. See docs/adr/0009-cluster-identity.md.
  *
  * 1. A node never changes its cluster ID.
  * 2. A node without an ID (new, in-memory, rebuilding or restored) serves no requests. It adopts

@@ -1,12 +1,6 @@
-import { capabilities, type Release } from '../../model/capabilities.ts';
-import { shortId } from '../../runtime/random.ts';
-import { programVersion } from '../process/program-version.ts';
-import type { Hello, Refusal } from './codecs/frames.ts';
-import type { DataFault } from './data-history.ts';
-import { directoryAdvice } from './founding-advice.ts';
-
 /**
- * Validation of the peer handshake, which has three steps:
+ * Validation of the peer handshake. Quorums intersect only if each node name stands for one process.
+ * A caller's own claims cannot establish that, because a clone knows the same IDs. So:
  *
  * 1. The caller sends a hello with a random stream ID. The callee checks the protocol version,
  *    cluster and ring.
@@ -14,9 +8,17 @@ import { directoryAdvice } from './founding-advice.ts';
  *    the stream ID.
  * 3. The callee responds with a welcome or a refusal.
  *
- * A process that does not listen at a node's address therefore cannot impersonate that node, even
- * if it knows its IDs. A node persists only what it learns on streams that it opened itself.
+ * Invariants: a process that does not listen at a node's address cannot impersonate that node, and
+ * a node persists only what it learns on streams that it opened itself. See
+ * docs/adr/0009-cluster-identity.md.
  */
+
+import { capabilities, type Release } from '../../model/capabilities.ts';
+import { shortId } from '../../runtime/random.ts';
+import { programVersion } from '../process/program-version.ts';
+import type { Hello, Refusal } from './codecs/frames.ts';
+import type { DataFault } from './data-history.ts';
+import { directoryAdvice } from './founding-advice.ts';
 
 /** Peers must agree on this number, so raising it prevents rolling upgrades. Add a capability instead. */
 export const protocolVersion = 6;

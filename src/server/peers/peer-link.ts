@@ -1,3 +1,12 @@
+/**
+ * Carries requests to a peer. A unary gRPC call per request would cost too much CPU, so the
+ * requests of one event loop iteration are batched on a long-lived stream.
+ *
+ * Invariant: the link never resends a request, because only the coordinator knows whether a retry
+ * is safe. When the stream breaks, in-flight requests end with an unknown outcome. See
+ * docs/adr/0003-batched-peer-links.md.
+ */
+
 import { capacityOf } from '../../base/capacity-limits.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
@@ -55,10 +64,6 @@ export interface PeerLinkContext extends NodeContext {
  *
  * See LinkState for its states. Only a new node stays in `met`, until it has a cluster ID.
  * Timeouts cover every connected state, because a peer can accept a connection and then hang.
- *
- * Requests queued in one event loop iteration are batched. When the stream breaks, in-flight
- * requests end with an unknown outcome. The link never resends them, because only the coordinator
- * knows whether a retry is safe.
  */
 export class PeerLink {
   readonly #context: PeerLinkContext;

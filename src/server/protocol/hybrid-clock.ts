@@ -1,13 +1,16 @@
-import { clockAtMs, clockToMs } from '../../model/version.ts';
-
 /**
- * A hybrid logical clock: each new value exceeds all values issued or observed. Pure: callers pass
- * the time in.
+ * A hybrid logical clock, which orders versions and stays readable as a time. Wall time alone
+ * cannot order them, because it repeats and steps backward. Pure: callers pass the time in.
  *
  * Without a bound, one node that is an hour ahead would advance every other clock and block the
  * keys that it wrote for an hour. This clock therefore neither observes nor issues values more than
  * 500 ms ahead of the time.
+ *
+ * Invariant: each new value exceeds all values issued or observed. See
+ * docs/adr/0002-hybrid-clock-versions.md.
  */
+
+import { clockAtMs, clockToMs } from '../../model/version.ts';
 
 /** How far ahead of its own time a node accepts or makes versions. */
 export const clockDriftMsMax = 500;

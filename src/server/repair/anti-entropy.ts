@@ -1,3 +1,14 @@
+/**
+ * Anti-entropy finds the divergence that read repair, hints and dirty tokens miss, including keys
+ * that are never read.
+ *
+ * Exchanging every key is too slow, and maintaining a Merkle tree would add cost to each put.
+ * Replicas instead compute digests of key ranges on demand, and narrow down the ranges that differ.
+ *
+ * Invariant: a comparison is recorded only if it was complete, and under the time at which it
+ * began, because it may have missed later writes. See docs/adr/0018-anti-entropy.md.
+ */
+
 import type { TokenSet } from '../../model/token-set.ts';
 import { BackgroundTask } from '../process/background-task.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -19,9 +30,8 @@ const intervalMs = 24 * 60 * 60 * 1_000;
 const pollIntervalMs = 10 * 60 * 1_000;
 
 /**
- * Compares all local data with every other replica once a day and pulls newer records. Read repair,
- * hints and dirty tokens fix known divergence; anti-entropy finds the rest, including keys that are
- * never read. Every node pulls for itself, so repair works in both directions.
+ * Compares all local data with every other replica once a day and pulls newer records. Every node
+ * pulls for itself, so repair works in both directions.
  *
  * Peers are compared one at a time, when available, at a 10% duty cycle. Comparison times are
  * persisted, so a restart resumes with the peers that are due.

@@ -1,3 +1,15 @@
+/**
+ * Restores the data of a node that lost its disk.
+ *
+ * Copying from one peer is not enough: a write acknowledged by the lost disk may survive on only
+ * one other replica, and it is unknown which. The node therefore streams its tokens from every
+ * other replica. With four or more replicas, it skips one that a ring change declares lost, if the
+ * others suffice. It also skips one that is rebuilding too, once it has streamed from a majority.
+ *
+ * Invariant: until the copy is complete, the node may accept writes, but serves no reads or version
+ * queries and does not vote on conditional writes. See docs/adr/0005-durable-storage.md.
+ */
+
 import { assert } from '../../base/assert.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
@@ -58,11 +70,7 @@ const saveEveryMs = 500;
 const logIntervalMs = 60_000;
 
 /**
- * Restores the data of a node that lost its disk. A write acknowledged by the lost disk may survive
- * on only one other replica, and it is unknown which. The node therefore accepts writes, but serves
- * no reads or version queries until it has streamed all its tokens from EVERY other replica. With
- * four or more replicas, it skips one that a ring change declares lost, if the others suffice. It
- * also skips one that is rebuilding too, once it has streamed from a majority.
+ * Runs the steps of a rebuild:
  *
  * 1. Confirm the ring, which may have changed since the one that the node starts with. Enough peers
  *    must report theirs to intersect every quorum in which this node took part. Until then the node

@@ -1,3 +1,13 @@
+/**
+ * Decides when a lease is free. Its expiry time is not enough: after wall clocks are set forward, a
+ * lock would expire while its holder still works.
+ *
+ * Invariant: the holder gives up before any replica's timer ends, because it counts from before it
+ * sent the record. One ended timer therefore proves that the lease is free, whatever the wall
+ * clocks do. The exception is a lease without an exact duration, such as one longer than an hour,
+ * which also depends on the wall clock. See docs/adr/0025-clock-steps.md.
+ */
+
 import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { rangeOfPrefix } from '../../model/key-range.ts';
@@ -34,8 +44,6 @@ const lateMsMin = 500;
 /**
  * Times each lease on this replica's monotonic clock, from the moment its record arrives.
  *
- * The holder counts from before it sent that record, so it gives up before any timer ends. One
- * replica whose timer has ended therefore proves that the lease is free, whatever the wall clocks do.
  * Timers continue across a graceful restart. After a crash they start again, which can only delay a
  * takeover, and LeaseRepair ends them.
  */

@@ -1,11 +1,6 @@
-import { assert } from '../../base/assert.ts';
-import { requiredAcks } from '../../model/consistency-level.ts';
-import type { Token } from '../../model/partitioner.ts';
-import { preferenceLists } from '../../model/placement.ts';
-import { Ring, type RingChange, type RingInit, type TokenPlace } from '../../model/ring.ts';
-
 /**
- * Online ring changes, as pure functions from one epoch to the next.
+ * Online ring changes, as pure functions from one epoch to the next. Coordinators learn of a ring
+ * at different times, so switching replicas in one step could give them disjoint majorities.
  *
  * Each token passes from its **old** replicas to its **next** replicas through a **joint** stage,
  * as in Raft's joint consensus. While it is joint, requests need a majority of both sets and the
@@ -13,10 +8,16 @@ import { Ring, type RingChange, type RingInit, type TokenPlace } from '../../mod
  * replicas reject requests planned in earlier stages. No token skips the joint stage, in either
  * direction.
  *
- * Every completed write must be on a majority of the next replicas when the joint stage ends. A new
- * replica has all writes, which makes up for one that leaves. If the list shrinks, the replicas that
- * stay must therefore stream as well.
+ * Invariant: every completed write is on a majority of the next replicas when the joint stage ends.
+ * A new replica has all writes, which makes up for one that leaves. If the list shrinks, the
+ * replicas that stay must therefore stream as well. See docs/adr/0017-online-ring-changes.md.
  */
+
+import { assert } from '../../base/assert.ts';
+import { requiredAcks } from '../../model/consistency-level.ts';
+import type { Token } from '../../model/partitioner.ts';
+import { preferenceLists } from '../../model/placement.ts';
+import { Ring, type RingChange, type RingInit, type TokenPlace } from '../../model/ring.ts';
 
 /** Begins a change; no token moves yet. */
 export function beginChange(ring: Ring, change: RingChange): Ring {

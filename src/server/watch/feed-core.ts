@@ -1,3 +1,17 @@
+/**
+ * Turns the change logs of several replicas into the events of a watch. Following one replica is
+ * not enough, because it may receive a write late or never.
+ *
+ * One replica's report is not yet an event: the write may have reached no other replica and may
+ * vanish. Once a majority reports the same version, no later read can miss it, so it can be
+ * delivered. If that takes too long, a QUORUM read completes the write. A report stays pending
+ * until its version or a newer one has been read, so that no write completes unnoticed. It is then
+ * **settled**.
+ *
+ * Invariant: an event is sent only for a version that a majority has reported or a QUORUM read has
+ * returned. See docs/adr/0015-watches.md.
+ */
+
 import { compareVersions, type Version } from '../../model/version.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
@@ -8,12 +22,6 @@ import type { KnownKeys } from './known-keys.ts';
 /**
  * Decides which keys a feed reads and which watchers receive each result. Pure: Feed passes in the
  * replicas' reports, performs the reads and returns their results.
- *
- * One replica's report is not yet an event: the write may have reached no other replica and may
- * vanish. Once a majority reports the same version, no later read can miss it, so it can be
- * delivered. If that takes too long, a QUORUM read completes the write. A report stays pending until
- * its version or a newer one has been read, so that no write completes unnoticed. It is then
- * **settled**.
  *
  * The known version of each key suppresses duplicate and out-of-order events, and reveals what
  * changed during a gap in a replica's change log.

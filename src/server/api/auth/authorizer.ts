@@ -1,3 +1,11 @@
+/**
+ * gRPC, pipelines, HTTP and the dashboard need the same access rules. A check in each protocol
+ * could be forgotten in a new one, so the authorizer wraps the handlers that all protocols share.
+ *
+ * Invariant: while users are configured, a call without caller information is denied. See
+ * docs/adr/0014-authentication-and-authorization.md.
+ */
+
 import { timeoutMsDefault } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { KeySpelling } from '../../../model/key-bytes.ts';
@@ -35,9 +43,8 @@ type AnyHandler = (request: never, context: StreamContext & Partial<CallContext>
 const sweepEveryMs = 500;
 
 /**
- * Authenticates and authorizes calls. It wraps the handlers that all protocols share, so a new
- * protocol cannot bypass the check. A call without caller information is denied. Every server stream
- * repeats the check that opened it; see {@link GuardedStreams}.
+ * Authenticates and authorizes calls. Every server stream repeats the check that opened it; see
+ * {@link GuardedStreams}.
  */
 export class Authorizer {
   readonly #components: AuthorizerComponents;

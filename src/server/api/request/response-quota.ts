@@ -1,3 +1,13 @@
+/**
+ * Keeps clients from exhausting a node's memory by sending requests without reading the responses.
+ *
+ * A timeout cannot tell a slow consumer from a stalled one: clients buffer megabytes, so a consumer
+ * that works steadily can read nothing from its connection for hours.
+ *
+ * Invariant: time alone never ends a call. Calls are cut off only to free memory, longest stalled
+ * first. See docs/adr/0013-response-memory-quota.md.
+ */
+
 import type { Http2Stream } from 'node:http2';
 import type { Execution } from '../../../base/execution.ts';
 import { responseQuotaBytesMax } from '../../../base/limits.ts';
@@ -63,16 +73,12 @@ export interface ResponseQuotaOptions {
 }
 
 /**
- * Limits the memory held by unsent responses over all protocols, so that clients cannot exhaust it
- * by sending requests without reading. A list or scan is also charged for its current page, which is
- * several times the size of its unsent message.
+ * Limits the memory held by unsent responses over all protocols. A list or scan is also charged for
+ * its current page, which is several times the size of its unsent message.
  *
  * A large response is admitted only if eight times its size is free. Large responses are therefore
  * rejected well before the quota runs out, and small ones are unaffected. Network switches share
  * buffers in the same way: Choudhury and Hahne, "Dynamic queue length thresholds", 1998.
- *
- * Time alone never ends a call. Clients buffer megabytes, so a consumer that works steadily can read
- * nothing from its connection for hours. Calls are cut off only to free memory, longest stalled first.
  */
 export class ResponseQuota {
   readonly #clock: Clock;

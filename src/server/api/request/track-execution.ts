@@ -1,10 +1,18 @@
+/**
+ * Callers resend a request that was not applied, so a false "not applied" makes a write take effect
+ * twice. If quotas, deadlines and encoders each chose the outcome of their own errors, any of them
+ * could deny a write. Every protocol therefore reports errors through the call's {@link Execution}.
+ *
+ * Invariant: an error says "not applied" only if none of the call's writes was applied, has an
+ * unknown outcome or is still running. See docs/adr/0031-write-outcomes.md.
+ */
+
 import { Execution } from '../../../base/execution.ts';
 import { type Handlers, wrapHandlers } from './engine.ts';
 
 /**
  * Runs the engine's handler of every changing method as the write of its call's {@link Execution}.
- * This must be the innermost wrapper: everything that a call passes earlier is admission. Each
- * protocol reports errors through the same Execution, so no layer in between can deny a write.
+ * This must be the innermost wrapper: everything that a call passes earlier is admission.
  */
 export function trackExecution(handlers: Handlers): Handlers {
   return wrapHandlers(handlers, {

@@ -1,3 +1,15 @@
+/**
+ * Lets a node use several cores: HTTP/2 dominates the cost of a unary call.
+ *
+ * With `node:cluster`, the port would close when the last worker exits. Here the engine accepts
+ * each connection and passes the socket to the worker with the fewest, and serves clients itself
+ * while none is running. Workers forward simple unary calls in batched frames, and everything else
+ * through a {@link TunnelPort}.
+ *
+ * Invariant: both paths reach the same handlers, which keeps authorization, limits and metrics in
+ * one process. See docs/adr/0020-worker-processes.md.
+ */
+
 import type { Socket } from 'node:net';
 import { sleep } from '../../../runtime/clock.ts';
 import type { Random } from '../../../runtime/random.ts';
@@ -28,15 +40,7 @@ export interface TunnelClient extends Pick<TunnelHeader, 'protocol' | 'proof'> {
 /** Restart delay after a worker exits before becoming ready. */
 const restartMs = 1_000;
 
-/**
- * Worker processes that offload TLS and HTTP/2 from the engine's thread. The engine accepts each
- * connection and passes the socket to the worker with the fewest. The port therefore stays open
- * when workers crash, and the engine serves clients itself while none is running.
- *
- * Workers forward simple unary calls in batched frames, and everything else through a {@link
- * TunnelPort}. Both paths reach the same handlers, which keeps authorization, limits and metrics in
- * one process.
- */
+/** Worker processes that offload TLS and HTTP/2 from the engine's thread. */
 export class WorkerPool {
   readonly #components: WorkerPoolComponents;
   readonly #count: number;

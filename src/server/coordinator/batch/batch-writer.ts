@@ -1,3 +1,16 @@
+/**
+ * Imports many keys at a time. A separate Paxos round per row is slow, and a read followed by a
+ * plain put could overwrite a key that a client creates in between.
+ *
+ * A batch runs the phases of a single write for all its keys, under a shared ballot if it creates
+ * them. Only the common case is handled: a key advances if all of its replicas succeed. The caller
+ * passes every other key to the single-key operations, which deal with contention, failures and
+ * ring changes, and complete any proposal left behind.
+ *
+ * Invariant: a batched create has the guarantees of an `if_absent` write. See
+ * docs/adr/0029-batched-imports.md.
+ */
+
 import { reached } from '../../../base/rare-paths.ts';
 import type { Token } from '../../../model/partitioner.ts';
 import { keepsHints } from '../../../model/repair-mode.ts';
@@ -45,14 +58,7 @@ interface Item {
 
 type RecordItem = Item & KeyedRecord;
 
-/**
- * Writes one batch of an import with a single request per replica and phase.
- *
- * The phases are those of a single write, so the guarantees are the same: {@link create} runs a
- * Paxos round for each key under a shared ballot. Only the common case is handled: a key advances if
- * all of its replicas succeed. The caller passes every other key to the single-key operations, which
- * deal with contention, failures and ring changes, and complete any proposal left behind.
- */
+/** Writes one batch of an import with a single request per replica and phase. */
 export class BatchWriter {
   readonly #context: CoordinatorContext;
   readonly #ring: Ring;

@@ -1,3 +1,16 @@
+/**
+ * Conditional writes: compare-and-set and increment.
+ *
+ * A QUORUM read followed by a put is not enough, because two writers could both find their
+ * condition true. Instead, the new record takes the version directly after its base, the record on
+ * which the condition was evaluated, so that no put can be ordered between them. Paxos among the
+ * key's replicas decides which request gets that version.
+ *
+ * Invariants: a version has at most one conditional successor, and a write applies at most once.
+ * After its first accept request, a write is bound to that version until it is certain never to
+ * take effect there. See docs/adr/0011-conditional-writes.md.
+ */
+
 import { assert } from '../../../base/assert.ts';
 import { reached } from '../../../base/rare-paths.ts';
 import { isPresent } from '../../../model/condition.ts';
@@ -55,10 +68,6 @@ const forgotten: Phase = {
 /**
  * Selects the phases and the outcome of one conditional write. Pure: ConditionalOperation does the
  * I/O, and PrepareCore evaluates the replies to each prepare.
- *
- * If the condition holds, the new record takes the version directly after its base. A write applies
- * at most once: after its first accept request it is bound to that version until it is certain never
- * to take effect there.
  */
 export class ConditionalCore {
   readonly #request: IdentifiedRequest;

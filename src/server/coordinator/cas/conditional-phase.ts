@@ -1,7 +1,7 @@
 /**
  * The phases of a conditional write: a compare-and-set or an increment, which the key's replicas
- * decide by Paxos (ADR 11). ConditionalCore selects the next phase, and ConditionalOperation performs
- * it. The usual sequences are:
+ * decide by Paxos (docs/adr/0011-conditional-writes.md). ConditionalCore selects the next phase,
+ * and ConditionalOperation performs it. The usual sequences are:
  *
  *     prepare, accept, commit, done    the condition holds
  *     accept, commit, done             the same, with a cached ballot
@@ -79,7 +79,7 @@ interface BackoffPhase {
   /**
    * - `ballot`: the last ballot did not decide the write, for example because of a competing coordinator.
    * - `lease`: the key is a lock whose TTL has passed on the wall clock. The replicas also time it on
-   *   their monotonic clocks (ADR 25), and those timers are about to end.
+   *   their monotonic clocks (docs/adr/0025-clock-steps.md), and those timers are about to end.
    */
   readonly cause: 'ballot' | 'lease';
 }

@@ -1,12 +1,16 @@
 /**
- * Lets the increments that queue for one key share a Paxos round.
+ * Lets the increments that queue for one key share a Paxos round. One round per increment would
+ * limit a hot counter to a few hundred writes a second.
  *
- * Replicas see a single increment by the total. Its members take effect in arrival order at that one instant, so each
- * gets its own sum. Only the last sum is stored. The others get intermediate versions, which sort correctly but never
- * match a condition, exactly as if the next increment had replaced them.
+ * Replicas see a single increment by the total. Its members take effect in arrival order at that
+ * one instant, so each gets its own sum. Only the last sum is stored. The others get intermediate
+ * versions, which sort correctly but never match a condition, exactly as if the next increment had
+ * replaced them.
  *
- * If the outcome is uncertain, each member receives the batch's attempt plus its own share. A retry resolves the whole
- * batch: the member gets its sum if the batch took effect, and runs alone once the batch can no longer take effect.
+ * Invariant: each member applies at most once. If the outcome is uncertain, each member receives
+ * the batch's attempt plus its own share. A retry resolves the whole batch: the member gets its sum
+ * if the batch took effect, and runs alone once the batch can no longer take effect. See
+ * docs/adr/0023-increment-batching.md.
  */
 
 import { assert } from '../../../base/assert.ts';

@@ -1,3 +1,16 @@
+/**
+ * Lists keys from replicas that may disagree. One replica's scan could be stale, and a get per key
+ * would be slow.
+ *
+ * For each lane (tokens read from the same replicas), one replica sends records and the others that
+ * the level requires send digests. Matching digests prove that every key satisfies the level. On a
+ * mismatch the versions are compared, and each differing key is read with a get, which also
+ * completes partial writes. Digests cover tombstones, so a replica that missed a delete mismatches.
+ *
+ * Invariant: each listed key is as consistent as a get at the same level. A list is not a snapshot.
+ * See docs/adr/0016-lists.md.
+ */
+
 import { compareBytes } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Semaphore } from '../../../base/semaphore.ts';
@@ -64,11 +77,6 @@ const retryDelayMs = 100;
 
 /**
  * Reads the pages of one range scan.
- *
- * For each lane (tokens read from the same replicas), one replica sends records and the others that
- * the level requires send digests. Matching digests prove that every key satisfies the level. On a
- * mismatch the versions are compared, and each differing key is read with a get, which also
- * completes partial writes. Digests cover tombstones, so a replica that missed a delete mismatches.
  *
  * If a node fails or falls silent, or the ring changes, only the current page is read again, with a
  * new plan.

@@ -1,3 +1,14 @@
+/**
+ * Reads a key from replicas that may disagree.
+ *
+ * Returning the newest response is not enough: that write may have reached only one replica, and
+ * the next read could miss it. QUORUM and ALL therefore write it back first, as in Attiya, Bar-Noy
+ * and Dolev (1995).
+ *
+ * Invariant: at these levels, a version is returned only once a quorum holds it or a newer one. See
+ * docs/adr/0001-abd-for-quorum.md.
+ */
+
 import {
   compareVersions,
   isThresholdVersion,
@@ -28,13 +39,10 @@ export type ReadStep =
  * Decides the outcome of a get from the replicas' replies. Pure: ReadOperation performs each
  * `step()` and reports the replies.
  *
- * QUORUM and ALL follow the read of Attiya, Bar-Noy and Dolev (1995): before the newest version v
- * is returned, a quorum must hold it, or the next read could miss it.
- *
- * If v comes from an ordered write, newer versions count too, so the read ends however often the key
- * is written. A weak write may be older than an operation that completed before it began, and must
- * then never be returned. For it the quorum must hold exactly v, or the read moves on to the newer
- * version.
+ * If the newest version v comes from an ordered write, newer versions count toward its quorum, so
+ * the read ends however often the key is written. A weak write may be older than an operation that
+ * completed before it began, and must then never be returned. For a weak write the quorum must hold
+ * exactly v, or the read moves on to the newer version.
  *
  * For a joint token this applies to both the old and the next replicas. A bootstrapping replica may
  * report no record; the quorum of old replicas compensates.

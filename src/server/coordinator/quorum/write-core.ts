@@ -1,3 +1,16 @@
+/**
+ * Orders puts and deletes without a leader. Timestamps alone would lose an acknowledged write
+ * whenever its coordinator's clock is behind that of the previous writer.
+ *
+ * QUORUM and ALL follow the multi-writer register of Attiya, Bar-Noy and Dolev (1995) and Lynch and
+ * Shvartsman (1997): first query a quorum for an upper bound on the versions of completed writes,
+ * then store under a greater version. Weaker levels skip the query.
+ *
+ * Invariant: a write at QUORUM or ALL gets a greater version than every such write of its key that
+ * completed before it began. See docs/adr/0001-abd-for-quorum.md and
+ * docs/adr/0008-shared-clock-query.md.
+ */
+
 import { keepsHints, type RepairMode } from '../../../model/repair-mode.ts';
 import type { ReplicaState } from '../../../model/request.ts';
 import { compareVersions, newerVersion, type Version } from '../../../model/version.ts';
@@ -36,10 +49,6 @@ interface EarlierPlan {
 /**
  * Decides the steps and the outcome of a put or delete from the replicas' replies. Pure:
  * WriteOperation does the I/O.
- *
- * QUORUM and ALL follow the multi-writer register of Attiya, Bar-Noy and Dolev (1995) and Lynch and
- * Shvartsman (1997): first query a quorum for an upper bound on the versions of completed writes,
- * then store under a greater version. Weaker levels skip the query.
  */
 export class WriteCore {
   readonly plan: ReplicaPlan;

@@ -1,3 +1,14 @@
+/**
+ * Read repair finds the stale replicas of the keys that clients read.
+ *
+ * Reading every replica would multiply the cost of a get, although replicas nearly always agree. A
+ * read therefore waits only for the replicas that its level needs, and the others are compared
+ * afterward.
+ *
+ * Invariant: repair copies existing versions and never creates one, so a late repair cannot
+ * overwrite a newer write. See docs/adr/0007-asynchronous-read-repair.md.
+ */
+
 import { capacityOf } from '../../../base/capacity-limits.ts';
 import { reached } from '../../../base/rare-paths.ts';
 import { keepsHints, type RepairMode } from '../../../model/repair-mode.ts';
@@ -56,8 +67,7 @@ interface Comparisons {
 }
 
 /**
- * Updates stale replicas after a read has responded. It copies existing versions and never creates
- * one.
+ * Updates stale replicas after a read has responded.
  *
  * Replicas that replied with an older version are sent the newest record immediately. The others
  * are sent the version that was read, in batches, and report the rare differences. A replica that

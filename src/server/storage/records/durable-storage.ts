@@ -1,3 +1,12 @@
+/**
+ * A replica's records. Quorums rely on each replica to keep what it has reported, and LMDB alone
+ * cannot ensure that: it has no checksums, so a corrupt record could pass for a valid one.
+ *
+ * Invariant: reads verify the checksum of every row and never see writes in flight, which a power
+ * loss could undo. They do see records that are committed but not yet applied, because those are
+ * already durable as proposals. See docs/adr/0005-durable-storage.md.
+ */
+
 import { bytesToMapKey, mapKeyToBytes } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { isWithin, type KeyRange } from '../../../model/key-range.ts';
@@ -23,11 +32,8 @@ import { VersionCache } from './version-cache.ts';
 import { visitRecords } from './visit-records.ts';
 
 /**
- * Implements {@link Storage} on top of {@link Tables}.
- *
- * Reads verify the checksum of every row and never see writes in flight, which a power loss could
- * undo. They do see records that are committed but not yet applied, because those are already
- * durable as proposals. Every change to a record goes through {@link RecordWriter}.
+ * Implements {@link Storage} on top of {@link Tables}. Every change to a record goes through
+ * {@link RecordWriter}.
  */
 export class DurableStorage implements Storage {
   readonly #tables: Tables;

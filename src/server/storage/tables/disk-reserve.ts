@@ -1,3 +1,15 @@
+/**
+ * Keeps enough space for deletes, and for the writes that reads and GC need, when a disk fills up.
+ *
+ * Refusing puts only once the disk is full would be too late: a copy-on-write database needs new
+ * pages even to delete. The reserve, an eighth of the file system and at most 64 MiB, is
+ * preallocated at the end of the data file, where no other process can take it. At a disk quota,
+ * the released {@link Ballast} is the reserve.
+ *
+ * Invariant: copies of existing records may use only half of the reserve; the rest is for deletes.
+ * See docs/adr/0026-disk-reserve.md.
+ */
+
 import { reached } from '../../../base/rare-paths.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
@@ -36,12 +48,8 @@ const checkpointBytes = 96 * mebibyte;
 const checkIntervalMs = 1_000;
 
 /**
- * Keeps enough space for deletes, and for the writes that reads and GC need, when a disk fills up.
- *
- * A copy-on-write database needs new pages even to delete. The reserve, an eighth of the file system and at most
- * 64 MiB, is preallocated at the end of the data file, where no other process can take it. The alarm is raised when
- * little more than the reserve is available. It clears when deletes have freed pages in the file, or when the file
- * system has space again. At a disk quota, the released {@link Ballast} is the reserve.
+ * Maintains the reserve, and raises an alarm when little more than the reserve is available. The
+ * alarm clears when deletes have freed pages in the file, or when the file system has space again.
  */
 export class DiskReserve implements SpaceAlarm {
   readonly #clock: Clock;

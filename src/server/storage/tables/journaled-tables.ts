@@ -1,3 +1,16 @@
+/**
+ * Puts a write-ahead log and a memtable in front of base tables. A journaled write needs one flush,
+ * whereas an LMDB transaction needs two and rewrites whole pages for each key.
+ *
+ * A commit appends to the journal and then updates the memtable, which reads consult first. A
+ * periodic checkpoint writes the memtable and the number of its last frame to the base tables in
+ * one transaction, and only then releases the frames. Large commits bypass the journal and join a
+ * checkpoint instead, ordered after the memtable's contents.
+ *
+ * Invariant: every acknowledged change is durable in the journal or in the base tables. See
+ * docs/adr/0019-write-ahead-journal.md.
+ */
+
 import { assert } from '../../../base/assert.ts';
 import { asBuffer, mapKeyToBytes } from '../../../base/bytes.ts';
 import type { Latencies } from '../../../base/latencies.ts';
@@ -26,15 +39,7 @@ import {
   tableNames,
 } from './tables.ts';
 
-/**
- * Puts a write-ahead log and a memtable in front of base tables. A journaled write needs one flush,
- * whereas an LMDB transaction needs two and rewrites whole pages for each key.
- *
- * A commit appends to the journal and then updates the memtable, which reads consult first. A
- * periodic checkpoint writes the memtable and the number of its last frame to the base tables in
- * one transaction, and only then releases the frames. Large commits bypass the journal and join a
- * checkpoint instead, ordered after the memtable's contents.
- */
+/** {@link Tables} that commit to a journal and checkpoint to the base tables. */
 export class JournaledTables implements Tables {
   /** The space kept for deletes, if the underlying tables are on a disk. */
   readonly reserve: DiskReserve | undefined;
