@@ -9,6 +9,7 @@ import {
   openSync,
   renameSync,
   rmSync,
+  statSync,
   writeSync,
 } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
@@ -31,6 +32,8 @@ interface Written {
   lastLine?: string | undefined;
   lastKey?: KeySpelling;
   clusterId?: string | undefined;
+  /** Whether the first records were copied from the file that this export will replace. */
+  readonly isCopy?: boolean;
 }
 
 interface OpenOptions {
@@ -71,7 +74,8 @@ export class ExportFile {
     isResumed: boolean,
     { partial = partialOf(path), clusterId, mayDiscard }: OpenOptions = {},
   ): Promise<ExportFile> {
-    const create = () => new ExportFile(path, partial, openSync(partial, 'w'), nothingWritten());
+    const create = (mode?: number) =>
+      new ExportFile(path, partial, openSync(partial, 'w', mode), nothingWritten());
     try {
       if (!isResumed) {
         if (existsSync(path))
@@ -84,18 +88,20 @@ export class ExportFile {
         throw refused(path, 'has no partial export to resume: omit --resume');
       const { written } = await scan(existing);
       // A file without a valid record may not be an export, so `finish` must be able to keep it.
-      if (written.lines === 0) return create();
+      const { size, mode } = statSync(existing);
+      if (written.lines === 0 && size > 0) return create(mode);
       if (clusterId && written.clusterId && clusterId !== written.clusterId) {
         throw refused(
           existing,
           `was exported from cluster ${written.clusterId}, not ${clusterId}: name a node of that cluster with -s, or export to another file without --resume`,
         );
       }
-      if (mayDiscard && existing === path) copyFileSync(path, partial);
+      const isCopy = mayDiscard === true && existing === path;
+      if (isCopy) copyFileSync(path, partial);
       else renameSync(existing, partial);
       const descriptor = openSync(partial, 'r+');
       ftruncateSync(descriptor, written.bytes);
-      return new ExportFile(path, partial, descriptor, written);
+      return new ExportFile(path, partial, descriptor, { ...written, isCopy });
     } catch (error: unknown) {
       if (error instanceof QuorateError) throw error;
       throw unwritable(path, error);
@@ -136,7 +142,7 @@ export class ExportFile {
     this.#write(`${totals.formatLastLine(lastLine)}\n`, bytes - Buffer.byteLength(lastLine ?? ''));
     ftruncateSync(this.#descriptor, this.#written.bytes);
     // If the partial file is gone, an overlapping export has given it the final name.
-    if (existsSync(this.#partial)) moveAside(this.#path, warn);
+    if (!this.#written.isCopy && existsSync(this.#partial)) moveAside(this.#path, warn);
     commitFile(this.#descriptor, this.#partial, this.#path);
   }
 

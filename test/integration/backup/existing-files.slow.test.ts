@@ -4,6 +4,7 @@ import {
   readFileSync,
   readlinkSync,
   renameSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -52,6 +53,16 @@ describe('export and salvage among existing files', () => {
     writeFileSync(path('minified'), '{"port":80}');
     assert.match((await run(`export ${path('minified')} --resume`)).stderr, /is kept as/);
     assert.deepEqual(['minified', 'minified.replaced-1'].map(read), [whole, '{"port":80}']);
+  });
+
+  it('--resume keeps the mode of a private file, and no copy of a truncated export', async () => {
+    for (const content of ['', '{"key"', firstLine]) {
+      const file = path(`private-${content.length}`);
+      writeFileSync(file, content, { mode: 0o600 });
+      assert.equal((await run(`export ${file} --resume --discard-partial`)).code, 0);
+      assert.equal(statSync(file).mode & 0o777, 0o600);
+      assert.equal(existsSync(`${file}.replaced-1`), content === '{"key"');
+    }
   });
 
   it('--resume keeps a file that exists beside the partial file', async () => {
