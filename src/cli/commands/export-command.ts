@@ -8,6 +8,7 @@ import { SystemClock } from '../../runtime/system-clock.ts';
 import type { Warn } from '../../server/config/source-line.ts';
 import { ExportFile, partialOf } from '../backup/export-file.ts';
 import { exportLines } from '../backup/formats/export-format.ts';
+import { closedOutput } from '../framework/closed-output.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { optional, targetFlags, toggle } from '../framework/flags.ts';
@@ -52,6 +53,7 @@ export const exportCommand = defineCommand({
       await exportToFile(client, { ...args, file }, session);
       return true;
     });
+    if (!isComplete && closedOutput.signal.aborted) closedOutput.hasLostExport = true;
     if (file === '-') syncFile(process.stdout.fd);
     if (isComplete && metricsFile !== undefined) recordSuccess(metricsFile, file, warn);
     return exitCodes.ok;

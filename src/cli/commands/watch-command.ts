@@ -49,12 +49,13 @@ export const watchCommand = defineCommand({
     const { prefix, current, output, limit = Number.POSITIVE_INFINITY } = args;
     warnOfWildcard(prefix, warnTo(session));
     const interruption = interruptionOf(session);
-    // A script may use --limit to wait for a change, so that wait continues without a reader.
+    // A script may use --limit to wait for a change, so without a reader, that wait lasts until the next one.
     const signal =
       args.limit === undefined
         ? AbortSignal.any([interruption, closedOutput.signal])
         : interruption;
     let printed = 0;
+    const isDone = () => printed === limit || (printed > 0 && closedOutput.signal.aborted);
     const request = watchRequest('', { prefix, includeCurrent: current });
     const call = new WatchCall<string>(request, (change) => {
       const response = toListedResult(change);
@@ -67,7 +68,8 @@ export const watchCommand = defineCommand({
           if (typeof event !== 'string') printMarker(session, output, event);
           else {
             session.print(event);
-            if (++printed === limit) return;
+            printed++;
+            if (isDone()) return;
           }
         }
       }
@@ -75,7 +77,7 @@ export const watchCommand = defineCommand({
     while (!signal.aborted) {
       try {
         await session.ask(args, printEvents);
-        if (printed === limit) break;
+        if (isDone()) break;
       } catch (thrown: unknown) {
         const error = QuorateError.from(thrown);
         if (signal.aborted) break;

@@ -4,6 +4,9 @@ import { clientCommands } from '../commands/client-commands.ts';
 import type { Command } from '../framework/command.ts';
 import { hasDryRun, settingNames } from '../framework/flag-sources.ts';
 
+/** The console uses these values anyway. */
+const defaults: Settings = { consistency: 'quorum', output: 'table' };
+
 /**
  * Selects the settings that a console passes to its commands, and warns about the others. Only a dry
  * run is passed on: a TTL or a level would change what existing scripts store.
@@ -12,6 +15,7 @@ export function forwardedSettings(console: Command, settings: Settings, warn: Wa
   const used = [...settingNames(console), 'dry-run'];
   for (const name of new Set(clientCommands.flatMap(settingNames))) {
     if (!(name in settings) || used.includes(name)) continue;
+    if (settings[name]?.toLowerCase() === defaults[name]) continue;
     const advice =
       name === 'consistency' ? 'use the level command' : `add --${name} to each line that needs it`;
     warn(`console ignores the setting "${name}": ${advice}`);

@@ -68,8 +68,9 @@ describe('the console in a pipe', () => {
       'watch closed: --current',
       'list',
       'entries',
-      `export - --metrics-file ${metrics}`,
+      'watch closed: --current --limit 1000',
       'put closed:2 last',
+      `export - --metrics-file ${metrics}`,
     ];
     const script = new CliProcess(['console', cluster.address('replica0')], {
       input: lines.join('\n'),
@@ -80,6 +81,17 @@ describe('the console in a pipe', () => {
     assert.equal(script.exit?.code, 0, script.stderr);
     assert.equal((await runConsole(['get closed:2'])).stdout, 'last\n');
     assert.equal(existsSync(metrics), false);
+  });
+
+  it('stops a script whose export was lost with its output', async (context) => {
+    const input = 'put exported kept\nexport -\ndelete exported';
+    const script = new CliProcess(['console', cluster.address('replica0')], { input });
+    context.after(() => script.kill());
+    script.closeOutput();
+    await script.until('the script ends', () => script.exit !== undefined);
+    assert.equal(script.exit?.code, 5);
+    assert.match(script.stderr, /before line 3.*export is incomplete/);
+    assert.equal((await runConsole(['get exported'])).stdout, 'kept\n');
   });
 
   it('accepts host and port as separate arguments', async () => {
