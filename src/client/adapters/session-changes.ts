@@ -71,9 +71,11 @@ export function isOutdated(touch: Touch, { value, expireTimeMs = 0 }: KeyEntry<s
   return mayBeOutdated && expiresAtMs < expiryOf(JSON.parse(value)) && keepsCookie(touch, value);
 }
 
-/** Whether a request has changed the settings of the cookie that it loaded, as for "remember me". */
-export function changesCookie(touch: Touch): boolean {
-  return touch.loaded?.value !== undefined && !keepsCookie(touch, touch.loaded.value);
+/** Whether `current` lacks a request's change of the cookie's settings, as for "remember me". */
+export function lacksCookieChange(touch: Touch, current: KeyEntry<string>): boolean {
+  return [touch.loaded?.value, current.value].every(
+    (stored) => stored !== undefined && !keepsCookie(touch, stored),
+  );
 }
 
 function keepsCookie({ session: { cookie } }: Touch, stored: string): boolean {
