@@ -7,6 +7,7 @@ const recentExport = '2020-02-29-031700.ndjson';
 const names = [
   oldExport,
   `${oldExport}.partial`,
+  `${oldExport}.gz`,
   recentExport,
   `${oldExport}.keep`,
   `keep/${oldExport}`,
