@@ -55,10 +55,16 @@ describe('a node that was killed while storing hints', () => {
       await cluster.restart('replica0');
       const again = cluster.client('replica0');
       // The kill may have preceded the last hint's flush, in which case its token is dirty.
-      assert.ok((await waiting([again])) >= 19);
+      const recovered = await waiting([again]);
+      assert.ok(recovered >= 19);
+      // Repairing a dirty token needs all its replicas, so without replica2 only hints deliver keys.
+      await cluster.kill('replica2');
       await cluster.restart('replica1');
       const isNumber = (key: EntryResult['key']) => Number.isInteger(Number(key));
-      await until('all keys', async () => (await held(cluster, 'replica1', isNumber)) === 20);
+      const countKeys = () => held(cluster, 'replica1', isNumber);
+      await until('the hinted keys', async () => (await countKeys()) >= recovered);
+      await cluster.restart('replica2');
+      await until('all keys', async () => (await countKeys()) === 20);
       await until('nothing is left to do', async () => {
         const targets = await again.listHints();
         return targets.every(({ count, dirtyTokens }) => count + dirtyTokens.length === 0);

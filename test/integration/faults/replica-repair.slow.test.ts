@@ -27,8 +27,9 @@ describe('a node that was killed and restarted', () => {
       const client = cluster.client('replica1');
       await sleep(3_000);
       assert.equal(await held(client), undefined);
-      await cluster.untilSeen('replica3', 'replica1', 'up');
-      const { value } = await cluster.client('replica3').get(7);
+      await cluster.untilSeen('replica0', 'replica1', 'up');
+      // A QUORUM read could update replica1 by a write-back, which happens in every mode.
+      const { value } = await cluster.client('replica0').get(7, { consistency: 'ONE' });
       assert.deepEqual(value, { kind: 'text', text: 'hello' });
       await until('the value is there', async () => (await held(client)) === 'hello', 1_000);
     } finally {

@@ -46,13 +46,31 @@ async function carryOut(target: readonly string[], command: readonly string[]): 
   assert.match(begun.stderr, /the change has begun/);
 }
 
-/** Checks that each key is readable, and waits until exactly its replicas store it. */
+/**
+ * Checks that a joining node stores the keys of its first tokens as soon as it is their replica.
+ * After the change, the former replicas would hand off any key that it had failed to stream.
+ */
+async function checkBootstrap(cluster: ProcessCluster, node: string): Promise<void> {
+  const client = cluster.client(node);
+  const missing = new Set<string>();
+  const isReplica = async () => {
+    for (const { first, last, preferenceList } of (await client.describeCluster()).tokenRanges) {
+      if (!preferenceList.includes(node)) continue;
+      // Each key's index is its token.
+      for (const key of keys.slice(first, last + 1)) missing.add(key);
+    }
+    return missing.size > 0;
+  };
+  await until(`${node} is a replica`, isReplica, 60_000);
+  for await (const { key } of client.listEntries()) missing.delete(Buffer.from(key).toString());
+  assert.deepEqual([...missing], []);
+}
+
+/** Waits until exactly its replicas store each key, and checks that the key is readable. */
 async function checkKeys(cluster: ProcessCluster, nodes: readonly string[]): Promise<void> {
   const client = cluster.client('replica0');
   const replicas = new Map<string, string>();
   for (const key of keys) {
-    const { value } = await client.get(key);
-    assert.deepEqual(value, { kind: 'text', text: `value of ${key}` });
     replicas.set(key, [...(await client.locate(key)).preferenceList].sort().join());
   }
   const areHeld = async () => {
@@ -66,6 +84,11 @@ async function checkKeys(cluster: ProcessCluster, nodes: readonly string[]): Pro
     return keys.every((key) => held.get(key)?.sort().join() === replicas.get(key));
   };
   await until('each key is on exactly its replicas', areHeld, 30_000);
+  // Read last, because a read repairs the replicas that lack the key.
+  for (const key of keys) {
+    const { value } = await client.get(key);
+    assert.deepEqual(value, { kind: 'text', text: `value of ${key}` });
+  }
 }
 
 describe('a ring that changes', () => {
@@ -85,6 +108,7 @@ describe('a ring that changes', () => {
         const again = await runCli(['ring', 'move', '7', 'replica0', ...target]);
         assert.match(again.stderr, /another change is under way: join replica4/);
         const startMs = performance.now();
+        await checkBootstrap(cluster, 'replica4');
         await until('the ring has changed', isSettled, 60_000);
         context.diagnostic(`joined in ${Math.round(performance.now() - startMs)} ms`);
       });

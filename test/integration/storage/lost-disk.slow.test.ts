@@ -62,12 +62,13 @@ describe('a real node that lost its disk', () => {
       return nodes.some(({ name, servesReads }) => name === 'replica1' && servesReads);
     };
     await until('replica1 is rebuilt', isRebuilt, 90_000);
+    // Count before reading, because a QUORUM read writes a missing key back to the node.
+    const { entries } = await describeNode('replica1');
+    assert.equal(entries, keys.length);
     await cluster.kill('replica2');
     await cluster.untilSeen('replica0', 'replica2', 'down');
     for (const [index, key] of keys.entries()) {
       assert.equal(await textOf('replica0', key), index < 10 ? 'after' : 'before', key);
     }
-    const { entries } = await describeNode('replica1');
-    assert.equal(entries, keys.length);
   });
 });
