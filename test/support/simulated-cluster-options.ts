@@ -23,6 +23,7 @@ export interface SimulatedClusterOptions {
   /** The zones of replica0, replica1 and so on, including nodes that join later. */
   readonly zones?: readonly string[];
   readonly mode?: RepairMode;
+  /** The test seed by default. Clusters that need different IDs need different seeds. */
   readonly seed?: number;
   readonly replicationFactor?: number;
   /** Byte-ordered by default, so that tests can choose a key's replicas. */

@@ -33,6 +33,7 @@ import { planLeave, type RingPlan } from '../../src/server/ring/ring-plan.ts';
 import { SimulatedDisk } from './disk/simulated-disk.ts';
 import type { UnsyncedFate } from './disk/simulated-file.ts';
 import { SimulatedNetwork } from './network/simulated-network.ts';
+import { testSeed } from './seed.ts';
 import { engineOptionsOf, type SimulatedClusterOptions } from './simulated-cluster-options.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
 import { WriteAudit } from './workloads/write-audit.ts';
@@ -84,7 +85,7 @@ export class SimulatedCluster {
     this.zookeeper = options.hasZookeeper
       ? new SimulatedZookeeper(this.time)
       : options.beside?.zookeeper;
-    this.random = new SeededRandom(options.seed ?? 1);
+    this.random = new SeededRandom(options.seed ?? testSeed);
     this.#names = Array.from({ length: options.nodes ?? 4 }, (_, index) => `replica${index}`);
     this.#firstRing = new Ring({
       epoch: 1,

@@ -3,6 +3,7 @@ import { it } from 'node:test';
 import { takeSnapshots } from '../../simulation/backups.ts';
 import { OperatedCluster } from '../../simulation/operated-cluster.ts';
 import { placeSnapshots } from '../../simulation/restores.ts';
+import { testSeed } from '../../support/seed.ts';
 
 const bootAll = (cluster: OperatedCluster) =>
   cluster.time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
@@ -13,7 +14,7 @@ for (const missing of [undefined, 'replica0']) {
     const { names, time, zookeeper, zookeeperRoot } = original;
     await bootAll(original);
     const snapshots = (await time.settle(takeSnapshots(original))) ?? assert.fail();
-    const restored = new OperatedCluster({ nodes: 3, seed: 2, beside: original });
+    const restored = new OperatedCluster({ nodes: 3, seed: testSeed + 1, beside: original });
     placeSnapshots(restored, { addresses: original.ring.addresses, snapshots }, missing);
     for (const node of names) original.kill(node);
     assert.ok(zookeeper?.incarnationOf(zookeeperRoot, 'replica0'), 'the old session remains');

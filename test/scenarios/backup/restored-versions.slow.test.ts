@@ -7,6 +7,7 @@ import type { Condition } from '../../../src/model/condition.ts';
 import { compareVersions, formatVersion, type Version } from '../../../src/model/version.ts';
 import { exportEntries } from '../../../src/server/handlers/export-handler.ts';
 import { importEntries } from '../../../src/server/handlers/import-handler.ts';
+import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../../support/simulated-cluster.ts';
 
 const minuteMs = 60_000;
@@ -118,7 +119,7 @@ describe('versions after an import into a new cluster', () => {
     const old = await SimulatedCluster.start();
     await old.put('replica0', 1, '100');
     const backup = await backUp(old);
-    for (let seed = 1; seed <= 10; seed++) {
+    for (let seed = testSeed; seed < testSeed + 10; seed++) {
       const cluster = await successorOf(old, { seed });
       await restore(cluster, backup);
       const writes = cluster.names.flatMap((node) =>

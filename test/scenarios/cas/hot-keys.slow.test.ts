@@ -5,6 +5,7 @@ import { type Attempt, parseAttempt } from '../../../src/model/attempt.ts';
 import type { ConditionalRequest } from '../../../src/model/request.ts';
 import { formatVersion, parseExpectedVersion } from '../../../src/model/version.ts';
 import { ownRelease } from '../../../src/server/peers/handshake.ts';
+import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
@@ -105,7 +106,7 @@ describe('queued increments', () => {
 
   it('are applied exactly once when retried with their attempts under partitions', async () => {
     let batchRetries = 0;
-    for (let seed = 0; seed < 12; seed++) {
+    for (let seed = testSeed; seed < testSeed + 12; seed++) {
       const cluster = await SimulatedCluster.start({ nodes: 3, seed });
       const random = new SeededRandom(seed);
       const sums: bigint[] = [];

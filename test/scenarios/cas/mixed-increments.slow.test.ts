@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { ConditionalRequest } from '../../../src/model/request.ts';
+import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster, textOf } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
@@ -23,7 +24,7 @@ const otherCallers: Readonly<Record<string, OptionsOf>> = {
 
 /** Runs nine callers with the default options, and six others if given. Counts the calls of the nine. */
 async function run(coordinators: number, other?: OptionsOf) {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(testSeed);
   let flushMs = () => 1;
   const cluster = await SimulatedCluster.start({
     nodes: 3,

@@ -6,6 +6,7 @@ import { takeReachedPaths } from '../../../src/base/rare-paths.ts';
 import { formatVersion } from '../../../src/model/version.ts';
 import { olderReleases } from '../../simulation/releases.ts';
 import { nodeFaults } from '../../support/cluster/node-faults.ts';
+import { testSeed } from '../../support/seed.ts';
 import {
   SimulatedCluster,
   type SimulatedClusterOptions,
@@ -189,7 +190,7 @@ describe('a counter that every node increments while each fsync takes 200 ms', (
     cluster.network.delayMs = () => 1 + 6 * random.fraction();
     const running: Promise<unknown>[] = [];
     for (let index = 0; index < count; index++) {
-      const node = nodes[(seed + index) % 3] ?? '';
+      const node = nodes.at((seed + index) % 3) ?? '';
       running.push(cluster.startWrite(node, 100, undefined, 'QUORUM', 10_000), add(node));
       await time.advance(intervalMs * (0.85 + 0.3 * random.fraction()));
     }
@@ -197,19 +198,21 @@ describe('a counter that every node increments while each fsync takes 200 ms', (
     return calls.flatMap(({ error }) => error ?? []);
   }
 
+  // The next two limits are regression baselines for their seeds, not guarantees. Several of the
+  // first calls time out under about one seed in six, which is accepted on disks this slow.
   it('fails at most 5 of 100 calls at five calls a second', async () => {
     const errors = await run(1, 100, 200);
     assert.ok(errors.length <= 5, `${errors.length} failed`);
   });
 
-  it('fails at most one call on average until the coordinators take turns', async () => {
+  it('fails at most 8 calls in 8 fixed runs until the coordinators take turns', async () => {
     let failed = 0;
     for (let seed = 1; seed <= 8; seed++) failed += (await run(seed, 12, 200)).length;
     assert.ok(failed <= 8, `${failed} failed`);
   });
 
   it('keeps taking turns at twenty calls a second, so that no outcome is unknown', async () => {
-    const errors = await run(1, 120, 50);
+    const errors = await run(testSeed, 120, 50);
     assert.ok(errors.length <= 12, `${errors.length} failed`);
     assert.deepEqual(
       errors.filter(({ mayHaveApplied }) => mayHaveApplied),

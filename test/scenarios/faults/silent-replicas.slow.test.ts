@@ -5,6 +5,7 @@ import type { ConsistencyLevel } from '../../../src/model/consistency-level.ts';
 import { everything } from '../../../src/model/key-range.ts';
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
 import { failedReply } from '../../../src/server/protocol/replica-messages.ts';
+import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 import { WatchingClient } from '../../support/workloads/watching-client.ts';
@@ -152,7 +153,7 @@ describe('a new watch whose replica falls silent', () => {
   for (const afterMs of [0, 4, 8, 16]) {
     it(`sends the current keys promptly if that happens after ${afterMs} ms`, async () => {
       const cluster = await clusterWith(2_500);
-      const client = new WatchingClient(cluster, new SeededRandom(1), { range: everything });
+      const client = new WatchingClient(cluster, new SeededRandom(testSeed), { range: everything });
       client.next = 'replica0';
       const beganMs = cluster.time.nowMs;
       cluster.host('replica0').schedule(afterMs, () => cluster.network.isolate('replica1'));

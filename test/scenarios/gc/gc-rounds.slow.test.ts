@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { type Release, unannouncedRelease } from '../../../src/model/capabilities.ts';
 import { compareVersions, thresholdVersion, type Version } from '../../../src/model/version.ts';
+import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
@@ -17,7 +18,7 @@ interface Created {
 
 /** Starts a cluster that has completed one GC round and has a tombstone almost due for the next. */
 async function startWithThresholds(flushMsMax = 1, release?: Release): Promise<SimulatedCluster> {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(testSeed);
   const cluster = await SimulatedCluster.start({
     flushMs: () => 1 + random.below(flushMsMax),
     mode: 'HINTED-HANDOFF',

@@ -7,12 +7,13 @@ import type { Call } from '../../checkers/history.ts';
 import { isThreshold } from '../../checkers/values.ts';
 import { drawSeeds } from '../../simulation/check-seeds.ts';
 import { isSoak } from '../../support/long-suite.ts';
+import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 import { CallRecorder, type WantedCall } from '../../support/workloads/call-recorder.ts';
 
 const holders = ['replica0', 'replica1', 'replica2'] as const;
-/** With seed 3 a disk is lost. */
-const seeds = isSoak ? drawSeeds(60) : [2, 3, 4];
+/** Every third seed loses disks. */
+const seeds = isSoak ? drawSeeds(60) : [1, 2, 3].map((offset) => testSeed + offset);
 const durationMs = isSoak ? 240_000 : 150_000;
 const groups = 12;
 const keysPerGroup = 12;

@@ -2,12 +2,14 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { unsyncedFates } from '../../support/disk/simulated-file.ts';
 import { isLong } from '../../support/long-suite.ts';
+import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
 /** With this seed, the founder loses its disk while two nodes have not joined. */
 const lostFounderSeed = 54;
-const seeds = new Set([...Array(isLong ? 60 : 15).keys(), lostFounderSeed]);
+const variedSeeds = Array.from({ length: isLong ? 60 : 15 }, (_, index) => testSeed + index);
+const seeds = new Set([...variedSeeds, lostFounderSeed]);
 
 /** The distinct cluster ids stored on the nodes' disks. */
 function identities(cluster: SimulatedCluster): ReadonlySet<string> {

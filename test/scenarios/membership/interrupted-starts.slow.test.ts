@@ -5,6 +5,7 @@ import type { DataDirectory } from '../../../src/server/storage/directory/data-d
 import { initialNodeState } from '../../../src/server/storage/state/node-state.ts';
 import { dataPath, SimulatedDisk } from '../../support/disk/simulated-disk.ts';
 import type { UnsyncedFate } from '../../support/disk/simulated-file.ts';
+import { testSeed } from '../../support/seed.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const powerLosses: readonly UnsyncedFate[] = ['lost', 'kept', 'torn', 'cached'];
@@ -67,7 +68,7 @@ describe('a data directory', () => {
     it(`survives a power loss at any step of ${name}`, async () => {
       for (const fate of powerLosses) {
         for (let step = 1, isInterrupted = true; isInterrupted; step++) {
-          const machine = new Machine(step);
+          const machine = new Machine(testSeed + step - 1);
           await prepare(machine);
           const { fileSystem } = machine.disk;
           fileSystem.fail('blocking', step);

@@ -4,9 +4,10 @@ import { planJoin, planLeave } from '../../../src/server/ring/ring-plan.ts';
 import { takeSnapshots } from '../../simulation/backups.ts';
 import { OperatedCluster } from '../../simulation/operated-cluster.ts';
 import { dataPath } from '../../support/disk/simulated-disk.ts';
+import { testSeed } from '../../support/seed.ts';
 
 /** A new cluster that holds key 7. */
-async function founded(nodes: number, seed = 1): Promise<OperatedCluster> {
+async function founded(nodes: number, seed = testSeed): Promise<OperatedCluster> {
   const cluster = new OperatedCluster({ nodes, seed });
   await cluster.time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
   await cluster.put('replica0', 7, 'kept', 'ALL');
@@ -133,7 +134,7 @@ describe('a sole founder that rebuilds while no peer calls', () => {
 describe('a node that rebuilds on the files of another cluster', () => {
   it('does not propagate the foreign ring, and discards it when given a seed', async () => {
     const files = (await grown(3, 0)).disk('replica0').copyFolder(dataPath);
-    const cluster = await founded(3, 2);
+    const cluster = await founded(3, testSeed + 1);
     const ringOf = (node: string) => cluster.engine(node).parts.ring.current;
     const { versionBaseline } = ringOf('replica1');
     cluster.kill('replica0');

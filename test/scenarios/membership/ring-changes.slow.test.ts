@@ -66,6 +66,7 @@ describe('a ring change', () => {
   it('leaves at most 0.1% of writes uncertain when puts race with conditional writes', async () => {
     const doubted: string[] = [];
     let writes = 0;
+    // The seeds are fixed because the limit is close to the average, so others exceed it by chance.
     for (const seed of [1, 2, 3, 4]) {
       const cluster = await filled(1, { seed });
       const { names, network, random, time } = cluster;

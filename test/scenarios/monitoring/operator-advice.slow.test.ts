@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
 import { AdvisedOperator, textOf } from '../../simulation/advised-operator.ts';
 import { OperatedCluster } from '../../simulation/operated-cluster.ts';
+import { testSeed } from '../../support/seed.ts';
 import type { SimulatedClusterOptions } from '../../support/simulated-cluster.ts';
 
 /** A new cluster that holds key 7. */
@@ -126,7 +127,7 @@ describe('a data mark that coincides with a reconnection', () => {
 describe('a second cluster that has held the ZooKeeper root before', () => {
   it('is refused while the owner is running again', async () => {
     const { cluster, time } = await founded({ nodes: 1, hasZookeeper: true });
-    const staging = new OperatedCluster({ nodes: 1, seed: 2, beside: cluster });
+    const staging = new OperatedCluster({ nodes: 1, seed: testSeed + 1, beside: cluster });
     cluster.kill('replica0');
     await time.settle(staging.boot('replica0'));
     staging.kill('replica0');

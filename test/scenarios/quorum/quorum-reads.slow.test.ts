@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { type RepairMode, repairModes } from '../../../src/model/repair-mode.ts';
 import { problemsOf } from '../../checkers/check-history.ts';
 import { isLong } from '../../support/long-suite.ts';
+import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 import { CallRecorder } from '../../support/workloads/call-recorder.ts';
 
@@ -34,8 +35,10 @@ describe('a get at QUORUM', () => {
     });
 
     it(`stays linearizable under pauses and partitions (${mode})`, async () => {
-      const seeds = isLong ? [1, 2, 3] : [1 + (repairModes.indexOf(mode) % 3)];
-      for (const seed of seeds) assert.deepEqual(await historyUnderFaults(mode, seed), []);
+      const offsets = isLong ? [0, 1, 2] : [repairModes.indexOf(mode) % 3];
+      for (const offset of offsets) {
+        assert.deepEqual(await historyUnderFaults(mode, testSeed + offset), []);
+      }
     });
   }
 

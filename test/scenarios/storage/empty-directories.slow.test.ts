@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { OperatedCluster } from '../../simulation/operated-cluster.ts';
 import { fencingToken } from '../../simulation/restores.ts';
+import { testSeed } from '../../support/seed.ts';
 
 const all = ['replica0', 'replica1', 'replica2'];
 
@@ -153,14 +154,15 @@ describe('a new cluster', () => {
   });
 
   it('gets one ID although its ZooKeeper starts late', async () => {
-    for (let seed = 0; seed < 8; seed++) {
+    for (let round = 0; round < 8; round++) {
+      const seed = testSeed + round;
       const cluster = new OperatedCluster({ nodes: 3, hasZookeeper: true, seed });
       setZookeeper(cluster, 'down');
       const booted = Promise.all(all.map((node) => cluster.boot(node)));
       await cluster.time.advance(2_000);
       setZookeeper(cluster, 'up', ['replica1']);
       // The peers learn only from ZooKeeper that replica1 has founded the cluster.
-      cluster.network.delayMs = (from) => (from === 'replica1' ? 150 * seed : 1);
+      cluster.network.delayMs = (from) => (from === 'replica1' ? 150 * round : 1);
       await cluster.time.until(() => cluster.zookeeper?.hasCluster === true, 5_000, 1);
       setZookeeper(cluster, 'up');
       await cluster.time.settle(booted);

@@ -8,8 +8,8 @@ import { CallRecorder } from '../../support/workloads/call-recorder.ts';
 /** Key 7 is replicated on nodes 0, 1 and 2 of the four. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 
-function start(mode: RepairMode = 'NONE', seed = 1): Promise<SimulatedCluster> {
-  return SimulatedCluster.start({ mode, seed, isDurable: true });
+function start(mode: RepairMode = 'NONE'): Promise<SimulatedCluster> {
+  return SimulatedCluster.start({ mode, isDurable: true });
 }
 
 function isRebuilding(cluster: SimulatedCluster, node: string): boolean {
@@ -157,7 +157,7 @@ describe('a node that lost its disk', () => {
 
   for (const mode of ['NONE', 'BOTH'] as const) {
     it(`never counts toward a quorum too early (${mode})`, async () => {
-      assert.deepEqual(await historyWithLostDisks(mode, 1), []);
+      assert.deepEqual(await historyWithLostDisks(mode), []);
     });
   }
 });
@@ -168,8 +168,8 @@ describe('a node that lost its disk', () => {
  *
  * @returns the consistency violations in the history.
  */
-async function historyWithLostDisks(mode: RepairMode, seed: number): Promise<readonly string[]> {
-  const cluster = await start(mode, seed);
+async function historyWithLostDisks(mode: RepairMode): Promise<readonly string[]> {
+  const cluster = await start(mode);
   const { random, time, network } = cluster;
   network.delayMs = () => random.below(10);
   const recorder = new CallRecorder(cluster);

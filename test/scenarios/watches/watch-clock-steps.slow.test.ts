@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { everything } from '../../../src/model/key-range.ts';
+import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 import { ReturningWatcher } from '../../support/workloads/returning-watcher.ts';
@@ -10,7 +11,7 @@ import { WatchingClient } from '../../support/workloads/watching-client.ts';
 async function watchExpiring(ttlMs: number) {
   const cluster = await SimulatedCluster.start({ nodes: 3 });
   await cluster.putFor(ttlMs, 'replica1', 7, 'live');
-  const client = new WatchingClient(cluster, new SeededRandom(1), { range: everything });
+  const client = new WatchingClient(cluster, new SeededRandom(testSeed), { range: everything });
   client.next = 'replica0';
   void client.run();
   const sees = (text: string | undefined, withinMs: number) =>

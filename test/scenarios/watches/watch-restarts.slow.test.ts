@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { everything } from '../../../src/model/key-range.ts';
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
+import { testSeed } from '../../support/seed.ts';
 import { connectClient } from '../../support/simulated-client.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
@@ -110,7 +111,7 @@ describe('a watch whose position is in the log of only one replica', () => {
       await time.settle(cluster.boot(node));
     }
     const range = { start: Uint8Array.of(key), end: Uint8Array.of(key + 1) };
-    const other = new WatchingClient(cluster, new SeededRandom(1), { range });
+    const other = new WatchingClient(cluster, new SeededRandom(testSeed), { range });
     other.next = 'replica1';
     void other.run();
     await time.advance(5_000);

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { encodeText } from '../../../src/base/bytes.ts';
 import { type KeyRange, rangeOfKey } from '../../../src/model/key-range.ts';
 import { evenOwners } from '../../../src/model/ring.ts';
+import { testSeed } from '../../support/seed.ts';
 import {
   SimulatedCluster,
   type SimulatedClusterOptions,
@@ -19,7 +20,7 @@ async function watched(
 ) {
   const { by = 'replica3', range = everything } = options;
   const cluster = await SimulatedCluster.start(options);
-  const client = new WatchingClient(cluster, new SeededRandom(1), { range });
+  const client = new WatchingClient(cluster, new SeededRandom(testSeed), { range });
   client.next = by;
   void client.run();
   await cluster.time.until(() => client.isCurrent);
@@ -219,14 +220,15 @@ describe('a watch', () => {
     cluster.network.delayMs = (from) => (from === 'replica0' ? 1 : 50);
     client.next = 'replica0';
     cluster.kill('replica3');
-    await cluster.time.advance(60);
+    // The client reconnects after a random delay.
+    await cluster.time.until(() => !client.isCurrent, 1_000, 1);
     await cluster.time.until(() => client.isCurrent, 10_000);
     assert.deepEqual([client.told, client.restarts], [['07=x'], 0]);
   });
 
   it('resumes from before any undelivered change', async () => {
     const { cluster, client } = await watched();
-    const other = new WatchingClient(cluster, new SeededRandom(1), { range: everything });
+    const other = new WatchingClient(cluster, new SeededRandom(testSeed), { range: everything });
     other.next = 'replica1';
     void other.run();
     await cluster.time.until(() => other.isCurrent);
