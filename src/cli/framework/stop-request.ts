@@ -1,4 +1,4 @@
-/** The signals that stop a node or a local cluster. docs/deploy.md lists them. */
+/** The signals that stop a node or a local cluster. docs/reference/signals.md lists them. */
 
 /**
  * Resolves with the name of the first stop signal. A second SIGINT or SIGTERM exits immediately.

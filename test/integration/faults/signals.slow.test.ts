@@ -1,4 +1,4 @@
-/** The signal table of docs/deploy.md, on real processes and terminals. */
+/** The signal table of docs/reference/signals.md, on real processes and terminals. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
