@@ -19,7 +19,6 @@ export const canMakeMachines =
 
 const programs = (machines: string): Readonly<Record<string, string>> => ({
   quorate: `exec ${process.execPath} /var/lib/program/quorate/bin/quorate.js "$@"`,
-  'apt-get': 'exit 0',
   npm: `case $1 in
   pack) : > quorate-0.1.0.tgz ;;
   root) echo /var/lib/program ;;
