@@ -1,6 +1,6 @@
 /**
  * Emulates machines with Linux namespaces, each with its own network, hostname and files, so tests
- * can run the commands in the docs. Small shell scripts stand in for apt, npm, ssh, scp and
+ * can run the commands in the docs. Small shell scripts stand in for npm, ssh, scp and
  * systemd. All processes exit after 15 minutes.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
