@@ -2,11 +2,11 @@
  * Hinted handoff brings a replica up to date after it has missed writes.
  *
  * Read repair reaches only the keys that are read, and anti-entropy scans all keys. A coordinator
- * therefore keeps each missed write as a hint, and replays it when the replica returns.
- * RepairScheduler decides when to replay.
+ * therefore keeps the newest missed write of each key as a hint, if the repair mode and limits allow,
+ * and replays it when the replica returns. RepairScheduler decides when to replay.
  *
  * Invariant: replay removes a hint, by exact key and version, only if the target has acknowledged
- * it durably, it is below the GC threshold, or the target is not a replica of the key. See
+ * it durably, it is corrupt or below the GC threshold, or the target is not a replica of the key. See
  * docs/architecture.md, and docs/adr/0005-durable-storage.md for hints lost in a crash.
  */
 

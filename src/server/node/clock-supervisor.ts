@@ -3,10 +3,10 @@
  * thresholds then lie in the future, and waiting for them would block writes for the length of the
  * step.
  *
- * Once the peers confirm the new wall time, the version clock continues from the highest of them on
- * monotonic time, slightly slowed, until the wall clock catches up. Heartbeats spread the highest
- * version clock to all nodes. It needs no storage of its own, because a restarted node derives it
- * again. TTLs and garbage collection always use the wall clock.
+ * Once the peers confirm the new wall time, the version clock continues from the highest version,
+ * ballot or GC threshold on monotonic time, slightly slowed, until the wall clock catches up.
+ * Heartbeats spread the highest version clock to all nodes. It needs no storage of its own, because a
+ * restarted node derives it again. TTLs and garbage collection always use the wall clock.
  *
  * Invariant: recovery lowers no version, ballot or GC threshold. See docs/adr/0025-clock-steps.md.
  */

@@ -9,7 +9,7 @@
  * 3. The callee responds with a welcome or a refusal.
  *
  * Invariants: a process that does not listen at a node's address cannot impersonate that node, and
- * a node persists only what it learns on streams that it opened itself. See
+ * a node persists a peer's handshake information only from streams that it opened itself. See
  * docs/adr/0009-cluster-identity.md.
  */
 

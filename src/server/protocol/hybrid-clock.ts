@@ -4,7 +4,8 @@
  *
  * Without a bound, one node that is an hour ahead would advance every other clock and block the
  * keys that it wrote for an hour. This clock therefore neither observes nor issues values more than
- * 500 ms ahead of the time.
+ * 500 ms ahead of the version clock (see `timeAt`). Only `raiseTo` and the constructor accept greater
+ * values.
  *
  * Invariant: each new value exceeds all values issued or observed. See
  * docs/adr/0002-hybrid-clock-versions.md.

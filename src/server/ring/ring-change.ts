@@ -5,12 +5,13 @@
  * Each token passes from its **old** replicas to its **next** replicas through a **joint** stage,
  * as in Raft's joint consensus. While it is joint, requests need a majority of both sets and the
  * new replicas stream from the old ones. The quorums of adjacent stages therefore intersect, and
- * replicas reject requests planned in earlier stages. No token skips the joint stage, in either
- * direction.
+ * replicas reject requests planned in earlier stages. No token changes its set of replicas without a
+ * joint stage, even in a rollback.
  *
- * Invariant: every completed write is on a majority of the next replicas when the joint stage ends.
- * A new replica has all writes, which makes up for one that leaves. If the list shrinks, the
- * replicas that stay must therefore stream as well. See docs/adr/0017-online-ring-changes.md.
+ * Invariant: every completed QUORUM or ALL write is on a majority of the next replicas before they
+ * replace the old ones. A new replica has all writes, which makes up for one that leaves. If the list
+ * shrinks, the replicas that stay must therefore stream as well. See
+ * docs/adr/0017-online-ring-changes.md.
  */
 
 import { assert } from '../../base/assert.ts';

@@ -14,7 +14,8 @@ const timeoutMs = 2_000;
  * An event must not show a write that a later read could miss, which normally takes a QUORUM read.
  * A version is **agreed** if a majority of the replicas has reported it as durable, which already
  * gives that guarantee. A version names exactly one value, so any replica that still holds the
- * version can supply it. See docs/adr/0015-watches.md.
+ * version can supply it. A value with a TTL still needs a QUORUM read, which evaluates expiry. See
+ * docs/adr/0015-watches.md.
  */
 export async function readChange(
   context: WatchComponents,

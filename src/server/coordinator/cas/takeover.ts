@@ -8,8 +8,8 @@
  * lease on their monotonic clocks (see `LeaseTimers`), and report the timer when they reply to a
  * Paxos prepare.
  *
- * Invariant: a takeover succeeds only after a replica's timer has ended. See
- * docs/adr/0025-clock-steps.md.
+ * Invariant: a takeover succeeds only after a replica's timer has ended. A lease without an exact
+ * duration must also have expired by the wall clock. See docs/adr/0025-clock-steps.md.
  */
 
 import { reached } from '../../../base/rare-paths.ts';

@@ -2,9 +2,10 @@
  * A replica's records. Quorums rely on each replica to keep what it has reported, and LMDB alone
  * cannot ensure that: it has no checksums, so a corrupt record could pass for a valid one.
  *
- * Invariant: reads verify the checksum of every row and never see writes in flight, which a power
- * loss could undo. They do see records that are committed but not yet applied, because those are
- * already durable as proposals. See docs/adr/0005-durable-storage.md.
+ * Invariant: `get`, `view`, `versionOf` and `visit` verify the checksum of each row that they return,
+ * and never see writes in flight, which a power loss could undo. They do see records that are
+ * committed but not yet applied, because those are already durable as proposals. See
+ * docs/adr/0005-durable-storage.md.
  */
 
 import { bytesToMapKey, mapKeyToBytes } from '../../../base/bytes.ts';

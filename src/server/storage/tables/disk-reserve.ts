@@ -6,8 +6,8 @@
  * preallocated at the end of the data file, where no other process can take it. At a disk quota,
  * the released {@link Ballast} is the reserve.
  *
- * Invariant: copies of existing records may use only half of the reserve; the rest is for deletes.
- * See docs/adr/0026-disk-reserve.md.
+ * Invariant: copies of existing values may use only half of the reserve; the rest is for deletes. See
+ * docs/adr/0026-disk-reserve.md.
  */
 
 import { reached } from '../../../base/rare-paths.ts';
