@@ -96,7 +96,7 @@ export class ExportFile {
           `was exported from cluster ${written.clusterId}, not ${clusterId}: name a node of that cluster with -s, or export to another file without --resume`,
         );
       }
-      const isCopy = mayDiscard === true && existing === path;
+      const isCopy = mayDiscard === true && existing === path && lstatSync(path).isFile();
       if (isCopy) copyFileSync(path, partial);
       else renameSync(existing, partial);
       const descriptor = openSync(partial, 'r+');

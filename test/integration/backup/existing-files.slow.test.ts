@@ -65,6 +65,13 @@ describe('export and salvage among existing files', () => {
     }
   });
 
+  it('--resume completes the target of a symbolic link', async () => {
+    writeFileSync(path('target'), firstLine);
+    symlinkSync('target', path('link'));
+    await run(`export ${path('link')} --resume --discard-partial`);
+    assert.deepEqual([readlinkSync(path('link')), read('target')], ['target', whole]);
+  });
+
   it('--resume keeps a file that exists beside the partial file', async () => {
     writeFileSync(path('both'), 'newer');
     writeFileSync(path('both.replaced-1'), 'older');
