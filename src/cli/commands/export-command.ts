@@ -53,7 +53,7 @@ export const exportCommand = defineCommand({
       await exportToFile(client, { ...args, file }, session);
       return true;
     });
-    if (!isComplete && closedOutput.signal.aborted) closedOutput.hasLostExport = true;
+    if (!isComplete && closedOutput.signal.aborted) closedOutput.unfinished = 'export';
     if (file === '-') syncFile(process.stdout.fd);
     if (isComplete && metricsFile !== undefined) recordSuccess(metricsFile, file, warn);
     return exitCodes.ok;

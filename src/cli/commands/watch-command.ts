@@ -86,11 +86,15 @@ export const watchCommand = defineCommand({
       }
       await pause({ clock: new SystemClock() }, retryMs, signal);
     }
-    if (args.limit !== undefined && printed < limit)
-      warnTo(session)(`interrupted before --limit ${limit} was reached; the exit code is still 0`);
+    if (args.limit !== undefined && printed < limit) reportEarlyEnd(session, limit);
     return exitCodes.ok;
   },
 });
+
+function reportEarlyEnd(session: Session, limit: number): void {
+  if (closedOutput.signal.aborted) closedOutput.unfinished = 'watch';
+  else warnTo(session)(`interrupted before --limit ${limit} was reached; the exit code is still 0`);
+}
 
 function printMarker(session: Session, output: OutputFormat, { type }: SyncEvent): void {
   if (output === 'json') session.print(JSON.stringify({ watch: type }));

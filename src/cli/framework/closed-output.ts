@@ -1,7 +1,7 @@
 /** Tracks whether the reader of stdout has exited, as `head` does, and whether the process outlives it. */
 class ClosedOutput {
-  /** Set if an export to stdout was cut short. A script's later lines may rely on that backup. */
-  hasLostExport = false;
+  /** A command that was cut short, although a script's later lines may rely on its backup or its wait. */
+  unfinished: 'export' | 'watch' | undefined;
   readonly #closure = new AbortController();
   #endsProcess = true;
 

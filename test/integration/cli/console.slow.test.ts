@@ -68,7 +68,6 @@ describe('the console in a pipe', () => {
       'watch closed: --current',
       'list',
       'entries',
-      'watch closed: --current --limit 1000',
       'put closed:2 last',
       `export - --metrics-file ${metrics}`,
     ];
@@ -83,16 +82,18 @@ describe('the console in a pipe', () => {
     assert.equal(existsSync(metrics), false);
   });
 
-  it('stops a script whose export was lost with its output', async (context) => {
-    const input = 'put exported kept\nexport -\ndelete exported';
-    const script = new CliProcess(['console', cluster.address('replica0')], { input });
-    context.after(() => script.kill());
-    script.closeOutput();
-    await script.until('the script ends', () => script.exit !== undefined);
-    assert.equal(script.exit?.code, 5);
-    assert.match(script.stderr, /before line 3.*export is incomplete/);
-    assert.equal((await runConsole(['get exported'])).stdout, 'kept\n');
-  });
+  for (const line of ['export -', 'watch exported --current --limit 2']) {
+    it(`stops a script if closed output cuts short "${line}"`, async (context) => {
+      const input = `put exported kept\n${line}\ndelete exported`;
+      const script = new CliProcess(['console', cluster.address('replica0')], { input });
+      context.after(() => script.kill());
+      script.closeOutput();
+      await script.until('the script ends', () => script.exit !== undefined);
+      assert.equal(script.exit?.code, 5);
+      assert.match(script.stderr, /before line 3.* is incomplete/);
+      assert.equal((await runConsole(['get exported'])).stdout, 'kept\n');
+    });
+  }
 
   it('accepts host and port as separate arguments', async () => {
     const [host = '', port = ''] = cluster.address('replica1').split(':');
