@@ -69,7 +69,7 @@ const otherCommands = [
 export const writingCommands = allCommands.filter(({ names }) => !otherCommands.includes(names[0]));
 
 /** Extracts stopped nodes' directories into a folder. */
-export function unpack(archive: string, member: string, folder: string): string {
+function unpack(archive: string, member: string, folder: string): string {
   execFileSync('tar', ['-xzf', archivePath(archive), '-C', folder, member]);
   return `${folder}/${member}`;
 }
