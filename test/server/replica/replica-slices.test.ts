@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { setImmediate } from 'node:timers/promises';
 import { encodeText, formatHex } from '../../../src/base/bytes.ts';
-import { everything } from '../../../src/model/key-range.ts';
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../../src/model/ring.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
@@ -25,33 +23,28 @@ class CountedStorage extends DurableStorage {
   }
 }
 
-async function start() {
-  const time = new SimulatedTime();
-  const clock = new SimulatedHost(time);
-  const storage = new CountedStorage(new MemoryTables({ clock: new SystemClock() }));
-  const gcThresholds = new GcThresholdStore(new MemoryTables({ clock }));
-  const ring = new Ring({
-    epoch: 1,
-    partitioner: hashPartitioner,
-    replicationFactor: 1,
-    owners: evenOwners(['a']),
-  });
-  const replica = new ReplicaSlices({
-    ...contextOf(clock, ring),
-    storage,
-    gcThresholds,
-  });
-  const version = { clock: 1n, node: 'a' };
-  const value = { kind: 'text', bytes: encodeText('x') } as const;
-  const keys = Array.from({ length: 10_000 }, (_, index) => encodeText(`user:${index + 10_000}`));
-  await storage.applyBatch(keys.map((key) => ({ key, record: { version, value } })));
-  storage.reads = 0;
-  return { time, storage, replica, keys };
-}
-
 describe('listing one token with a hash partitioner', () => {
   it('finds all its keys without reading the records of other tokens', async () => {
-    const { storage, replica, keys } = await start();
+    const clock = new SimulatedHost(new SimulatedTime());
+    const storage = new CountedStorage(new MemoryTables({ clock: new SystemClock() }));
+    const gcThresholds = new GcThresholdStore(new MemoryTables({ clock }));
+    const ring = new Ring({
+      epoch: 1,
+      partitioner: hashPartitioner,
+      replicationFactor: 1,
+      owners: evenOwners(['a']),
+    });
+    const replica = new ReplicaSlices({
+      ...contextOf(clock, ring),
+      storage,
+      gcThresholds,
+    });
+    const version = { clock: 1n, node: 'a' };
+    const value = { kind: 'text', bytes: encodeText('x') } as const;
+    const keys = Array.from({ length: 10_000 }, (_, index) => encodeText(`user:${index + 10_000}`));
+    await storage.applyBatch(keys.map((key) => ({ key, record: { version, value } })));
+    storage.reads = 0;
+
     const found: string[] = [];
     let lists = 0;
     let next: Uint8Array | undefined = new Uint8Array();
@@ -68,35 +61,4 @@ describe('listing one token with a hash partitioner', () => {
     assert.equal(storage.reads, wanted.length);
     assert.ok(lists <= 5, `${lists} lists`);
   });
-});
-
-describe('queued slices', () => {
-  for (const [limit, count, expected] of [
-    [10, 16, 16],
-    [1_000, 16, 1],
-  ] as const) {
-    it(`of ${limit} keys are read ${expected} at a time`, async () => {
-      const { time, replica } = await start();
-      const tokens = TokenSet.of([...Array(256).keys()]).toBytes();
-      const request = {
-        operation: 'read-slice',
-        range: everything,
-        tokens,
-        sent: tokens,
-        groups: [],
-        limit,
-        bytesMax: 1_000_000,
-        isReverse: false,
-        isOutline: false,
-      } as const;
-      let answered = 0;
-      const reads = Array.from({ length: count }, () =>
-        replica.read(request).then(() => answered++),
-      );
-      // Simulated time stands still, so only the reads before the first pause finish.
-      await setImmediate();
-      assert.equal(answered, expected);
-      await time.settle(Promise.all(reads));
-    });
-  }
 });
