@@ -64,8 +64,9 @@ export function runSeeds(
 export function runScenario(mutant: ScenarioMutant): Promise<Verdict> {
   const [file, words] = mutant.test;
   return withCopy(mutant, async (folder, execArgv) => {
-    // With this variable set, the child would report to this test runner instead of printing TAP.
-    const { NODE_TEST_CONTEXT: _context, ...env } = process.env;
+    // With NODE_TEST_CONTEXT set, the child would report to this test runner instead of printing TAP.
+    // The child uses the default seed, because another schedule may not expose the mutant.
+    const { NODE_TEST_CONTEXT: _context, QUORATE_TEST_SEED: _seed, ...env } = process.env;
     const flags = [...execArgv, '--test-reporter=tap', `--test-name-pattern=${words}`];
     const child = spawn(process.execPath, [...flags, join(folder, file)], { env });
     const [report, errors] = await Promise.all([text(child.stdout), text(child.stderr)]);

@@ -151,6 +151,8 @@ describe('a restore with one snapshot missing', { concurrency: true }, () => {
     await cluster.stopNode('replica1');
     const client = cluster.client('replica2', { timeoutMs });
     for (const job of jobs) assert.ok((await client.putIf(job, done, undefined)).applied);
+    // Reads repair the jobs, so only a key that is never read shows that the rebuild copied data.
+    await client.put('unread', done);
     // replica2 holds the hints for replica1.
     await cluster.stopNode('replica2');
     await cluster.restart('replica1');
@@ -188,6 +190,9 @@ describe('a restore with one snapshot missing', { concurrency: true }, () => {
       (await served(cluster, 'replica2', (client) => client.describeCluster())).rebuild ===
       undefined;
     await until('replica2 is rebuilt', isRebuilt, rebuiltMsMax);
+    const stored: unknown[] = [];
+    for await (const { key } of cluster.client('replica2').listEntries()) stored.push(key);
+    assert.ok(stored.includes('unread'), `replica2 has only ${stored}`);
     await cluster.kill('replica0');
     for (const { value } of await readJobs('replica2')) assert.deepEqual(value, done);
     assert.ok((await fencingToken(cluster, 'replica1')) > first);
