@@ -93,7 +93,7 @@ export const watchCommand = defineCommand({
 
 function reportEarlyEnd(session: Session, limit: number): void {
   if (closedOutput.signal.aborted) closedOutput.unfinished = 'watch';
-  else warnTo(session)(`interrupted before --limit ${limit} was reached; the exit code is still 0`);
+  warnTo(session)(`interrupted before --limit ${limit} was reached`);
 }
 
 function printMarker(session: Session, output: OutputFormat, { type }: SyncEvent): void {

@@ -91,6 +91,7 @@ describe('the console in a pipe', () => {
       await script.until('the script ends', () => script.exit !== undefined);
       assert.equal(script.exit?.code, 5);
       assert.match(script.stderr, /before line 3.* is incomplete/);
+      assert.equal(script.stderr.includes('before --limit 2'), line.startsWith('watch'));
       assert.equal((await runConsole(['get exported'])).stdout, 'kept\n');
     });
   }
