@@ -32,3 +32,8 @@ export function parseCertificateTime(text: string): number {
 export function dateAt(realtimeMs: number): Date {
   return new Date(realtimeMs);
 }
+
+/** Like {@link formatTime}, but without colons, which some file systems do not allow in names. */
+export function formatFileTime(timeMs: number): string {
+  return formatTime(timeMs).replaceAll(':', '-');
+}

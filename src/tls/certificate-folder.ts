@@ -6,7 +6,7 @@ import { QuorateError } from '../base/quorate-error.ts';
 import type { CertificateName } from '../model/certificate-name.ts';
 import type { NodeAddress } from '../model/node-address.ts';
 import type { Clock } from '../runtime/clock.ts';
-import { formatTime } from '../runtime/format-time.ts';
+import { formatFileTime } from '../runtime/format-time.ts';
 import type { Random } from '../runtime/random.ts';
 import { replaceFile } from '../runtime/replace-file.ts';
 import { readTextFile } from '../runtime/text-file.ts';
@@ -63,8 +63,7 @@ export class CertificateFolder {
     this.#components = components;
     this.#path = path;
     this.#cluster = cluster;
-    // Some file systems do not allow colons in names.
-    const time = formatTime(components.clock.realtimeMs()).replaceAll(':', '-');
+    const time = formatFileTime(components.clock.realtimeMs());
     this.#replacedPath = join(path, `replaced-${time}`);
   }
 

@@ -3,6 +3,7 @@ import { NodeClient } from '../../client/transport/node-client.ts';
 import { formatHostPort, type NodeAddress } from '../../model/node-address.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { usageError } from '../framework/exit-code.ts';
+import { isInRing } from '../framework/is-in-ring.ts';
 import { LaunchedNode } from './launched-node.ts';
 
 /** The nodes of a local cluster and how to run them. */
@@ -134,10 +135,7 @@ export class LocalCluster {
         if (this.#isStopping) throw usageError(`stopped waiting for ${node} to ${action}`);
         cluster = await client.describeCluster();
       }
-      const isInRing = cluster.tokenRanges.some(({ preferenceList }) =>
-        preferenceList.includes(node),
-      );
-      if (isInRing !== (action === 'join')) {
+      if (isInRing(node, cluster) !== (action === 'join')) {
         throw usageError(
           `the change was aborted: ${node} did not ${action} the ring, and was not stopped`,
         );

@@ -15,6 +15,7 @@ import {
   optionalList,
   toggle,
 } from '../framework/flags.ts';
+import { isInRing } from '../framework/is-in-ring.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { readWholeNumber } from '../framework/readers.ts';
 import { type Session, warnTo } from '../framework/session.ts';
@@ -288,9 +289,8 @@ async function showStatus(
   }
 }
 
-/** An abort also ends a change, so only the ring tells whether the node has left. */
-function describeLeaver(node: string, { tokenRanges }: DescribedCluster): string {
-  return tokenRanges.some(({ preferenceList }) => preferenceList.includes(node))
+function describeLeaver(node: string, cluster: DescribedCluster): string {
+  return isInRing(node, cluster)
     ? `the change was aborted: ${node} still holds data, so keep it running`
     : `${node} has handed off all data and can be stopped`;
 }

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { asBuffer, encodeText } from '../../../base/bytes.ts';
-import { formatTime } from '../../../runtime/format-time.ts';
+import { formatFileTime } from '../../../runtime/format-time.ts';
 import { nodeStateFormat } from '../state/node-state.ts';
 import type { FileAccess } from '../tables/file-access.ts';
 
@@ -143,8 +143,7 @@ export function moveAside(files: FileAccess, directory: string, discarded: strin
 
 /** Returns an unused folder name for {@link moveAside}. */
 export function discardedName(files: FileAccess, directory: string, realtimeMs: number): string {
-  // Some file systems do not allow colons in names.
-  const time = formatTime(realtimeMs).replaceAll(':', '-');
+  const time = formatFileTime(realtimeMs);
   for (let count = 1; ; count++) {
     const name = `discarded-${time}${count === 1 ? '' : `-${count}`}`;
     if (!files.exists(join(directory, name))) return name;
