@@ -37,7 +37,7 @@ new cluster. Values have 100 bytes, and the CLI has a 256 MB heap. Memory is pea
   --json          print the result as JSON
 
 Builds take turns, in reverse order every second round. Figures are medians over the rounds.
-"× baseline" is the speed relative to the first baseline, taken within each round.
+"× baseline" is the median speed divided by that of the first baseline.
 `;
 
 /** The run of one build in one round. */

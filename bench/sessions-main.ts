@@ -10,7 +10,15 @@ import { freePorts, host } from '../src/testing/free-ports.ts';
 import { runMain } from './framework/main.ts';
 import { markdownTable } from './framework/markdown-table.ts';
 import type { RunScope } from './framework/run-scope.ts';
-import { type Figures, measure, type Row, ratioTo, summarize } from './get-put/measure.ts';
+import {
+  type Figures,
+  formatRatioRange,
+  measure,
+  type Row,
+  ratioRange,
+  ratioTo,
+  summarize,
+} from './get-put/measure.ts';
 import { startCluster } from './servers/cluster.ts';
 import { ServerProcess } from './servers/server-process.ts';
 import { startRedis } from './servers/sessions-redis.ts';
@@ -18,7 +26,7 @@ import { startRedis } from './servers/sessions-redis.ts';
 const help = `npm run bench:sessions -- [options]: compares express-session on Quorate and on Redis
 
   --callers N  concurrent HTTP requests, each with its own 1 KiB session; 16
-  --rounds N   rounds, in alternating order; 4
+  --rounds N   rounds, in alternating order; 5
   --seconds N  duration of each measurement, and of its warm-up; 2
 
 Starts three nodes on disk, one Redis server that fsyncs every write, and an Express process for
@@ -27,7 +35,7 @@ each store. Needs redis-server on PATH. Prints a Markdown table, and exits with 
 
 const options = {
   callers: { type: 'string', default: '16' },
-  rounds: { type: 'string', default: '4' },
+  rounds: { type: 'string', default: '5' },
   seconds: { type: 'string', default: '2' },
 } as const;
 
@@ -134,6 +142,7 @@ function formatTable(rows: readonly Row<Phase>[]): string {
       { head: 'Quorate requests/s', cell: ({ quorate }) => summarize(quorate).callsPerSecond },
       { head: 'Redis requests/s', cell: ({ redis }) => summarize(redis).callsPerSecond },
       { head: 'Ratio', cell: ({ quorate, redis }) => ratioTo(quorate, redis), digits: 2 },
+      { head: 'Range', cell: ({ quorate, redis }) => formatRatioRange(ratioRange(quorate, redis)) },
       { head: 'Quorate p99 ms', cell: ({ quorate }) => summarize(quorate).p99Ms, digits: 1 },
       { head: 'Redis p99 ms', cell: ({ redis }) => summarize(redis).p99Ms, digits: 1 },
     ],

@@ -28,8 +28,8 @@ const workloadLines = workloadNames.map((name) => `  ${name.padEnd(19)}${workloa
 
 const help = `npm run bench:workloads -- [options]: compares builds of Quorate with etcd, in one table
 
-  --table            measure the rows of docs/performance.md, with --rounds 3 --seconds 0.75, in
-                     about five minutes; replaces --workloads, --callers and --clients
+  --table            measure the rows of docs/performance.md, in about 15 minutes; replaces
+                     --workloads, --callers and --clients
   --baseline DIR     also measure the built checkout in DIR; repeatable
   --variant="FLAGS"  also measure a cluster of this build with these node flags, such as
                      --variant="--workers 2". Environment assignments may come first, as in
@@ -70,8 +70,8 @@ const options = {
   table: { type: 'boolean', default: false },
   keys: { type: 'string', default: '100000' },
   nodes: { type: 'string', default: '3' },
-  rounds: { type: 'string' },
-  seconds: { type: 'string' },
+  rounds: { type: 'string', default: '5' },
+  seconds: { type: 'string', default: '2' },
   callers: { type: 'string' },
   workloads: { type: 'string' },
   clients: { type: 'string' },
@@ -92,7 +92,7 @@ await runMain(help, options, async (values, scope) => {
   const variants = ['', ...(values.variant ?? [])].map((flags) => `${flags} ${commonFlags}`.trim());
   const hasPresets = values.tools !== undefined;
   const nodes = readWholeNumber(values.nodes, '--nodes', 3, 16);
-  const { table, rounds = table ? '3' : '5', seconds = table ? '0.75' : '2', out } = values;
+  const { table, rounds, seconds, out } = values;
   const settings: WorkloadSettings = {
     keys: readWholeNumber(values.keys, '--keys', 1, keysMax),
     nodes,

@@ -22,7 +22,7 @@ export const summaryColumns: readonly Column<Summary>[] = [
 
 /** Explains the summary columns and describes the machine, as Markdown list items. */
 export function summaryNotes(): string {
-  return `- Figures are medians over the rounds and count successful operations. Ratios are taken within each round.
+  return `- Figures are medians over the rounds and count successful operations. Ratios are quotients of the medians.
 - Memory is private resident memory (Linux RssAnon) after a measurement: of the largest server process, and of all server processes including workers.
 - Servers and clients share one machine: ${describeMachine()}.`;
 }

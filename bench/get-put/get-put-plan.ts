@@ -1,15 +1,7 @@
 import type { ConsistencyLevel } from '../../src/model/choices.ts';
-import { medianOf } from '../framework/median.ts';
 import type { Intensity } from '../load/load-spec.ts';
 import type { Storage } from '../servers/cluster.ts';
-import {
-  callsPerSecond,
-  type Row,
-  ratioTo,
-  type Sample,
-  type Summary,
-  summarize,
-} from './measure.ts';
+import { type Row, ratioTo, type Sample, type Summary, summarize } from './measure.ts';
 
 /** An operation that `npm run bench` measures. */
 export type Operation =
@@ -125,7 +117,7 @@ export function resultsOf(rows: readonly Row<Phase>[]): readonly GetPutResult[] 
         inFlight: intensity.kind === 'closed' ? intensity.inFlight : undefined,
         ...summarize(row),
         ratioToEcho: ratioTo(row, echo),
-        p99RatioToEcho: ratioTo(row, echo, ({ p99Ms }) => p99Ms),
+        p99RatioToEcho: ratioTo(row, echo, 'p99Ms'),
         ratioToClosed: intensity.kind === 'closed' ? undefined : ratioToClosed(row, rows),
         ratioToMemory: ratioTo(row, inMemory),
       };
@@ -134,12 +126,8 @@ export function resultsOf(rows: readonly Row<Phase>[]): readonly GetPutResult[] 
 
 function ratioToClosed(row: Row<Phase>, rows: readonly Row<Phase>[]): number | undefined {
   const closed = rows.filter(({ phase }) => isClosedLoopOf(row.phase.operation, phase));
-  if (closed.length === 0) return undefined;
-  const ratios = row.samples.map((sample, round) => {
-    const rates = closed.flatMap(({ samples }) => samples[round] ?? []).map(callsPerSecond);
-    return sample.callsPerSecond / Math.max(...rates);
-  });
-  return medianOf(ratios);
+  const ratios = closed.flatMap((each) => ratioTo(row, each) ?? []);
+  return ratios.length === 0 ? undefined : Math.min(...ratios);
 }
 
 function isInMemoryCounterpart(operation: Operation, other: Operation): boolean {

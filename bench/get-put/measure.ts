@@ -7,8 +7,7 @@ import { mainThreadCpuMsOf, usageOf } from '../servers/node-usage.ts';
 import { type KillFigures, medianKill } from './kill-figures.ts';
 
 /**
- * Measures all phases in rounds. Machine speed drifts, so each round runs the phases back to back
- * and ratios are only computed within a round.
+ * Measures all phases in rounds. Machine speed drifts, so each round runs the phases back to back.
  */
 export async function measure<Phase>(
   phases: readonly Phase[],
@@ -128,7 +127,7 @@ export function summarize({ samples }: Row<unknown>) {
   const errorsByCode = sumByCode(samples);
   return {
     perSecondAsked: medianBy(({ perSecondAsked }) => perSecondAsked),
-    callsPerSecond: median(samples.map(callsPerSecond)),
+    callsPerSecond: median(samples.map(({ callsPerSecond }) => callsPerSecond)),
     p50Ms: medianBy(({ p50Ms }) => p50Ms),
     p99Ms: medianBy(({ p99Ms }) => p99Ms),
     p999Ms: medianBy(({ p999Ms }) => p999Ms),
@@ -157,21 +156,38 @@ export function summarize({ samples }: Row<unknown>) {
 
 export type Summary = ReturnType<typeof summarize>;
 
-/** Divides a figure by the baseline's figure in each round, and returns the median ratio. */
+/** Divides two rows' medians. Rates and CPU times are first rounded as they are printed. */
 export function ratioTo(
   row: Row<unknown>,
   baseline: Row<unknown> | undefined,
-  figure: (sample: Sample) => number | undefined = callsPerSecond,
+  figure: 'callsPerSecond' | 'nodeCpuMicros' | 'p99Ms' = 'callsPerSecond',
 ): number | undefined {
-  const ratios = row.samples.map((sample, round) => {
-    const other = baseline?.samples[round];
-    return other && (figure(sample) ?? Number.NaN) / (figure(other) ?? Number.NaN);
-  });
-  return medianOf(ratios);
+  if (baseline === undefined) return undefined;
+  const figureOf = (each: Row<unknown>): number => {
+    const exact = summarize(each)[figure] ?? Number.NaN;
+    // A latency may be printed with a single significant digit.
+    return figure === 'p99Ms' ? exact : Math.round(exact);
+  };
+  const ratio = figureOf(row) / figureOf(baseline);
+  return Number.isFinite(ratio) ? ratio : undefined;
 }
 
-export function callsPerSecond(sample: Sample): number {
-  return sample.callsPerSecond;
+export type RatioRange = readonly [lowest: number, highest: number];
+
+/** The range of the two rows' throughput ratios in single rounds. */
+export function ratioRange(
+  row: Row<unknown>,
+  baseline: Row<unknown> | undefined,
+): RatioRange | undefined {
+  const baselineRates = baseline === undefined ? [] : summarize(baseline).runs;
+  const ratios = summarize(row)
+    .runs.map((rate, round) => rate / (baselineRates[round] ?? Number.NaN))
+    .filter(Number.isFinite);
+  return ratios.length === 0 ? undefined : [Math.min(...ratios), Math.max(...ratios)];
+}
+
+export function formatRatioRange(range: RatioRange | undefined): string | undefined {
+  return range?.map((ratio) => ratio.toFixed(2)).join(' to ');
 }
 
 function sumByCode(samples: readonly Sample[]): Readonly<Record<string, number>> {

@@ -21,7 +21,7 @@ export interface StepSample {
 export interface StepResult extends Omit<StepSample, 'round'> {
   /** Seconds in each round. */
   readonly runs: readonly number[];
-  /** Median of the per-round speed ratios to the baseline; absent for the baseline itself. */
+  /** Median speed divided by the baseline's; absent for the baseline itself. */
   readonly ratio: number | undefined;
 }
 
@@ -47,15 +47,13 @@ export function summarizeSteps(
   return rows.map(({ step, keys, build }) => {
     const ofStep = samples.filter((sample) => sample.step === step && sample.keys === keys);
     const ofBuild = ofStep.filter((sample) => sample.build === build);
-    const ratios = ofBuild.map(({ round, seconds }) => {
-      const other = ofStep.find((sample) => sample.build === baseline && sample.round === round);
-      return other && other.seconds / seconds;
-    });
+    const ofBaseline = ofStep.filter((sample) => sample.build === baseline);
+    const baselineSeconds = medianOf(ofBaseline.map(({ seconds }) => seconds));
     const runs = ofBuild.map(({ seconds }) => seconds);
     return {
       ...{ step, keys, build, runs },
       seconds: median(runs),
-      ratio: build === baseline ? undefined : medianOf(ratios),
+      ratio: build === baseline ? undefined : baselineSeconds && baselineSeconds / median(runs),
       serverCpuSeconds: median(ofBuild.map(({ serverCpuSeconds }) => serverCpuSeconds)),
       cliBytes: median(ofBuild.map(({ cliBytes }) => cliBytes)),
       nodeBytes: median(ofBuild.map(({ nodeBytes }) => nodeBytes)),

@@ -3,7 +3,15 @@ import { type Column, formatErrors } from '../../src/cli/bench/columns.ts';
 import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { markdownTable } from '../framework/markdown-table.ts';
 import { describeMachine } from '../framework/summary-columns.ts';
-import { type Row, ratioTo, type Sample, type Summary, summarize } from '../get-put/measure.ts';
+import {
+  formatRatioRange,
+  type RatioRange,
+  type Row,
+  ratioRange,
+  ratioTo,
+  type Summary,
+  summarize,
+} from '../get-put/measure.ts';
 import type { Contender } from './driver.ts';
 import type { Scenario } from './scenarios.ts';
 import { workloads } from './workload.ts';
@@ -26,9 +34,10 @@ export interface WorkloadSettings {
 
 export interface WorkloadResult extends Scenario, Summary {
   readonly cluster: string;
-  /** Medians of the per-round ratios to etcd's throughput and CPU per call; absent for etcd. */
+  /** Median throughput and CPU per call, divided by etcd's; absent for etcd. */
   readonly ratio: number | undefined;
   readonly cpuRatio: number | undefined;
+  readonly ratioRange: RatioRange | undefined;
 }
 
 /** The results of all clusters in one scenario. */
@@ -40,14 +49,14 @@ export function workloadResults(
   rows: readonly Row<Pick<Contender, 'name' | 'store'>>[],
 ): readonly WorkloadResult[] {
   const etcd = rows.find(({ phase }) => phase.store === 'etcd');
-  const cpuPerCall = ({ serverCpuMs, answers }: Sample) => serverCpuMs && serverCpuMs / answers;
   return rows
     .filter(({ samples }) => samples.length > 0)
     .map((row) => ({
       ...scenario,
       cluster: row.phase.name,
       ratio: row === etcd ? undefined : ratioTo(row, etcd),
-      cpuRatio: row === etcd ? undefined : ratioTo(row, etcd, cpuPerCall),
+      cpuRatio: row === etcd ? undefined : ratioTo(row, etcd, 'nodeCpuMicros'),
+      ratioRange: row === etcd ? undefined : ratioRange(row, etcd),
       ...summarize(row),
     }));
 }
@@ -69,7 +78,7 @@ export function formatWorkloads(
     return first === undefined ? [] : [[first, ...others]];
   });
   const clusters = lines[0]?.map(({ cluster }) => cluster) ?? [];
-  const perCluster = (unit: string, cell: (result: WorkloadResult) => string) =>
+  const perCluster = (unit: string, cell: (result: WorkloadResult) => string | undefined) =>
     clusters.map((cluster, index) => ({
       head: index === 0 ? `${unit}: ${cluster}` : cluster,
       cell: (line: Line) => line[index] && cell(line[index]),
@@ -78,11 +87,12 @@ export function formatWorkloads(
     { head: 'Workload', cell: ([first]) => titleOf(first), isText: true },
     { head: 'Callers', cell: ([first]) => first.callers },
     ...perCluster('Calls/s', (row) => withRatio(row.callsPerSecond, row.ratio)),
+    ...perCluster('Range', (row) => formatRatioRange(row.ratioRange)),
     ...perCluster('CPU µs', (row) => withRatio(row.nodeCpuMicros, row.cpuRatio)),
     ...perCluster('p99 ms', (row) => withRatio(row.p99Ms)),
   ];
   const notes = [
-    `Medians of ${rounds} × ${seconds} s. Parentheses hold the median of the per-round ratios to etcd.`,
+    `Medians of ${rounds} × ${seconds} s. Parentheses hold the figure divided by etcd's. The range is that of the throughput ratios in single rounds.`,
     `${nodes} nodes per cluster${etcdNodes === nodes ? '' : ` (etcd: ${etcdNodes})`}, ${formatCount(keys)} keys, ${tls ? 'mutual' : 'no'} TLS; ${describeMachine()}.`,
     ...clusters.flatMap((name) => memoryNote(results.filter(({ cluster }) => cluster === name))),
     ...results.flatMap(failureNote),

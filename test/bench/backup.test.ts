@@ -10,7 +10,7 @@ describe('the backup benchmark', () => {
     assert.deepEqual(stepsToRun(['restore', 'import'], true), ['import', 'restore']);
   });
 
-  it('reports medians, and takes speed ratios to the baseline within each round', () => {
+  it('reports medians, and their quotient as the speed relative to the baseline', () => {
     const runs = [
       ['new', 1, 1],
       ['old', 1, 8],
@@ -31,7 +31,7 @@ describe('the backup benchmark', () => {
         row.ratio,
       ]),
       [
-        ['new', 2, 4, 5],
+        ['new', 2, 4, 4],
         ['old', 8, 16, undefined],
       ],
     );

@@ -73,7 +73,7 @@ describe('a benchmark', () => {
     assert.deepEqual(namesOf(false), ['80% get ALL']);
   });
 
-  it('computes ratios within a round and reports medians over rounds', async () => {
+  it('reports medians over rounds, and their quotients', async () => {
     // A machine that is half as fast in the second round and twice as fast in the third.
     const speeds = [1, 0.5, 2];
     const rows = await measured(planRound([sixteen], operations), 3, ({ operation }, call) => {

@@ -15,7 +15,7 @@ describe('npm run bench:sessions', () => {
 
   it('measures each kind of request on both stores', { skip }, async () => {
     const { stdout } = await run(process.env);
-    const rows = stdout.matchAll(/^\| (.+?) +(\| +[\d,.]*[1-9][\d,.]* +){5}\|$/gm);
+    const rows = stdout.matchAll(/^\| (.+?) +(\| +[\d,.]*[1-9][\d,.]*( to [\d.]+)? +){6}\|$/gm);
     assert.deepEqual(
       [...rows].map(([, name]) => name),
       ['Reads the session', 'Reads, touch skipped', 'Changes the session'],

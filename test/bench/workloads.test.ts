@@ -75,7 +75,7 @@ describe('the workload benchmark', () => {
   };
   const settings = { ...sizes, ...choices, tls: false };
 
-  it('charges deferred CPU time to the turn before it, and prints per-round ratios', async () => {
+  it('charges deferred CPU time to the turn before it, and prints the quotient of the medians', async () => {
     const clusterOf = (name: string, store: 'quorate' | 'etcd', rates: number[]) => ({
       ...{ name, store, rates, cpuMs: 0, deferredMs: 0 },
       pids: () => [],
@@ -104,16 +104,26 @@ describe('the workload benchmark', () => {
     const cpuTimes = rows.flatMap(({ samples }) => samples.map(({ serverCpuMs }) => serverCpuMs));
     assert.deepEqual(cpuTimes, Array(6).fill(1_000));
     const results = workloadResults(scenario, rows);
-    assert.match(drawChart(results), /width="52".*>200 \(0\.25×\)<.*width="130".*>500</s);
+    assert.match(drawChart(results), /width="52".*>200 \(0\.40×\)<.*width="130".*>500</s);
     const [head, , line, end] = formatWorkloads(settings, results).replace(/ +/g, ' ').split('\n');
     assert.deepEqual(
       [head, line, end],
       [
-        '| Workload | Callers | Calls/s: Quorate | etcd | CPU µs: Quorate | etcd | p99 ms: Quorate | etcd |',
-        '| Put, typed client | 1 | 200 (0.25) | 500 | 5,000 (4.00) | 2,000 | 7 | 7 |',
+        '| Workload | Callers | Calls/s: Quorate | etcd | Range: Quorate | CPU µs: Quorate | etcd | p99 ms: Quorate | etcd |',
+        '| Put, typed client | 1 | 200 (0.40) | 500 | 0.25 to 0.40 | 5,000 (2.50) | 2,000 | 7 | 7 |',
         '',
       ],
     );
+  });
+
+  it('divides the figures as they are printed', () => {
+    const usage = { clientCpuMs: 0, serverCpuMs: 1, bytesMax: 1, privateBytes: 1 };
+    const rowOf = (store: 'quorate' | 'etcd', callsPerSecond: number) => ({
+      phase: { name: store, store },
+      samples: [{ ...usage, answers: 1, callsPerSecond, errors: {}, wrong: 0 }],
+    });
+    const results = workloadResults(scenario, [rowOf('quorate', 100.4), rowOf('etcd', 9.6)]);
+    assert.match(formatWorkloads(settings, results), /100 \(10\.00\) \| +10 \| +10\.00 to 10\.00 /);
   });
 
   it('states failed calls, wrong results and the use of TLS below the table', () => {
