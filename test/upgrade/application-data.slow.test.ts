@@ -34,6 +34,7 @@ const fixtures = [
   'format-5-change-log',
   'format-5-revocations',
   'format-5-moved-address',
+  'format-5-clock-confirmation',
 ];
 
 const openers: Readonly<Record<string, (fixture: GoldenFixture) => Promise<unknown>>> = {

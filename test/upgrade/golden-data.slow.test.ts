@@ -5,11 +5,15 @@ import { encodeText } from '../../src/base/bytes.ts';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
 import { revocablesIn } from '../../src/cli/framework/revocables.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
+import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { formatHexKey, parseKey } from '../../src/server/config/key-spelling.ts';
 import { Revocations } from '../../src/server/config/revocations.ts';
+import { ClockConfirmation } from '../../src/server/node/clock-confirmation.ts';
+import type { ClockMonitor } from '../../src/server/protocol/clock-monitor.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
 import { ScrubProgress } from '../../src/server/storage/state/scrub-progress.ts';
+import { OptionalRow } from '../../src/server/storage/state/text-row.ts';
 import { runCli, until } from '../support/processes.ts';
 import { skipWithoutZookeeper, startZookeeper } from '../support/zookeeper/zookeeper.ts';
 import { createSession } from '../support/zookeeper/zookeeper-cluster.ts';
@@ -32,6 +36,7 @@ const releases = [
   'format-5-change-log',
   'format-5-revocations',
   'format-5-moved-address',
+  'format-5-clock-confirmation',
 ];
 const all = [
   ...releases,
@@ -41,6 +46,7 @@ const all = [
   'format-4',
   'format-5-ring-change',
 ];
+const releasesFrom = (name: string) => releases.slice(releases.indexOf(name));
 const isLegacy = (name: string) => name.startsWith('format-1');
 const expectedOf = (name: string, readings: Readings) =>
   isLegacy(name) ? migratedReadings(readings) : readings;
@@ -83,7 +89,7 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
     });
   }
 
-  for (const name of ['format-5-change-log', 'format-5-revocations', 'format-5-moved-address']) {
+  for (const name of releasesFrom('format-5-change-log')) {
     it(`${name}: calls continue after the restart`, { skip: skipIfSuperseded(name) }, async (t) => {
       const fixture = new GoldenFixture(t, name);
       const client = await fixture.start('data');
@@ -101,6 +107,28 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
     });
   }
 
+  it('format-5-clock-confirmation: the confirmation holds for an hour on the same boot only', async (t) => {
+    const directory = await openDirectory(new GoldenFixture(t, 'format-5-clock-confirmation'));
+    const row = new OptionalRow(directory.tables, 'clock-confirmation');
+    const [savedBootId = '', uptimeMs, realtimeMs] = row.read() ?? [];
+    const minuteMs = 60_000;
+    const trustedMinutes = [savedBootId, 'another boot'].map((bootId) => {
+      const tenMinutesLater = Object.assign(new SystemClock(), {
+        monotonicMs: () => 0,
+        realtimeMs: () => Number(realtimeMs) + 10 * minuteMs,
+        uptime: () => ({ bootId, ms: Number(uptimeMs) + 10 * minuteMs }),
+      });
+      let minutes = 0;
+      const trustAloneUntil = (monotonicMs: number) => {
+        minutes = Math.round(monotonicMs / minuteMs);
+      };
+      new ClockConfirmation(tenMinutesLater, { trustAloneUntil } as ClockMonitor, row);
+      return minutes;
+    });
+    await directory.close();
+    assert.deepEqual(trustedMinutes, [50, 0]);
+  });
+
   it('format-5-zones: the checksums of the export detect an edit and a missing line', async (t) => {
     const path = new GoldenFixture(t, 'format-5-zones').path('export.ndjson');
     const original = readFileSync(path, 'utf8');
@@ -112,7 +140,7 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
   });
 });
 
-for (const name of ['format-5-revocations', 'format-5-moved-address']) {
+for (const name of releasesFrom('format-5-revocations')) {
   const skip = skipIfSuperseded(name);
   describe(`${name}: what 0.4.0 added to the stored data`, { skip }, () => testAdditions(name));
 }
@@ -134,11 +162,7 @@ function testAdditions(name: string): void {
 
   it('lease timers and the scrub continue where they stopped', async (t) => {
     const fixture = new GoldenFixture(t, name);
-    const directory = await DataDirectory.open(
-      { clock: fixture.clock, random: new SystemRandom() },
-      fixture.path('data', 'replica0'),
-      { clusterName: 'quorate', node: 'replica0', rebuild: false },
-    );
+    const directory = await openDirectory(fixture);
     const timers = new Map(directory.takeLeaseTimers()?.running);
     const { next } = new ScrubProgress(directory.tables).read();
     await directory.close();
@@ -206,6 +230,14 @@ describe('ZooKeeper roots of earlier releases', { skip, concurrency: 2 }, () => 
     });
   }
 });
+
+function openDirectory(fixture: GoldenFixture): Promise<DataDirectory> {
+  return DataDirectory.open(
+    { clock: fixture.clock, random: new SystemRandom() },
+    fixture.path('data', 'replica0'),
+    { clusterName: 'quorate', node: 'replica0', rebuild: false },
+  );
+}
 
 async function succeed(...words: readonly string[]): Promise<void> {
   const { code, stderr } = await runCli(words);

@@ -57,9 +57,10 @@ export interface Manifest {
   readonly snapshotTimeMs?: number | undefined;
 }
 
-/** The `skip` option of a fixture's tests. The fixture of 0.5.0 has everything that 0.3.0 and 0.4.0 stored. */
+/** The `skip` option of a fixture's tests. The fixture of 0.6.0 has everything that 0.3.0 to 0.5.0 stored. */
 export function skipIfSuperseded(name: string): string | false {
-  return ['format-5-change-log', 'format-5-revocations'].includes(name) && skipUnlessLong;
+  const superseded = ['format-5-change-log', 'format-5-revocations', 'format-5-moved-address'];
+  return superseded.includes(name) && skipUnlessLong;
 }
 
 export const fixtureNodes = ['replica0', 'replica1', 'replica2', 'replica3'];

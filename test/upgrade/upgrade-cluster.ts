@@ -56,6 +56,15 @@ export const releases: readonly Release[] = [
     hasSocketLinks: true,
     rejectedCertificateCode: /UNAUTHENTICATED/,
   },
+  {
+    commit: '96914bf',
+    version: '0.6.0',
+    client: '../client/index.js',
+    rejectsAgedKeys: false,
+    hasLockService: true,
+    hasSocketLinks: true,
+    rejectedCertificateCode: /UNAUTHENTICATED/,
+  },
 ];
 
 /** Durable nodes that each run an earlier release, until they are restarted as this build. */

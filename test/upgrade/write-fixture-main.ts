@@ -5,11 +5,12 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { formatHexKey, parseKey } from '../../src/server/config/key-spelling.ts';
+import { ballastFileName } from '../../src/server/storage/tables/ballast.ts';
 import { MovableCluster } from '../support/cluster/movable-cluster.ts';
 import { freePorts, ProcessCluster, until } from '../support/processes.ts';
 import { startZookeeper } from '../support/zookeeper/zookeeper.ts';
@@ -47,6 +48,20 @@ interface Recipe {
   /** Moves a node to another host, which the ring records if `changesRing` is set too. */
   readonly movesNode?: true;
 }
+
+const allFeatures: Omit<Recipe, 'commit'> = {
+  format: 5,
+  setsBaseline: true,
+  hasApplicationData: true,
+  hasLockService: true,
+  savesChangeLogs: true,
+  hasDiscovery: true,
+  hasRevocations: true,
+  isRestored: true,
+  savesScrubProgress: true,
+  changesRing: true,
+  movesNode: true,
+};
 
 const recipes: Readonly<Record<string, Recipe>> = {
   'format-1': { commit: '6d6c023', format: 1 },
@@ -88,20 +103,8 @@ const recipes: Readonly<Record<string, Recipe>> = {
     isRestored: true,
     savesScrubProgress: true,
   },
-  'format-5-moved-address': {
-    commit: '384deb6',
-    format: 5,
-    setsBaseline: true,
-    hasApplicationData: true,
-    hasLockService: true,
-    savesChangeLogs: true,
-    hasDiscovery: true,
-    hasRevocations: true,
-    isRestored: true,
-    savesScrubProgress: true,
-    changesRing: true,
-    movesNode: true,
-  },
+  'format-5-moved-address': { commit: '384deb6', ...allFeatures },
+  'format-5-clock-confirmation': { commit: '96914bf', ...allFeatures },
 };
 
 const [name = ''] = process.argv.slice(2);
@@ -145,6 +148,7 @@ try {
   const [atKill, znodes] = [await readAll(client, [...keys]), await readZnodes()];
   const end = (node: string) => (recipe.savesChangeLogs ? nodes.stopNode(node) : nodes.kill(node));
   await Promise.all(nodes.names.map(end));
+  for (const node of nodes.names) zeroBallast(node);
   const manifest: Manifest = {
     commit: recipe.commit,
     partitioner,
@@ -172,6 +176,12 @@ try {
 }
 // The released client still holds leases.
 process.exit(0);
+
+/** Nodes read only the size of this file, and its random filler would not compress. */
+function zeroBallast(node: string): void {
+  const path = join(nodes.directory(node), ballastFileName);
+  if (existsSync(path)) writeFileSync(path, Buffer.alloc(statSync(path).size));
+}
 
 function labelZones(zones: NonNullable<Manifest['zones']>): void {
   const lines = readFileSync(nodes.replicasFile, 'utf8');
