@@ -35,9 +35,14 @@ export function checkRestOptions(request: HttpRequest, message: WriteMessage): v
     const text = `an RPC does not read ${name} from its URL or headers: nothing was written. Use the fields of the request message, or /v1/keys`;
     throw QuorateError.invalid(name, text);
   };
-  if (query.has('ttl') && ttlIn(query) !== ttlMs) refuse('ttl');
-  if (query.has('expire-time') && expireTimeIn(query) !== value?.expireTimeMs)
-    refuse('expire-time');
+  const checkExpiry = (name: string, parse: typeof ttlIn, messageMs = Number.NaN): void => {
+    // A released program may repeat the field as a number without a unit, which does not parse.
+    const number = Number(query.get(name));
+    const isRepeated = number === messageMs || number === messageMs / 1_000;
+    if (query.has(name) && !isRepeated && parse(query) !== messageMs) refuse(name);
+  };
+  checkExpiry('ttl', ttlIn, ttlMs);
+  checkExpiry('expire-time', expireTimeIn, value?.expireTimeMs);
   if (
     query.has('consistency') &&
     !includedLevels[message.level ?? 'QUORUM'].includes(levelIn(query))

@@ -83,6 +83,8 @@ describe('a Connect write', () => {
   for (const [query, headers, fields] of [
     ['ttl=1h', {}, { ttl: '3600s' }],
     [`expire-time=${time}`, {}, { expireTime: time }],
+    ['ttl=3600', {}, { ttl: '3600s' }],
+    [`expire-time=${Date.parse(time)}`, {}, { expireTime: time }],
     ['consistency=ALL', {}, { consistency: 'ALL' }],
     ['consistency=QUORUM', {}, { consistency: 'QUORUM' }],
     ['consistency=ONE&trace=7', ifAbsent, { consistency: 'QUORUM', ifAbsent: true }],
@@ -95,6 +97,13 @@ describe('a Connect write', () => {
       assert.equal(await client.get(query), 'x');
     });
   }
+
+  it('refuses an expiry that contradicts its message', async () => {
+    const message = { textKey: 'contradicted', value: 'x', ttl: '3600s' };
+    for (const query of ['ttl=1m', 'ttl=60', 'ttl=soon', `expire-time=${time}`])
+      assert.equal(await send(`${put}?${query}`, message), 400, query);
+    assert.equal(await client.get('contradicted'), undefined);
+  });
 
   it('refuses the dry run of a restore', async () => {
     await client.put('restored', 'live');
