@@ -180,6 +180,8 @@ function problemLines({ rebuild, damagedKeys, nodes }: DescribedCluster): readon
 function membershipOf(cluster: DescribedCluster): string {
   const { membership, membershipState, leader, standby, nodes } = cluster;
   if (membership === 'static') return 'static, without ZooKeeper';
+  // Without a connection, the registrations and the leader may be out of date.
+  if (membershipState !== 'connected') return `ZooKeeper ${membershipState}`;
   const registered = nodes.filter((node) => node.registered).length;
   const leadership =
     leader === '' ? '' : `; startup leader ${leader}, standby ${standby || 'none'}`;

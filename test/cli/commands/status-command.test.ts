@@ -27,10 +27,10 @@ describe('the status report', () => {
     warningKinds: ['open-access'],
   });
   /** The lines on stderr, with a placeholder for each write to stdout. */
-  const report = (format: 'table' | 'json' | 'raw') => {
+  const report = (format: 'table' | 'json' | 'raw', described = cluster) => {
     const lines: string[] = [];
     const say = (line: string) => void lines.push(line);
-    printStatus({ say, print: () => say('(stdout)') }, format, cluster);
+    printStatus({ say, print: () => say('(stdout)') }, format, described);
     return lines;
   };
 
@@ -51,6 +51,11 @@ describe('the status report', () => {
       'storage:     memory, 0 entries on this node',
       'clock:       agrees with the other nodes',
     ]);
+  });
+
+  it('omits the registrations while ZooKeeper is unreachable', () => {
+    const lines = report('table', { ...cluster, membershipState: 'lost' });
+    assert.ok(lines.map(stripVTControlCharacters).includes('membership:  ZooKeeper lost'));
   });
 
   it('adds nothing to the formats for scripts', () => {
