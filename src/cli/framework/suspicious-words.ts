@@ -21,6 +21,7 @@ const seeminglyRepeatable: ReadonlySet<string> = new Set([
   'config',
   'tlsCa',
   'users',
+  'mode',
 ]);
 const commentStart = /^#|^\/\/$/;
 const commandSeparator = /;|&&|^(&|\|\|?)$/;

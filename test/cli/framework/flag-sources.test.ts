@@ -271,6 +271,7 @@ describe('ignored input', () => {
 
   it('warns about a repeated list or prefix, but not about an override', async () => {
     assert.match(await parses('get k -s a:1 -s b:1', { server: 'b:1' }), /--server is repeated/);
+    assert.match(await parses('replica n --mode BOTH --mode NONE', {}), /--mode is repeated/);
     assert.match(await parses('import f --prefix a --prefix b', {}), /--prefix is repeated/);
     assert.match(await parses('replica n --audit-writes a --audit-writes b', {}), /is repeated/);
     assert.equal(await parses('get k -s a:1 -s a:1 --timeout 1s --timeout 3s', {}), '');
