@@ -53,6 +53,7 @@ async function restart(ordinal: number): Promise<void> {
   await quorate('status', '--wait', '2m');
 }
 
+/** Lists a pod's own copies. Call this before reading the keys, because reads repair them. */
 async function storedKeys(ordinal: number): Promise<readonly string[]> {
   const entries = await quorate('entries', '--json', '-s', release.pod(ordinal).address);
   return keys.filter((key) => entries.includes(`"${key}"`));
@@ -128,8 +129,11 @@ async function replaceVolume(ordinal: number): Promise<void> {
   await release.apply(`replicas=4,rebuild.quorate-${ordinal}=disk-2`);
   release.start(ordinal);
   await release.untilReady(ordinal);
-  await expectEveryKey();
+  await release
+    .pod(ordinal)
+    .until(() => release.pod(ordinal).log.includes('rebuilt: serving reads'));
   assert.deepEqual(await storedKeys(ordinal), stored);
+  await expectEveryKey();
   const discarded = () =>
     readdirSync(join(volume(claim), 'data')).filter((name) => /^discarded/.test(name));
   const afterRebuild = discarded();
@@ -161,6 +165,7 @@ describe("the chart's pods with TLS and users", () => {
     release.publishNames();
     await release.untilReady(3);
     await changeRing('join', 'quorate-3');
+    assert.notDeepEqual(await storedKeys(3), []);
     await expectEveryKey();
   });
 
@@ -213,6 +218,7 @@ describe("the chart's pods with TLS and users", () => {
     await changeRing('leave', 'quorate-3');
     await release.apply('replicas=3');
     await release.stop(3);
+    for (const ordinal of [0, 1, 2]) assert.deepEqual(await storedKeys(ordinal), keys);
     await expectEveryKey();
   });
 

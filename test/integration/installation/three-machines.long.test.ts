@@ -112,7 +112,17 @@ it('restores the cluster from snapshots', { skip }, async () => {
 
 const longOnly = { skip: skip || skipUnlessLong };
 
+/** No client reads these keys, so read repair cannot replace the transfers of a ring change. */
+const unreadKeys = Array.from({ length: 20 }, (_, index) => `unread:${index}`);
+
+async function unreadKeysOn(host: string): Promise<readonly string[]> {
+  const entries = await asOperator(`quorate entries --json -s ${host}:9090`);
+  return unreadKeys.filter((key) => entries.includes(`"${key}"`));
+}
+
 it('adds a node that restarts without --join', longOnly, async () => {
+  const rows = unreadKeys.map((key) => `${key},x`).join('\n');
+  await asOperator(`echo 'key,value\n${rows}' > unread.csv; quorate import unread.csv`);
   const plan = await asOperator(recipes.addNode);
   const [commit] = /quorate ring join db4 --commit \S+/.exec(plan) ?? assert.fail(plan);
   const restart = "ssh root@db4 'systemctl restart quorate'";
@@ -120,6 +130,7 @@ it('adds a node that restarts without --join', longOnly, async () => {
   await asOperator(`${restart}; ${wait}; ${commit}; quorate ring status --watch`);
   const { ranges } = JSON.parse(await asOperator('quorate ring -o json'));
   assert.ok(ranges.some(({ owner }: { owner: string }) => owner === 'db4'));
+  assert.notDeepEqual(await unreadKeysOn('10.0.0.4'), [], 'db4 has received no keys');
 });
 
 it('performs a rolling restart', longOnly, async () => {
@@ -133,6 +144,9 @@ it('retires a machine, whose certificates stop working', longOnly, async () => {
   await asOperator(`${commit}; quorate ring status --watch
     mkdir leaked; cp certificates/nodes/db4.pem certificates/users/backup.pem leaked/
     ${recipes.retire}sleep 2`);
+  for (const host of ['10.0.0.1', '10.0.0.2', '10.0.0.3']) {
+    assert.deepEqual(await unreadKeysOn(host), unreadKeys, `${host} lacks keys`);
+  }
   const join = 'replica db4 --join 10.0.0.1:9090 --users users.txt --certificate leaked/db4.pem';
   await assert.rejects(asOperator(`quorate ${join}`), /rejected certificate/);
   const get = 'quorate get greeting --certificate leaked/backup.pem';

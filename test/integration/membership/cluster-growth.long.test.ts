@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { QuorateClient } from '../../../src/client/index.ts';
+import type { RepairMode } from '../../../src/model/repair-mode.ts';
 import { type ProcessCluster, runCli, startCluster, until } from '../../support/processes.ts';
 
 /** Generous, because no call may fail even on a busy machine. */
@@ -22,19 +23,24 @@ class Deployment {
     this.#client = client;
   }
 
-  static async start(nodes: number): Promise<Deployment> {
-    const cluster = await startCluster({ nodes, isDurable: true });
+  static async start(nodes: number, mode: RepairMode = 'BOTH'): Promise<Deployment> {
+    const cluster = await startCluster({ nodes, mode, isDurable: true });
     const url = `quorate://${cluster.address('replica0')}`;
     const deployment = new Deployment(cluster, await QuorateClient.connect(url, { timeoutMs }));
-    await Promise.all(
-      Array.from({ length: initialKeys }, (_, index) => deployment.#write(`initial:${index}`)),
-    );
+    await deployment.writeInitialKeys();
     return deployment;
   }
 
   async stop(): Promise<void> {
     await this.#client.close();
     await this.cluster.stop();
+  }
+
+  /** Gives each initial key a new value. */
+  async writeInitialKeys(): Promise<void> {
+    await Promise.all(
+      Array.from({ length: initialKeys }, (_, index) => this.#write(`initial:${index}`)),
+    );
   }
 
   /** Runs `action` while writers create, overwrite and read keys. No call may fail. */
@@ -174,8 +180,25 @@ describe('five nodes that change their replication factor under load', () => {
       await deployment.begin('replicas', '3');
       await deployment.untilSettled();
     });
-    await deployment.checkThrough('replica2');
     await deployment.untilReplicated(3);
+    await deployment.checkThrough('replica2');
+  });
+});
+
+describe('a stale replica', () => {
+  it('receives the writes that it missed when the replication factor is lowered', async (t) => {
+    // Without hints and read repair, only the ring change can update the replica.
+    const deployment = await Deployment.start(3, 'NONE');
+    t.after(() => deployment.stop());
+    const { cluster } = deployment;
+    await cluster.stopNode('replica2');
+    await cluster.untilSeen('replica0', 'replica2', 'down');
+    await deployment.writeInitialKeys();
+    await cluster.restart('replica2');
+    await cluster.untilMet(cluster.names, changedMsMax);
+    await deployment.begin('replicas', '2');
+    await deployment.untilSettled();
+    await deployment.untilReplicated(2);
   });
 });
 
