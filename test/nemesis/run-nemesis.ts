@@ -18,6 +18,7 @@ import { type Cause, type Phase, type Report, rowsOf } from './report.ts';
 import { RingOperator, type RingStep } from './ring-operator.ts';
 import { SteadyWorkload } from './steady-workload.ts';
 import { TypedCaller } from './typed-caller.ts';
+import { checkUnreadKeys, writeUnreadKeys } from './unread-keys.ts';
 
 /**
  * Runs real nodes under steady load, injects one fault at a time while operator procedures run, and
@@ -143,6 +144,7 @@ class NemesisRun {
 
   async run(): Promise<Report> {
     try {
+      if (this.#hasUnreadKeys) await writeUnreadKeys(this.#cluster);
       await this.#outcomes.start();
       this.#load.start();
       await this.#phase('warm-up', 'start', () => sleep(this.#options.warmUpMs));
@@ -161,6 +163,11 @@ class NemesisRun {
       await this.#stopLoads();
       await Promise.all([this.#caller.stop(), this.#outcomes.close()]);
     }
+  }
+
+  get #hasUnreadKeys(): boolean {
+    const { isDurable, ringSteps = [] } = this.#options;
+    return isDurable && ringSteps.length > 0;
   }
 
   async #stopLoads(): Promise<void> {
@@ -183,6 +190,8 @@ class NemesisRun {
     const { quietMs, ringSteps = [] } = this.#options;
     for (const step of ringSteps) {
       await this.#ring.take(step);
+      // Check each step, because a replacement starts a full repair that hides earlier omissions.
+      if (this.#hasUnreadKeys) await checkUnreadKeys(this.#cluster, step);
       await restFor(this.#random, quietMs);
     }
   }
