@@ -40,8 +40,7 @@ export const exceptions: readonly Exception[] = [
   },
   {
     releases: ['6d6c023', 'f59b9b3', 'fbc268d'],
-    reason:
-      'Programs for 0.3.0 rely on view returning ExpiringKeyView; see docs/release-notes/from-0.2.md.',
+    reason: 'Programs for 0.3.0 rely on view returning ExpiringKeyView; see docs/upgrading.md.',
     matches: [/^type \S+ QuorateClient extended view\.(exists|expire|ttl)$/],
   },
   {
