@@ -101,6 +101,22 @@ export const storageScenarioMutants: readonly ScenarioMutant[] = [
     test: ['test/server/storage/tables/journaled-tables.test.js', 'during a slow checkpoint'],
   },
   {
+    name: 'shows part of a commit that bypasses the journal',
+    edits: [{ file: journaledTables, find: 'this.#maskUntilCommitted(others);', replace: '' }],
+    test: ['test/server/storage/tables/journaled-tables.test.js', 'never hides both a proposal'],
+  },
+  {
+    name: 'reports a failed journal write as a full disk',
+    edits: [
+      {
+        file: 'src/server/storage/tables/group-commit.js',
+        find: ' && thrown === this.#error',
+        replace: '',
+      },
+    ],
+    test: ['test/server/storage/tables/journaled-tables.test.js', 'the disk filled meanwhile'],
+  },
+  {
     name: 'does not make the removal of its creation marker durable',
     edits: [
       {

@@ -63,6 +63,12 @@ export class Memtable {
     this.#index = undefined;
   }
 
+  /** Discards the changes since the last {@link freeze}. */
+  dropActive(): void {
+    this.#active = new Map();
+    this.#index = undefined;
+  }
+
   #merged(): Changes {
     if (this.#frozen.size === 0) return this.#active;
     const merged = new Map(this.#frozen);
