@@ -25,6 +25,35 @@ export const identityScenarioMutants: readonly ScenarioMutant[] = [
     test: ['test/scenarios/membership/forged-messages.test.js', 'far in the future stops no node'],
   },
   {
+    name: 'lets a removed node refuse the members that were reinstalled',
+    edits: [
+      {
+        file: 'src/server/peers/data-history.js',
+        find: 'store.remember(peer, { ...known, mark: 0n });',
+        replace: '',
+      },
+    ],
+    test: ['test/scenarios/membership/returning-nodes.slow.test.js', 'reinstalled meanwhile'],
+  },
+  {
+    name: 'lets a node with an outdated ring refuse a peer that has rejoined',
+    edits: [
+      {
+        file: 'src/server/peers/link-set.js',
+        find: 'mayHaveRejoined(other, own)',
+        replace: 'false',
+      },
+    ],
+    test: ['test/scenarios/membership/returning-nodes.slow.test.js', 'waits for the ring'],
+  },
+  {
+    name: 'forgets the data marks of all peers after missing ring changes',
+    edits: [
+      { file: 'src/server/peers/data-history.js', find: '.some(wasKept)', replace: '.length < 0' },
+    ],
+    test: ['test/scenarios/membership/returning-nodes.slow.test.js', 'still refuses an old copy'],
+  },
+  {
     name: 'serves any caller that claims to be a peer',
     edits: [
       { file: 'src/server/peers/link-set.js', find: 'if (isOwn)', replace: 'if (isOwn || true)' },

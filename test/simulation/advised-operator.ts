@@ -90,6 +90,26 @@ export class AdvisedOperator {
     if (shares.length > 0) await send(planId);
   }
 
+  /** Like {@link ring}, but waits until the change has finished. */
+  async changeRing(by: string, action: RingAction, parameters: Partial<RingChangeParameters>) {
+    const cluster = this.#cluster;
+    await this.ring(by, action, parameters);
+    await cluster.time.until(() => cluster.ring.change === undefined, recoveryMsMax, 200);
+    await cluster.time.advance(pollMs);
+  }
+
+  /** Removes a node from the ring, and adds it again with an empty directory. */
+  async reinstall(by: string, node: string, without = ''): Promise<void> {
+    const cluster = this.#cluster;
+    await this.changeRing(by, 'leave', { node, without });
+    cluster.kill(node);
+    cluster.disk(node).wipe();
+    cluster.disk(node).omitFlag();
+    this.start(node, true);
+    await cluster.time.advance(pollMs);
+    await this.changeRing(by, 'join', { node, without });
+  }
+
   /** Follows the advice to its end. @throws if advice is wrong, or leads nowhere. */
   async recover(): Promise<'healthy' | 'salvage'> {
     const { time } = this.#cluster;

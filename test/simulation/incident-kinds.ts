@@ -11,6 +11,7 @@
  *   replica has missed a ring change.
  */
 import assert from 'node:assert/strict';
+import { reached } from '../../src/base/rare-paths.ts';
 import { dataPath } from '../support/disk/simulated-disk.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import type { CallRecorder } from '../support/workloads/call-recorder.ts';
@@ -45,6 +46,7 @@ export const incidents = {
   'reverted machine': (scene: Scene) => rollBack(scene, true),
   'aborted replacement': abortReplacement,
   'leave beside a lost node': leaveBesideLostNode,
+  'returning node': returnAfterReinstall,
   'second cluster': startSecondCluster,
   'restore drill': restoreBesideOriginal,
   'two fast clocks': startWithFastClocks,
@@ -156,6 +158,23 @@ async function leaveBesideLostNode(scene: Scene): Promise<void> {
   await operator.ring(by, 'replace', { replaced, node, without: lost });
   await cluster.time.until(() => !cluster.ring.nodes.includes(replaced), 120_000, 200);
   cluster.retire(replaced);
+}
+
+/** A removed node returns with its old directory, after a peer has left and joined with an empty one. */
+async function returnAfterReinstall({ cluster, nodes, operator, random }: Scene): Promise<void> {
+  const [removed = '', reinstalled = '', by = ''] = nodes;
+  const isLost = random.fraction() < 0.5;
+  await operator.changeRing(by, 'join', { node: await operator.startNewNode() });
+  if (isLost) cluster.kill(removed);
+  await cluster.time.advance(4_000);
+  await operator.changeRing(by, 'leave', { node: removed, without: isLost ? removed : '' });
+  cluster.kill(removed);
+  await operator.reinstall(by, reinstalled);
+  reached('ring: removed node returns with its directory');
+  operator.start(removed, true);
+  await cluster.time.advance(settleMs);
+  assert.deepEqual([...cluster.exitMessages], []);
+  if (random.fraction() < 0.5) await operator.changeRing(by, 'join', { node: removed });
 }
 
 /** Other machines with the same node names and ZooKeeper root. */

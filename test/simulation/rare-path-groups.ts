@@ -313,6 +313,11 @@ export const rarePathGroups: readonly Group[] = [
     paths: ['rebuild: skips a rebuilding source'],
   },
   {
+    name: 'a removed node that returns',
+    run: incidents({ nodes: 3, incident: 'returning node' }),
+    paths: ['ring: peer may have rejoined', 'ring: removed node returns with its directory'],
+  },
+  {
     name: 'a second cluster',
     run: incidents({ nodes: 3, incident: 'second cluster' }),
     paths: ['founding: root belongs to a running cluster'],

@@ -16,13 +16,20 @@
  *    whether a mark has aged out of the bounded list.
  * 5. A directory with marks may replace one that the peer has never seen with a mark. An empty
  *    directory that waited for admission therefore cannot lock out the node's real one.
+ * 6. A peer may leave the ring and join again with a new directory. A node that sees this forgets the
+ *    peer's data. A node that skips those epochs cannot tell, so it forgets the mark of each peer that
+ *    has kept no token throughout, and rule 5 applies. Until it has the newer ring, it only postpones
+ *    such a peer, because a refusal would stop a healthy member.
  *
  * A refused start adds no mark. Otherwise restarting a stale copy repeatedly would age the missing
  * mark out of the list. A copy taken since the latest mark, at most an hour ago, is
  * indistinguishable from the original.
  */
+
+import { reached } from '../../base/rare-paths.ts';
 import type { CapabilityStore } from '../../model/capabilities.ts';
-import type { DataOrigin } from './codecs/frames.ts';
+import type { Ring } from '../../model/ring.ts';
+import type { DataOrigin, Hello } from './codecs/frames.ts';
 
 /** The last known identity of a peer's data. */
 export interface KnownData {
@@ -78,6 +85,25 @@ export function validatePeerData(
   if (known.replaced.includes(data.id)) return 'replaced';
   if (known.mark === 0n && data.marks.length > 0) return undefined;
   return data.isRebuilding || data.replaced.includes(known.id) ? undefined : 'other';
+}
+
+/** Leaving the ring and joining it again take at least this many epochs. */
+const rejoinEpochsMin = 2;
+
+/** Whether a peer may have got its directory in epochs that this node has not seen; see rule 6. */
+export function mayHaveRejoined(other: Hello, own: Hello): boolean {
+  const isMember = other.clusterId !== '' && other.clusterId === own.clusterId;
+  return isMember && other.epoch - own.epoch >= rejoinEpochsMin;
+}
+
+/** Applies rule 6 to a peer when this node goes from one ring to a later one. */
+export function allowRejoin(store: PeerDataStore, peer: string, before: Ring, after: Ring): void {
+  const known = store.knownOf(peer);
+  if (known === undefined || after.epoch - before.epoch < rejoinEpochsMin) return;
+  const wasKept = (token: number) => (after.placeOf(token).enteredAt[peer] ?? 0) <= before.epoch;
+  if (after.tokensHeld(peer).tokens().some(wasKept)) return;
+  reached('ring: peer may have rejoined');
+  store.remember(peer, { ...known, mark: 0n });
 }
 
 function isMissingMark(marks: readonly bigint[], mark: bigint): boolean {
