@@ -1,22 +1,10 @@
 import type { X509Certificate } from 'node:crypto';
 import { isIP, type Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
-import type { CertificateName } from '../model/certificate-name.ts';
 import { parseCertificateName } from '../model/certificate-name.ts';
+import type { Proof, VerifiedCertificate } from '../model/proof.ts';
 import { parseCertificateTime } from '../runtime/format-time.ts';
 import { chainsToTrustedCa, type TlsIdentity, tlsOptions } from './tls-identity.ts';
-
-/** The result of verifying a TLS peer's certificate: its identity, or why it has none. */
-export type Proof = VerifiedCertificate | { readonly name: undefined; readonly problem: string };
-
-/** A certificate from a trusted CA. Times are in milliseconds since 1970. */
-export interface VerifiedCertificate {
-  readonly name: CertificateName;
-  /** Whether its chain had expired at the full handshake. A resumed session repeats that verdict. */
-  readonly isOld: boolean;
-  readonly validFromMs: number;
-  readonly validUntilMs: number;
-}
 
 /** Whether a certificate has expired, before or since the handshake. */
 export function hasExpired({ isOld, validUntilMs }: VerifiedCertificate, nowMs: number): boolean {

@@ -2,9 +2,10 @@ import type { X509Certificate } from 'node:crypto';
 import { isIP, type Socket } from 'node:net';
 import { type ChannelCredentials, Metadata } from '@grpc/grpc-js';
 import { QuorateError } from '../../base/quorate-error.ts';
+import type { Proof } from '../../model/proof.ts';
 import { loadClientIdentity } from '../../tls/client-identity.ts';
 import type { IdentityFiles } from '../../tls/identity-files.ts';
-import { connectWithTls, type Proof } from '../../tls/proof.ts';
+import { connectWithTls } from '../../tls/proof.ts';
 import { SecureCredentials } from '../../tls/secure-credentials.ts';
 
 /** How a client authenticates itself and the nodes. `certificate` or `tlsCa` enables TLS. */

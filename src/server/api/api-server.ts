@@ -1,9 +1,9 @@
 import { responseQuotaBytesMax } from '../../base/limits.ts';
 import type { KeySpelling } from '../../model/key-bytes.ts';
+import type { Proof } from '../../model/proof.ts';
 import type { Random } from '../../runtime/random.ts';
 import { memoryBudget } from '../../runtime/resource-limits.ts';
 import { renewalDueOf } from '../../tls/expiry.ts';
-import type { Proof } from '../../tls/proof.ts';
 import { chainExpiryMs } from '../../tls/tls-identity.ts';
 import { openFilesMax } from '../process/open-files.ts';
 import type { OverloadCause, OverloadListener } from '../status/recent-refusals.ts';

@@ -20,15 +20,16 @@
  * A `Proof` is the result of verifying the certificate of a TLS connection: the name of a user or node,
  * or the reason why there is none. A `peer` string is the remote `address:port` of any connection.
  */
+
 import type { RequestListener } from 'node:http';
 import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
+import type { Proof } from '../../model/proof.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
-import type { Proof } from '../../tls/proof.ts';
 import type { OverloadListener } from '../status/recent-refusals.ts';
 import { detectProtocol, type Protocol, peerAlpn } from './detect-protocol.ts';
 import { type Http2RouterComponents, routeHttp2Streams } from './http2-router.ts';

@@ -16,9 +16,11 @@
  *
  * Connections that use only API tokens are not affected.
  */
+
 import { requestLifeMsMax } from '../../../base/limits.ts';
+import type { Proof, VerifiedCertificate } from '../../../model/proof.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { hasExpired, type Proof, type VerifiedCertificate } from '../../../tls/proof.ts';
+import { hasExpired } from '../../../tls/proof.ts';
 import { ExpiringCertificates } from './expiring-certificates.ts';
 import type { UsersView } from './users.ts';
 

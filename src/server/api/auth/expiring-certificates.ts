@@ -1,7 +1,7 @@
+import type { VerifiedCertificate } from '../../../model/proof.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { formatTime } from '../../../runtime/format-time.ts';
 import { renewalDueMs } from '../../../tls/expiry.ts';
-import type { VerifiedCertificate } from '../../../tls/proof.ts';
 
 interface Sighting {
   readonly certificate: VerifiedCertificate;

@@ -1,4 +1,4 @@
-import type { Proof } from '../../../tls/proof.ts';
+import type { Proof } from '../../../model/proof.ts';
 import type { StreamContext } from '../request/engine.ts';
 
 type Responses<Response> = Iterable<Response> | AsyncIterable<Response>;

@@ -2,7 +2,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import { type Proof, proofOf } from '../../../tls/proof.ts';
+import type { Proof } from '../../../model/proof.ts';
+import { proofOf } from '../../../tls/proof.ts';
 import { type TlsIdentity, tlsOptions } from '../../../tls/tls-identity.ts';
 import { peerOf } from './peer-of.ts';
 

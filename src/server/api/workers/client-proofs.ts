@@ -1,4 +1,4 @@
-import type { Proof } from '../../../tls/proof.ts';
+import type { Proof } from '../../../model/proof.ts';
 
 /**
  * Certificate verification results of all workers' clients, by `address:port`. Another program may

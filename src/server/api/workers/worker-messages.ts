@@ -1,5 +1,5 @@
+import type { Proof } from '../../../model/proof.ts';
 import type { LogData } from '../../../runtime/logger.ts';
-import type { Proof } from '../../../tls/proof.ts';
 import type { OverloadCause } from '../../status/recent-refusals.ts';
 
 /** Control messages on the IPC channel from the engine to a worker. */

@@ -11,9 +11,9 @@
  */
 
 import type { Socket } from 'node:net';
+import type { Proof } from '../../../model/proof.ts';
 import { sleep } from '../../../runtime/clock.ts';
 import type { Random } from '../../../runtime/random.ts';
-import type { Proof } from '../../../tls/proof.ts';
 import { encodeIdentity, type TlsIdentity } from '../../../tls/tls-identity.ts';
 import type { PortTls } from '../request/tls-sockets.ts';
 import { ClientProofs } from './client-proofs.ts';

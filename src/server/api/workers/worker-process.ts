@@ -1,9 +1,9 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
+import type { Proof } from '../../../model/proof.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import type { Proof } from '../../../tls/proof.ts';
 import type { OverloadListener } from '../../status/recent-refusals.ts';
 import type { DirectMethod } from '../grpc/direct-calls.ts';
 import { peerOf } from '../request/peer-of.ts';

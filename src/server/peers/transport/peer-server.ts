@@ -1,9 +1,10 @@
 import type { RequestListener } from 'node:http';
 import type { JoinRequest, JoinResponse } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { formatCertificateName } from '../../../model/certificate-name.ts';
+import type { Proof } from '../../../model/proof.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import { hasExpired, type Proof } from '../../../tls/proof.ts';
+import { hasExpired } from '../../../tls/proof.ts';
 import type { ApiServer } from '../../api/api-server.ts';
 import { Audit } from '../../api/auth/audit.ts';
 import { ClientListener } from '../../api/client-listener.ts';
