@@ -1,5 +1,6 @@
 import type { Execution } from '../base/execution.ts';
 import type { Attempt } from './attempt.ts';
+import type { ClientConnection } from './client-connection.ts';
 import type { Condition } from './condition.ts';
 import type { ConsistencyLevel } from './consistency-level.ts';
 import type { Version } from './version.ts';
@@ -19,10 +20,9 @@ export interface CallContext {
   readonly execution?: Execution | undefined;
 }
 
-/** The address and credentials of a client. */
+/** The connection and credentials of a call. */
 export interface Caller {
-  /** Its `address:port`. */
-  readonly peer: string;
+  readonly connection: ClientConnection;
   /** The Authorization header. */
   readonly authorization: string | undefined;
 }

@@ -1,4 +1,5 @@
 import { Delivery } from '../../src/server/api/request/response-quota.ts';
+import { fakeConnection } from '../support/network/fake-connection.ts';
 import { responseQuotaOf } from '../support/network/simulated-pipeline.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SimulatedConnection } from '../support/simulated-connection.ts';
@@ -121,7 +122,7 @@ export class ClientFaults {
     const bytesMax = capacity.responseQuotaBytesMax;
     host.schedule(arrivalInMs + logUniform(random, 1, 50), () => {
       const quota = responseQuotaOf(host, capacity);
-      const delivery = new Delivery({ getPeer: () => 'consumer' });
+      const delivery = new Delivery({ connection: fakeConnection() });
       const bytes = bytesMax - quota.bytes - logUniform(random, 4_096, bytesMax / 64);
       if (bytes <= 0) return;
       quota.add(delivery, bytes);

@@ -1,6 +1,5 @@
 import { responseQuotaBytesMax } from '../../base/limits.ts';
 import type { KeySpelling } from '../../model/key-bytes.ts';
-import type { Proof } from '../../model/proof.ts';
 import type { Random } from '../../runtime/random.ts';
 import { memoryBudget } from '../../runtime/resource-limits.ts';
 import { renewalDueOf } from '../../tls/expiry.ts';
@@ -11,6 +10,7 @@ import { Audit } from './auth/audit.ts';
 import { Authorizer } from './auth/authorizer.ts';
 import type { UsersView } from './auth/users.ts';
 import { ClientListener } from './client-listener.ts';
+import type { CallStreams } from './grpc/call-streams.ts';
 import { GrpcServer, type GrpcServerComponents } from './grpc/grpc-server.ts';
 import { httpHandler } from './http/core/http-handler.ts';
 import { KnownHosts } from './http/core/known-hosts.ts';
@@ -51,12 +51,11 @@ export class ApiServer {
     const { hosts, tls, processes = 0 } = options;
     const { transportClock: clock, logger, random } = given;
     const onOverload = this.#countingOverloads(options);
-    const disconnect = (peers: ReadonlySet<string>) => this.#cutOff(peers);
     const responseBytesMax = memoryBudget(responseQuotaBytesMax, given.memoryBytes);
     const responseQuota = new ResponseQuota(clock, {
       bytesMax: responseBytesMax,
       onOverload,
-      cutOff: (clients) => cutOff({ clock, logger, disconnect }, clients),
+      cutOff: (clients) => cutOff({ clock, logger }, clients),
     });
     const guard = this.#createAuthorizer(given, options);
     this.#guard = guard;
@@ -80,8 +79,8 @@ export class ApiServer {
     this.#metrics = metrics;
     this.#grpc = new GrpcServer(components);
     const { server, direct, callStreams } = this.#grpc;
-    const onTunnel: WorkerPoolComponents['onTunnel'] = (socket, client) =>
-      this.#listener.acceptTunnel(socket, client);
+    const onTunnel: WorkerPoolComponents['onTunnel'] = (...tunnel) =>
+      this.#listener.acceptTunnel(...tunnel);
     const common = { clock, logger, tls, onOverload };
     const parts = { ...common, random, methods: direct.methods, onTunnel, responseBytesMax };
     const workers = processes === 0 ? undefined : new WorkerPool(parts, processes);
@@ -117,14 +116,9 @@ export class ApiServer {
       users,
       auditedPrefixes,
       audit: new Audit({ clock, logger }),
-      connections: {
-        proofOf: (peer) => this.proofOf(peer),
-        drain: (peer) => {
-          this.#grpc.drainPipelines(peer);
-          this.#listener.drain(peer);
-          this.#workers?.drain(peer);
-        },
-        cutOff: (peer) => this.#cutOff(new Set([peer])),
+      drain: (connection) => {
+        this.#grpc.drainPipelines(connection);
+        connection.drain();
       },
     });
   }
@@ -134,11 +128,6 @@ export class ApiServer {
       this.#overloads.set(cause, (this.#overloads.get(cause) ?? 0) + count);
       onOverload?.(cause, count);
     };
-  }
-
-  #cutOff(peers: ReadonlySet<string>): void {
-    this.#listener.cutOff(peers);
-    this.#workers?.cutOff(peers);
   }
 
   /**
@@ -160,9 +149,9 @@ export class ApiServer {
     this.#grpc.server.addService(...service);
   }
 
-  /** The certificate verification result of the TLS connection from `address:port`. */
-  proofOf(peer: string): Proof | undefined {
-    return this.#listener.proofOf(peer) ?? this.#workers?.proofOf(peer);
+  /** Identifies the callers of a service that was added with {@link addService}. */
+  get callStreams(): CallStreams {
+    return this.#grpc.callStreams;
   }
 
   /** Warnings about client certificates in use that need renewal. */

@@ -17,15 +17,15 @@
  *   worker opens it with `tunnels`, and the main process serves it with `acceptTunnel`.
  * - **The peer port** of a node, which sets `servePeer` and `admits` to require a node's certificate.
  *
- * A `Proof` is the result of verifying the certificate of a TLS connection: the name of a user or node,
- * or the reason why there is none. A `peer` string is the remote `address:port` of any connection.
+ * Before a socket is served as HTTP, the listener binds it to a `ClientConnection`, from which each
+ * request takes its certificate. A tunnel is bound to the connection of the client that it stands for.
  */
 
 import type { RequestListener } from 'node:http';
-import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
+import type { ClientConnection } from '../../model/client-connection.ts';
 import type { Proof } from '../../model/proof.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
@@ -34,10 +34,9 @@ import type { OverloadListener } from '../status/recent-refusals.ts';
 import { detectProtocol, type Protocol, peerAlpn } from './detect-protocol.ts';
 import { type Http2RouterComponents, routeHttp2Streams } from './http2-router.ts';
 import { ListeningSockets } from './listening-sockets.ts';
-import { peerOf } from './request/peer-of.ts';
+import { bindConnection, connectionOf, SocketConnection } from './request/socket-connection.ts';
 import { redirectToHttps, TlsSockets } from './request/tls-sockets.ts';
 import type { Tunnels } from './workers/tunnels.ts';
-import type { TunnelClient } from './workers/worker-pool.ts';
 
 /** Dependencies and limits of a listener. */
 export interface ClientListenerComponents extends Http2RouterComponents {
@@ -49,12 +48,14 @@ export interface ClientListenerComponents extends Http2RouterComponents {
   /** Called for each connection that is refused at that limit. */
   readonly onOverload?: OverloadListener;
   /** Decides whether to serve a TLS connection after its handshake; all are served by default. */
-  readonly admits?: (proof: Proof, peer: string) => boolean;
+  readonly admits?: (connection: ClientConnection) => boolean;
+  /** Called before the first HTTP request of a connection that this process accepted. */
+  readonly onConnection?: (socket: Socket, connection: ClientConnection) => void;
   /**
-   * Serves a peer link on a socket; `proof` is `undefined` for plaintext. By default such a
-   * connection is closed, and the caller falls back to gRPC.
+   * Serves a peer link on a socket. By default such a connection is closed, and the caller falls back
+   * to gRPC.
    */
-  readonly servePeer?: (socket: Socket, proof: Proof | undefined) => void;
+  readonly servePeer?: (socket: Socket, connection: ClientConnection) => void;
 }
 
 /** How often a graceful stop closes idle connections. */
@@ -79,13 +80,12 @@ export class ClientListener {
   readonly #injector: ConnectionInjector;
   readonly #tls: TlsSockets | undefined;
   readonly #servePeer: ClientListenerComponents['servePeer'];
+  readonly #onConnection: ClientListenerComponents['onConnection'];
   readonly #isTlsRequired: boolean;
   readonly #listening: ListeningSockets;
   /** Every open connection, including tunnels. */
   readonly #sockets = new Set<Socket>();
   readonly #tunnelsFromWorkers = new Set<Socket>();
-  /** The HTTP/2 session of each TLS connection, for {@link drain}. Tunnels have no entry. */
-  readonly #sessions = new WeakMap<Proof, Http2Session>();
   /** The sockets whose protocol is not yet known. */
   readonly #detecting = new Set<Socket>();
 
@@ -100,6 +100,7 @@ export class ClientListener {
     this.#grpc = server;
     this.#tunnelsToMain = given.tunnels;
     this.#servePeer = given.servePeer;
+    this.#onConnection = given.onConnection;
     this.#isTlsRequired = tls?.isRequired === true;
     this.#listening = new ListeningSockets({
       clock,
@@ -114,20 +115,16 @@ export class ClientListener {
     // This class terminates TLS, so the gRPC server sees only decrypted streams.
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     routeHttp2Streams(components, (session) => {
-      const proof = this.proofOf(peerOf(session.socket));
-      if (proof !== undefined) this.#sessions.set(proof, session);
+      const connection = connectionOf(session.socket);
+      if (connection instanceof SocketConnection) connection.session = session;
     });
     const onSecure = (socket: TLSSocket, proof: Proof): void => {
-      if (!admits(proof, peerOf(socket))) socket.destroy();
-      else if (socket.alpnProtocol === peerAlpn) this.#serveTlsPeerLink(socket, proof);
-      else this.#serveHttp(socket.alpnProtocol === 'h2' ? 'http2' : 'http1', socket);
+      const connection = new SocketConnection(socket, proof);
+      if (!admits(connection)) socket.destroy();
+      else if (socket.alpnProtocol === peerAlpn) this.#serveTlsPeerLink(socket, connection);
+      else this.#serveClient(socket.alpnProtocol === 'h2' ? 'http2' : 'http1', socket, connection);
     };
     this.#tls = tls && new TlsSockets(tls, onSecure, given.servePeer ? [peerAlpn] : []);
-  }
-
-  /** The certificate verification result of a connection; `undefined` unless it uses TLS. */
-  proofOf(peer: string): Proof | undefined {
-    return this.#tls?.proofOf(peer);
   }
 
   /** Number of client connections, excluding those served by workers. */
@@ -154,26 +151,20 @@ export class ClientListener {
       this.#detecting.delete(socket);
       if (protocol === undefined) return;
       if (protocol === 'tls' && this.#tls !== undefined) this.#tls.take(socket);
-      else if (protocol !== 'peer') this.#serveHttp(protocol, socket);
+      else if (protocol !== 'peer')
+        this.#serveClient(protocol, socket, new SocketConnection(socket));
       // A plaintext peer link is refused on a port that serves no peers or requires TLS.
       else if (this.#servePeer === undefined || this.#isTlsRequired) socket.destroy();
-      else this.#servePeer(socket, undefined);
+      else this.#servePeer(socket, new SocketConnection(socket));
     });
   }
 
   /** Serves a worker's tunnel as if the client had connected directly. */
-  acceptTunnel(socket: Socket, client: TunnelClient): void {
+  acceptTunnel(socket: Socket, protocol: Protocol, connection: ClientConnection): void {
     if (!this.#track(socket)) return;
     this.#tunnelsFromWorkers.add(socket);
     socket.once('close', () => this.#tunnelsFromWorkers.delete(socket));
-    // Handlers identify a caller by its socket, so the tunnel takes on the client's address and TLS state.
-    const [, host, port] = /^(.*):(\d+)$/.exec(client.peer) ?? [];
-    Object.defineProperties(socket, {
-      remoteAddress: { value: host },
-      remotePort: { value: Number(port) },
-      encrypted: { value: client.proof !== undefined },
-    });
-    this.#serveHttp(client.protocol, socket);
+    this.#serveHttp(protocol, socket, connection);
   }
 
   /** Stops accepting connections and waits for open calls, aborting them after `graceMs`. */
@@ -197,25 +188,6 @@ export class ClientListener {
     this.#grpc.forceShutdown();
   }
 
-  /**
-   * Sends GOAWAY to a TLS client, so that it makes further calls on a new connection. The authorizer
-   * does this before the client's certificate expires.
-   *
-   * `session.goaway()` is unsafe here. It fixes the last stream ID at once, but Node.js keeps serving
-   * new streams until the frame is written. The client would resend those calls as refused.
-   */
-  drain(peer: string): void {
-    const proof = this.proofOf(peer);
-    if (proof !== undefined) this.#sessions.get(proof)?.close();
-  }
-
-  /** Disconnects the clients with the given `address:port`. */
-  cutOff(peers: ReadonlySet<string>): void {
-    for (const socket of this.#sockets) {
-      if (peers.has(peerOf(socket))) socket.destroy();
-    }
-  }
-
   /** Tracks the socket, or destroys it and returns false at the connection limit. */
   #track(socket: Socket): boolean {
     if (this.#sockets.size >= this.#connectionsMax) {
@@ -228,9 +200,9 @@ export class ClientListener {
   }
 
   /** A peer link starts with its preface inside TLS too. Detection consumes that preface. */
-  #serveTlsPeerLink(socket: TLSSocket, proof: Proof): void {
+  #serveTlsPeerLink(socket: TLSSocket, connection: ClientConnection): void {
     detectProtocol(this.#clock, socket, (protocol) => {
-      if (protocol === 'peer') this.#servePeer?.(socket, proof);
+      if (protocol === 'peer') this.#servePeer?.(socket, connection);
       else socket.destroy();
     });
   }
@@ -239,8 +211,14 @@ export class ClientListener {
     for (const socket of this.#sockets) socket.destroy();
   }
 
+  #serveClient(protocol: Protocol, socket: Socket, connection: ClientConnection): void {
+    this.#onConnection?.(socket, connection);
+    this.#serveHttp(protocol, socket, connection);
+  }
+
   /** Anything but HTTP/2 counts as HTTP/1.1, whose parser rejects TLS on a port without it. */
-  #serveHttp(protocol: Protocol, socket: Socket): void {
+  #serveHttp(protocol: Protocol, socket: Socket, connection: ClientConnection): void {
+    bindConnection(socket, connection);
     if (protocol !== 'http2') {
       return this.#tunnelsToMain
         ? this.#tunnelsToMain.proxySocket(socket)
@@ -264,7 +242,7 @@ export class ClientListener {
 function redirectingPlaintext({ onRequest, tls }: ClientListenerComponents): RequestListener {
   if (tls?.isRequired !== true) return onRequest;
   return (request, response) => {
-    if ('encrypted' in request.socket && request.socket.encrypted) onRequest(request, response);
+    if (connectionOf(request.socket).proof !== undefined) onRequest(request, response);
     else redirectToHttps(request, response);
   };
 }

@@ -4,6 +4,7 @@
  */
 
 import { Socket } from 'node:net';
+import type { ClientConnection } from '../../model/client-connection.ts';
 import { limitYoungGeneration, scavengeBuffersEarly } from '../../runtime/heap-growth.ts';
 import { ignoreSignals } from '../../runtime/ignore-signals.ts';
 import { type Logger, silentLogger } from '../../runtime/logger.ts';
@@ -15,12 +16,12 @@ import { ClientListener } from './client-listener.ts';
 import { createServer } from './grpc/create-server.ts';
 import { DirectCalls } from './grpc/direct-calls.ts';
 import { cutOff } from './request/cut-off.ts';
-import { peerOf } from './request/peer-of.ts';
 import { ResponseQuota } from './request/response-quota.ts';
 import { EngineCalls } from './workers/engine-calls.ts';
 import { FrameSocket, frameKinds } from './workers/frame-socket.ts';
 import { Tunnels } from './workers/tunnels.ts';
 import {
+  type ConnectionInfo,
   type FromWorker,
   frameDescriptor,
   type ToWorker,
@@ -51,20 +52,21 @@ function sendRefusals(): void {
   refusals.clear();
 }
 
-/** Connection ids by client `address:port`. */
-const connectionIds = new Map<string, number>();
-const sockets = new Map<number, Socket>();
+/** The open connections by id. */
+const connections = new Map<number, ClientConnection>();
+const connectionIds = new WeakMap<ClientConnection, number>();
+let nextConnectionId = 0;
 
 const engine = new Socket({ fd: frameDescriptor });
 const frames = new FrameSocket(engine, clock, (kind, number, body) => {
   if (kind === frameKinds.response) calls.succeed(number, body);
   else if (kind === frameKinds.failure) calls.fail(number, body);
-  else if (kind === frameKinds.drain) listener?.drain(peerOf(sockets.get(number)));
-  else sockets.get(number)?.destroy();
+  else if (kind === frameKinds.drain) connections.get(number)?.drain();
+  else connections.get(number)?.close();
 });
 const calls = new EngineCalls({
   ...{ clock, frames, onOverload },
-  connectionOf: (peer) => connectionIds.get(peer),
+  idOf: (connection) => connectionIds.get(connection),
 });
 const identity: { current: TlsIdentity | undefined } = { current: undefined };
 let listener: ClientListener | undefined;
@@ -72,7 +74,7 @@ let listener: ClientListener | undefined;
 process.on('message', (message: ToWorker, socket?: Socket) => {
   if (message.kind === 'begin') listener = begin(message);
   else if (message.kind === 'identity') identity.current = decodeIdentity(message.pem);
-  else if (message.kind === 'connection') take(message.number, socket);
+  else if (message.kind === 'connection') take(socket);
   else void listener?.stop(message.graceMs).then(end);
 });
 const end = () => process.exit();
@@ -80,22 +82,15 @@ process.on('disconnect', end);
 engine.on('error', end).on('close', end);
 ignoreSignals(['SIGINT', 'SIGTERM', 'SIGHUP']);
 
-function begin({ paths, tunnel, tls, responseBytesMax }: WorkerStartup): ClientListener {
+function begin({ workerId, paths, tunnel, tls, responseBytesMax }: WorkerStartup): ClientListener {
   if (tls !== undefined) identity.current = decodeIdentity(tls.pem);
-  const disconnect = (peers: ReadonlySet<string>) => {
-    for (const peer of peers) sockets.get(connectionIds.get(peer) ?? -1)?.destroy();
-  };
   const responseQuota = new ResponseQuota(clock, {
     bytesMax: responseBytesMax,
     onOverload,
-    cutOff: (clients) => cutOff({ clock, logger, disconnect }, clients),
+    cutOff: (clients) => cutOff({ clock, logger }, clients),
   });
-  const clientOf = (peer: string) => {
-    return { connection: connectionIds.get(peer) ?? -1, proof: listener?.proofOf(peer) };
-  };
-  const tunnels = new Tunnels(tunnel, clientOf, responseQuota, (peer) =>
-    disconnect(new Set([peer])),
-  );
+  const clientOf = (connection: ClientConnection) => ({ workerId, connection: infoOf(connection) });
+  const tunnels = new Tunnels(tunnel, clientOf, responseQuota);
   const opened = new ClientListener({
     ...{ clock, logger, server: createServer({}), tunnels, onRequest: () => undefined },
     onOverload,
@@ -103,32 +98,38 @@ function begin({ paths, tunnel, tls, responseBytesMax }: WorkerStartup): ClientL
     // A client may need two descriptors: its connection and a tunnel.
     connectionsMax: (openFilesMax() - reservedFiles) / 2,
     tls: tls && { identity: identity as { current: TlsIdentity }, isRequired: tls.isRequired },
-    admits: (proof, peer) => {
-      frames.send(
-        frameKinds.proof,
-        connectionIds.get(peer) ?? -1,
-        Buffer.from(JSON.stringify(proof)),
-      );
-      return true;
-    },
+    onConnection: announce,
   });
   process.title = 'quorate worker';
   sendToEngine({ kind: 'ready' });
   return opened;
 }
 
-function take(number: number, socket: Socket | undefined): void {
-  // The connection may have closed during the transfer.
-  if (socket === undefined) return frames.send(frameKinds.closed, number);
-  const peer = peerOf(socket);
-  connectionIds.set(peer, number);
-  sockets.set(number, socket);
+function infoOf(connection: ClientConnection): ConnectionInfo {
+  const { peer, proof } = connection;
+  return { id: connectionIds.get(connection) ?? -1, peer, proof };
+}
+
+/**
+ * Tells the engine of a connection before its first request. The worker assigns the id, because Node.js
+ * does not reveal which transferred socket a TLS socket wraps.
+ */
+function announce(socket: Socket, connection: ClientConnection): void {
+  const id = nextConnectionId++;
+  connectionIds.set(connection, id);
+  connections.set(id, connection);
+  frames.send(frameKinds.opened, id, Buffer.from(JSON.stringify(infoOf(connection))));
   socket.once('close', () => {
-    // A newer connection may have reused the client's port.
-    if (connectionIds.get(peer) === number) connectionIds.delete(peer);
-    sockets.delete(number);
-    frames.send(frameKinds.closed, number);
+    connections.delete(id);
+    frames.send(frameKinds.closed, id);
   });
+}
+
+function take(socket: Socket | undefined): void {
+  const release = (): void => frames.send(frameKinds.released, 0);
+  // The connection may have closed during the transfer.
+  if (socket === undefined) return release();
+  socket.once('close', release);
   // A client may half-close before it reads the response.
   socket.allowHalfOpen = true;
   listener?.take(socket);

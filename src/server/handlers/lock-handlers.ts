@@ -17,7 +17,7 @@ export function lockHandlers(locks: Locks, clusterId: () => string): Handlers<'L
   };
   return {
     async *acquire(query, { onCancel, onWait, caller }) {
-      const { key, ttlMs, label = caller?.().peer } = query;
+      const { key, ttlMs, label = caller?.().connection.peer } = query;
       const cancellation = new AbortController();
       onCancel?.(() => cancellation.abort(null));
       const { signal } = cancellation;

@@ -2,16 +2,18 @@
  * The authorization matrix: every kind of caller against every RPC and HTTP route. Both lists come
  * from the server's definitions, so a new RPC or route needs its expected permissions here.
  */
+
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { join } from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import type { Credentials } from '../../../src/client/transport/credentials.ts';
 import { callDynamically, dynamicMethods } from '../../../src/client/transport/dynamic-call.ts';
+import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { readTextFile } from '../../../src/runtime/text-file.ts';
 import { httpRoutes } from '../../../src/server/api/http/routes/routes.ts';
@@ -19,6 +21,10 @@ import { hashOf } from '../../../src/tls/secret.ts';
 import { methods, type Verb } from '../../../src/wire/schema/methods.ts';
 import { runLine } from '../../support/cli/run-line.ts';
 import { SingleReplicaEngine } from '../../support/network/http-test-server.ts';
+import {
+  type SharedPortProxy,
+  startSharedPortProxy,
+} from '../../support/network/shared-port-proxy.ts';
 import { until } from '../../support/processes.ts';
 import { clusterName, SecureCluster } from '../../support/security/secure-cluster.ts';
 
@@ -38,8 +44,11 @@ user jobs    jobs        sha256:${hashOf('of jobs')}
 `;
 
 let cluster: SecureCluster;
-/** One node with a worker process and one without. */
+/** One node with a worker process and one without, directly and through the proxies. */
 let targets: readonly string[];
+let proxies: readonly SharedPortProxy[];
+/** Administrators that stay connected from the source port of each proxy. */
+let neighbours: readonly NodeClient[];
 const dayMs = 86_400_000;
 /** A lease on a lock that only the admin may use. */
 let lease: string;
@@ -49,11 +58,15 @@ before(async () => {
     ({ folder }) => {
       const usersFile = join(folder.path, 'users.txt');
       writeFileSync(usersFile, users);
-      return { usersFile };
+      return { usersFile, host: '0.0.0.0' };
     },
-    ['writer', 'replica1', 'stranger'],
+    ['writer', 'replica1', 'stranger', 'ops'],
   );
-  targets = cluster.nodes.slice(0, 2).map(({ port }) => `127.0.0.1:${port}`);
+  const ports = cluster.nodes.slice(0, 2).map(({ port }) => port);
+  proxies = await Promise.all(ports.map(startSharedPortProxy));
+  targets = [...ports.map((port) => `127.0.0.1:${port}`), ...proxies.map(({ address }) => address)];
+  const certificate = cluster.certificate('users/ops');
+  neighbours = proxies.map(({ address }) => new NodeClient(address, { certificate }));
   cluster.makeCertificates('foreign', clusterName, ['ops']);
   // An expired certificate from the same CA as the others.
   cluster.makeOldCertificate('old', 400 * dayMs);
@@ -62,7 +75,12 @@ before(async () => {
   for (const key of ['cart:1', 'price:1']) await ops.put(key, value);
   lease = await leaseOf('admin', callers['an admin']?.() ?? {});
 });
-after(() => cluster.stop());
+after(() => {
+  for (const each of [...neighbours, ...proxies]) each.close();
+  return cluster.stop();
+});
+for (const hook of [beforeEach, afterEach])
+  hook(() => Promise.all(neighbours.map((neighbour) => neighbour.get('price:1'))));
 
 const callers: Readonly<Record<string, () => Credentials>> = {
   nobody: () => ({ certificate: cluster.authority }),
@@ -111,11 +129,11 @@ async function leaseOf(name: string, credentials: Credentials, timeoutMs = 5_000
   return assert.fail();
 }
 
-/** @returns why both nodes denied access; `undefined` if they did not, even if the call failed. */
+/** @returns why the nodes denied access; `undefined` if they did not, even if the call failed. */
 async function refusalOf(name: string, credentials: Credentials, key: string) {
   const asked = targets.map((target) => refusalBy(target, name, credentials, key));
-  const [refusal, another] = await Promise.all(asked);
-  assert.equal(refusal, another, `${name} with and without a worker`);
+  const [refusal, ...others] = await Promise.all(asked);
+  for (const other of others) assert.equal(other, refusal, `${name} on every target`);
   return refusal;
 }
 
@@ -191,8 +209,8 @@ describe('each method', () => {
 /** Asks for a path over HTTPS. @returns the status. */
 async function statusOf(method: string, path: string, credentials: Credentials) {
   const asked = targets.map((target) => statusBy(target, method, path, credentials));
-  const [status = 0, another] = await Promise.all(asked);
-  assert.equal(status, another, `${method} ${path} with and without a worker`);
+  const [status = 0, ...others] = await Promise.all(asked);
+  for (const other of others) assert.equal(other, status, `${method} ${path} on every target`);
   return status;
 }
 

@@ -11,6 +11,7 @@ import type { Handlers } from '../../../src/server/api/request/engine.ts';
 import { parseUsers } from '../../../src/server/config/users-file.ts';
 import { rangeHandlers } from '../../../src/server/handlers/range-handlers.ts';
 import { hashOf } from '../../../src/tls/secret.ts';
+import { fakeConnection } from '../../support/network/fake-connection.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 /** A users file in which the caller reads the one-letter prefixes in `grant`, or has a built-in role. */
@@ -35,13 +36,13 @@ async function start() {
       users: grant ? users : undefined,
       audit,
       clock: cluster.host(node),
-      connections: { proofOf: () => undefined, drain: assert.fail, cutOff: assert.fail },
+      drain: () => assert.fail(),
     });
     const cancels: (() => void)[] = [];
     const responses = guard.guarded(rangeHandlers(cluster.engine(node).parts) as Handlers).watch(
       { range: everything, includesCurrent: position === undefined, position },
       {
-        caller: () => ({ authorization: 'Bearer token', peer: '' }),
+        caller: () => ({ authorization: 'Bearer token', connection: fakeConnection() }),
         onCancel: (cancel) => cancels.push(cancel),
       },
     ) as AsyncGenerator<WatchEvents, undefined>;

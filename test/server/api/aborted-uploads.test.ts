@@ -2,6 +2,7 @@
  * Interrupts uploads in every way, directly and through a worker's tunnel. The HTTP/2 requests are raw
  * frames, because Node's client ends a stream before it resets it.
  */
+
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -20,6 +21,7 @@ import { RequestQuota, type Upload } from '../../../src/server/api/request/reque
 import { ResponseQuota } from '../../../src/server/api/request/response-quota.ts';
 import { TunnelPort } from '../../../src/server/api/workers/tunnel-port.ts';
 import { Tunnels } from '../../../src/server/api/workers/tunnels.ts';
+import { fakeConnection } from '../../support/network/fake-connection.ts';
 import { HttpTestServer } from '../../support/network/http-test-server.ts';
 import { frame, http2Beginning } from '../../support/network/http2-frames.ts';
 import { until } from '../../support/processes.ts';
@@ -56,11 +58,11 @@ async function setUp(context: TestContext, hasWorker: boolean) {
   const { server, direct } = grpc;
   const main = new ClientListener({ ...shared, server, direct, requestQuota });
   const tunnelPort = new TunnelPort({ clock, random: new SystemRandom() }, (socket, { protocol }) =>
-    main.acceptTunnel(socket, { protocol, peer: '127.0.0.1:1', proof: undefined }),
+    main.acceptTunnel(socket, protocol, fakeConnection()),
   );
-  const clientOf = () => ({ connection: 1, proof: undefined });
+  const clientOf = () => ({ workerId: 0, connection: { id: 1, peer: '', proof: undefined } });
   const workerQuota = new ResponseQuota(clock, { cutOff: () => assert.fail('no call stalls') });
-  const tunnels = new Tunnels(await tunnelPort.listen(), clientOf, workerQuota, () => undefined);
+  const tunnels = new Tunnels(await tunnelPort.listen(), clientOf, workerQuota);
   const worker = new ClientListener({ ...shared, server: createServer({}), tunnels });
   const mainPort = await main.listen('127.0.0.1', 0, '');
   const port = hasWorker ? await worker.listen('127.0.0.1', 0, '') : mainPort;

@@ -1,10 +1,12 @@
 /** Drains a real TLS connection while its client keeps calling. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, constants, createServer as createHttp2Server } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { it, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { ClientConnection } from '../../../src/model/client-connection.ts';
 import { silentLogger as logger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { ClientListener } from '../../../src/server/api/client-listener.ts';
@@ -22,9 +24,11 @@ async function connectToListener(context: TestContext) {
   const certificates = new ClusterCertificates(folder.path);
   const identity = { current: readIdentity({ certificate: certificates.node('replica0') }) };
   const executed: string[] = [];
+  const connections: ClientConnection[] = [];
   const listener = new ClientListener({
     ...{ clock: new SystemClock(), server: createServer({}), logger },
     tls: { identity, isRequired: true },
+    onConnection: (_socket, connection) => connections.push(connection),
     onRequest: ({ url = '' }, response) => {
       executed.push(url);
       if (url !== '/open') response.end();
@@ -39,26 +43,25 @@ async function connectToListener(context: TestContext) {
     folder.remove();
   });
   await once(session, 'connect');
-  const peer = `127.0.0.1:${session.socket.localPort}`;
   /** @returns the code with which the stream closed. */
   const request = (path: string) =>
     new Promise<number | undefined>((resolve) => {
       const stream = session.request({ ':path': path }).on('error', ignore).resume();
       stream.on('close', () => resolve(stream.rstCode));
     });
-  return { listener, peer, executed, request };
+  return { listener, connections, executed, request };
 }
 
 for (const action of ['drain', 'stop'] as const) {
   it(`does not execute a call that crosses the GOAWAY of a ${action}`, async (context) => {
-    const { listener, peer, executed, request } = await connectToListener(context);
+    const { listener, connections, executed, request } = await connectToListener(context);
     void request('/open');
     await request('/before');
     await nextTurn();
     const crossing = request('/crossing');
     // The request is now in the socket. The listener reads it before it writes the GOAWAY.
     await nextTurn();
-    if (action === 'drain') listener.drain(peer);
+    if (action === 'drain') connections[0]?.drain();
     else void listener.stop(5_000);
     assert.equal(await crossing, constants.NGHTTP2_REFUSED_STREAM);
     assert.deepEqual(executed, ['/open', '/before']);

@@ -1,4 +1,5 @@
 /** The server's end of a simulated Pipeline stream: the real session, without gRPC. */
+
 import type { CapacityLimits } from '../../../src/base/capacity-limits.ts';
 import type { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { PipelineEvents } from '../../../src/client/transport/pipeline-stream.ts';
@@ -9,6 +10,7 @@ import {
 } from '../../../src/server/api/grpc/pipeline-session.ts';
 import { type Client, ResponseQuota } from '../../../src/server/api/request/response-quota.ts';
 import type { SimulatedHost } from '../simulated-time.ts';
+import { fakeConnection } from './fake-connection.ts';
 
 /** The delays of the next message between a client and a node. */
 export interface ClientLink {
@@ -60,7 +62,7 @@ export class SimulatedPipeline {
 
   constructor(init: SimulatedPipelineInit) {
     const { host, handlers, capacity, link, onMessage, onEnd, onCutOff } = init;
-    const client = { getPeer: () => 'client' };
+    const client = { connection: fakeConnection() };
     disconnects.set(client, onCutOff);
     const end = (error?: QuorateError) => this.#afterLast('response', () => onEnd(error));
     const responseQuota = responseQuotaOf(host, capacity);

@@ -8,6 +8,7 @@
 
 import { timeoutMsDefault } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { KeySpelling } from '../../../model/key-bytes.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { AcquireResult } from '../../../model/lock-request.ts';
@@ -20,7 +21,7 @@ import type { User } from '../../config/users-file.ts';
 import type { Handlers, StreamContext } from '../request/engine.ts';
 import type { Audit } from './audit.ts';
 import { auditPolicy } from './audit-policy.ts';
-import { CertificateConnections, type ClientConnections } from './certificate-connections.ts';
+import { CertificateConnections } from './certificate-connections.ts';
 import { GuardedStreams } from './guarded-streams.ts';
 import { readableParts, requirePermission } from './permissions.ts';
 import { restrictList } from './restrict-list.ts';
@@ -32,7 +33,8 @@ export interface AuthorizerComponents {
   readonly clock: Clock;
   /** If `undefined`, every call is allowed. */
   readonly users: UsersView | undefined;
-  readonly connections: ClientConnections;
+  /** Asks the client to reconnect, and lets its open calls finish. */
+  readonly drain: (connection: ClientConnection) => void;
   readonly audit: Audit;
   /** Writes of keys under these prefixes are audited. */
   readonly auditedPrefixes?: readonly KeySpelling[] | undefined;
@@ -91,9 +93,9 @@ export class Authorizer {
     }
   }
 
-  /** Whether the client at `address:port` should reconnect with another certificate. */
-  isDraining(peer: string): boolean {
-    return this.#certificates.isDraining(this.#components.connections.proofOf(peer));
+  /** Whether the client should reconnect with another certificate. */
+  isDraining({ proof }: ClientConnection): boolean {
+    return this.#certificates.isDraining(proof);
   }
 
   /** Wraps each handler in its permission check and auditing. */
@@ -153,13 +155,14 @@ export class Authorizer {
   }
 
   #credentialsOf(context: Pick<CallContext, 'caller'>, isWatch = false): CallerCredentials {
-    const { connections, users } = this.#components;
     const caller = context.caller?.();
     if (caller === undefined) return {};
-    if (users === undefined || caller.authorization !== undefined) return caller;
-    const proof = connections.proofOf(caller.peer);
-    if (proof?.name !== undefined) this.#certificates.track(caller.peer, proof, isWatch);
-    return { peer: caller.peer, proof };
+    const { connection, authorization } = caller;
+    const { peer, proof } = connection;
+    if (this.#components.users === undefined || authorization !== undefined)
+      return { peer, authorization };
+    if (proof?.name !== undefined) this.#certificates.track(connection, proof, isWatch);
+    return { peer, proof };
   }
 
   /**

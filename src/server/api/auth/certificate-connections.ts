@@ -18,29 +18,22 @@
  */
 
 import { requestLifeMsMax } from '../../../base/limits.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { Proof, VerifiedCertificate } from '../../../model/proof.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { hasExpired } from '../../../tls/proof.ts';
 import { ExpiringCertificates } from './expiring-certificates.ts';
 import type { UsersView } from './users.ts';
 
-/** The node's client connections, by `address:port`. */
-export interface ClientConnections {
-  /** Returns the same object for as long as a TLS connection is open. */
-  proofOf(peer: string): Proof | undefined;
-  /** Asks the client to reconnect, and lets its open calls finish. */
-  drain(peer: string): void;
-  cutOff(peer: string): void;
-}
-
 interface Components {
   readonly clock: Clock;
   readonly users: UsersView | undefined;
-  readonly connections: ClientConnections;
+  /** Asks the client to reconnect, and lets its open calls finish. */
+  readonly drain: (client: ClientConnection) => void;
 }
 
 interface Connection {
-  readonly peer: string;
+  readonly client: ClientConnection;
   /** Whether the certificate was valid at the first call. */
   readonly wasValid: boolean;
   /** Wall-clock time. */
@@ -61,6 +54,7 @@ const cutOffAfterMs = drainLeadMs + requestLifeMsMax;
 export class CertificateConnections {
   readonly expiring: ExpiringCertificates;
   readonly #components: Components;
+  /** Each connection has its own certificate object. */
   readonly #open = new Map<VerifiedCertificate, Connection>();
 
   constructor(components: Components) {
@@ -72,8 +66,8 @@ export class CertificateConnections {
   }
 
   /** Registers a call on a connection. */
-  track(peer: string, proof: VerifiedCertificate, isWatch: boolean): void {
-    const connection = this.#open.get(proof) ?? this.#add(peer, proof);
+  track(client: ClientConnection, proof: VerifiedCertificate, isWatch: boolean): void {
+    const connection = this.#open.get(proof) ?? this.#add(client, proof);
     connection.hasWatches ||= isWatch;
   }
 
@@ -99,12 +93,12 @@ export class CertificateConnections {
 
   /** Drains the connections that are due, and closes those whose clients have not left in time. */
   sweep(): void {
-    const { clock, connections } = this.#components;
+    const { clock } = this.#components;
     const due: (readonly [VerifiedCertificate, Connection])[] = [];
     for (const [proof, connection] of this.#open) {
-      const { peer, drainAtMs, goAwayAtMs } = connection;
-      if (connections.proofOf(peer) !== proof) this.#open.delete(proof);
-      else if (goAwayAtMs !== undefined) this.#cutOffIfLate(peer, goAwayAtMs);
+      const { client, drainAtMs, goAwayAtMs } = connection;
+      if (client.isClosed) this.#open.delete(proof);
+      else if (goAwayAtMs !== undefined) this.#cutOffIfLate(client, goAwayAtMs);
       else if (clock.realtimeMs() >= drainAtMs || !this.#isValid(proof))
         due.push([proof, connection]);
       else this.expiring.note(proof);
@@ -113,7 +107,7 @@ export class CertificateConnections {
   }
 
   #drain(due: readonly (readonly [VerifiedCertificate, Connection])[]): void {
-    const { clock, connections } = this.#components;
+    const { clock, drain } = this.#components;
     const watching = due.filter(([proof, { hasWatches }]) => hasWatches && !this.#isValid(proof));
     const watchers = new Set(watching.map(([{ name }]) => name.name));
     for (const [proof, connection] of due) {
@@ -121,16 +115,16 @@ export class CertificateConnections {
       const mayWatch = isExpired || watchers.has(proof.name.name);
       const delayMs = mayWatch && !connection.hasWatches ? watchLeadMs : 0;
       connection.goAwayAtMs = clock.monotonicMs() + delayMs;
-      if (delayMs === 0) connections.drain(connection.peer);
-      else clock.schedule(delayMs, () => connections.drain(connection.peer));
+      if (delayMs === 0) drain(connection.client);
+      else clock.schedule(delayMs, () => drain(connection.client));
     }
   }
 
-  #add(peer: string, proof: VerifiedCertificate): Connection {
+  #add(client: ClientConnection, proof: VerifiedCertificate): Connection {
     const earlyMs = proof.validUntilMs - drainLeadMs;
     // A client that reconnects with the same certificate may use it until it expires.
     const drainAtMs = this.#components.clock.realtimeMs() < earlyMs ? earlyMs : proof.validUntilMs;
-    const connection = { peer, wasValid: this.#isValid(proof), drainAtMs, hasWatches: false };
+    const connection = { client, wasValid: this.#isValid(proof), drainAtMs, hasWatches: false };
     this.#open.set(proof, connection);
     this.expiring.note(proof);
     return connection;
@@ -140,9 +134,8 @@ export class CertificateConnections {
     return proof?.name === undefined ? undefined : this.#open.get(proof)?.goAwayAtMs;
   }
 
-  #cutOffIfLate(peer: string, goAwayAtMs: number): void {
-    const { clock, connections } = this.#components;
-    if (clock.monotonicMs() >= goAwayAtMs + cutOffAfterMs) connections.cutOff(peer);
+  #cutOffIfLate(client: ClientConnection, goAwayAtMs: number): void {
+    if (this.#components.clock.monotonicMs() >= goAwayAtMs + cutOffAfterMs) client.close();
   }
 
   #isValid(proof: VerifiedCertificate): boolean {

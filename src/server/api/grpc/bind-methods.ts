@@ -1,4 +1,5 @@
 import type {
+  handleUnaryCall,
   Server,
   ServerWritableStream,
   ServiceDefinition,
@@ -67,11 +68,20 @@ export function bindMethods(
       codec,
       method.isWrite,
     );
-    implementation[name] = handle;
+    implementation[name] = withConnection(components.callStreams, handle);
     direct.set(method.path, handle);
   }
   server.addService(service, implementation);
   return direct;
+}
+
+/** Adds the connection to the calls that grpc-js passes to a unary method. */
+function withConnection(
+  callStreams: CallStreams,
+  handle: DirectMethod,
+): handleUnaryCall<Buffer, Buffer> {
+  return (call, callback) =>
+    handle(Object.assign(call, { connection: callStreams.clientOf(call).connection }), callback);
 }
 
 interface Codec<Request = unknown, Response = unknown> {
@@ -148,7 +158,8 @@ function serverStream<Response>(
 ): (call: StreamCall) => void {
   const { callStreams, logger, responseQuota } = components;
   return (call) => {
-    const delivery = new Delivery(callStreams.clientOf(call));
+    const client = callStreams.clientOf(call);
+    const delivery = new Delivery(client);
     const execution = isWrite ? new Execution() : undefined;
     let timeout: QuorateError | undefined;
     const run = async () => {
@@ -170,7 +181,7 @@ function serverStream<Response>(
             callback();
           });
         },
-        caller: callerOf(call),
+        caller: callerOf({ metadata: call.metadata, connection: client.connection }),
         execution,
         retain: (page) => responseQuota.retain(delivery, page),
       };

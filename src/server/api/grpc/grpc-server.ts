@@ -1,6 +1,7 @@
 import { logVerbosity, type ServiceDefinition, setLogVerbosity } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { requestBytesMax } from '../../../base/limits.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { HandlerComponents } from '../request/call-context.ts';
 import type { EngineHealth, EngineService } from '../request/engine.ts';
@@ -61,9 +62,9 @@ export class GrpcServer {
     this.#pipelines.stop();
   }
 
-  /** Ends the pipelines from `address:port` after their accepted calls complete. */
-  drainPipelines(peer: string): void {
-    this.#pipelines.drain(peer);
+  /** Ends the pipelines of a connection after their accepted calls complete. */
+  drainPipelines(connection: ClientConnection): void {
+    this.#pipelines.drain(connection);
   }
 
   #publishHealth({ isReady, isMembershipCurrent }: EngineHealth): void {

@@ -2,6 +2,7 @@ import { Metadata, type ServerUnaryCall } from '@grpc/grpc-js';
 import type { Execution } from '../../../base/execution.ts';
 import { timeoutMsDefault, timeoutMsMax, timerMsMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { CallContext, Caller } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
@@ -38,9 +39,9 @@ export interface UnaryCall
 }
 
 /** The part of a call that identifies its client. */
-export interface CallerSource {
+interface CallerSource {
   readonly metadata: { get(name: string): readonly (string | Buffer)[] };
-  getPeer(): string;
+  readonly connection: ClientConnection;
 }
 
 export function contextOf(
@@ -56,10 +57,10 @@ export function contextOf(
   };
 }
 
-/** Reads the caller's address and credentials lazily, since most nodes never need them. */
+/** Reads the caller's credentials lazily, since most nodes never need them. */
 export function callerOf(call: CallerSource): () => Caller {
   return () => ({
-    peer: call.getPeer(),
+    connection: call.connection,
     authorization: call.metadata.get('authorization')[0]?.toString(),
   });
 }

@@ -6,8 +6,6 @@ import type { Client } from './response-quota.ts';
 interface CutOffComponents {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Closes the connections with the given `address:port`. */
-  readonly disconnect: (peers: ReadonlySet<string>) => void;
 }
 
 /** How long a reset may wait to be written. */
@@ -17,17 +15,13 @@ const resetMsMax = 1_000;
  * Ends calls to free their unsent responses. A status would queue behind those responses, so an
  * HTTP/2 stream is reset instead, with the code that gRPC clients report as RESOURCE_EXHAUSTED.
  */
-export function cutOff(
-  { clock, logger, disconnect }: CutOffComponents,
-  clients: readonly Client[],
-): void {
+export function cutOff({ clock, logger }: CutOffComponents, clients: readonly Client[]): void {
   logger.warn('clients were cut off because they stopped reading responses', {
-    clients: peersOf(clients).size,
-    one: clients[0]?.getPeer(),
+    clients: new Set(clients.map(({ connection }) => connection)).size,
+    one: clients[0]?.connection.peer,
   });
   const disconnectIf = (isDue: (client: Client) => boolean) => {
-    const peers = peersOf(clients.filter(isDue));
-    if (peers.size > 0) disconnect(peers);
+    for (const { connection } of clients.filter(isDue)) connection.close();
   };
   disconnectIf(({ http2Stream }) => http2Stream === undefined);
   // An incoming request can cause this call. Resetting streams while Node.js is parsing their
@@ -39,8 +33,4 @@ export function cutOff(
       disconnectIf(({ http2Stream }) => http2Stream?.destroyed === false),
     );
   });
-}
-
-function peersOf(clients: readonly Client[]): ReadonlySet<string> {
-  return new Set(clients.map((client) => client.getPeer()));
 }

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 
-/** The remote `address:port` of a socket, in the format of gRPC's `getPeer`. */
-export function peerOf(socket: Pick<Socket, 'remoteAddress' | 'remotePort'> | undefined): string {
-  return `${socket?.remoteAddress}:${socket?.remotePort}`;
+/** The remote `address:port` of a socket, for display. It does not identify a connection. */
+export function peerOf(socket: Socket): string {
+  return `${socket.remoteAddress}:${socket.remotePort}`;
 }

@@ -64,5 +64,5 @@ export function recordTraffic(
 
 /** The caller's IP address. Omits the port, which changes with every connection. */
 function addressOf({ caller }: CallerContext): string {
-  return (caller?.().peer ?? 'unknown').replace(/^::ffff:|:\d+$/g, '');
+  return (caller?.().connection.peer ?? 'unknown').replace(/^::ffff:|:\d+$/g, '');
 }

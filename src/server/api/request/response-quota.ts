@@ -13,13 +13,14 @@ import type { Execution } from '../../../base/execution.ts';
 import { responseQuotaBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { reached } from '../../../base/rare-paths.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 import type { OverloadListener } from '../../status/recent-refusals.ts';
+import { closedConnection } from './socket-connection.ts';
 
 /** The recipient of a response. */
 export interface Client {
-  /** The client's `address:port`. */
-  getPeer(): string;
+  readonly connection: ClientConnection;
   /** The stream to reset when the call is cut off. Without it, the connection is closed. */
   readonly http2Stream?: Http2Stream | undefined;
 }
@@ -86,7 +87,7 @@ export class ResponseQuota {
   readonly #cutOff: ResponseQuotaOptions['cutOff'];
   readonly #onOverload: OverloadListener | undefined;
   /** The list is empty when the sentinel points to itself. */
-  readonly #sentinel = new Delivery({ getPeer: () => '' });
+  readonly #sentinel = new Delivery({ connection: closedConnection });
   #bytes = 0;
   #refused = 0;
   #stallTimer: Timer | undefined;

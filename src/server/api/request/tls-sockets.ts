@@ -5,7 +5,6 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Proof } from '../../../model/proof.ts';
 import { proofOf } from '../../../tls/proof.ts';
 import { type TlsIdentity, tlsOptions } from '../../../tls/tls-identity.ts';
-import { peerOf } from './peer-of.ts';
 
 /** The TLS settings of a port. */
 export interface PortTls {
@@ -24,7 +23,6 @@ const handshakeMsMax = 10_000;
 export class TlsSockets {
   readonly #tls: PortTls;
   readonly #server: Server;
-  readonly #proofs = new Map<string, Proof>();
   #identity: TlsIdentity;
 
   /**
@@ -46,13 +44,9 @@ export class TlsSockets {
       requestCert: true,
       rejectUnauthorized: false,
     };
-    this.#server = createServer(options, (socket) => {
-      const proof = proofOf(socket, this.#identity);
-      const peer = peerOf(socket);
-      this.#proofs.set(peer, proof);
-      socket.once('close', () => this.#proofs.delete(peer));
-      onSecure(socket, proof);
-    });
+    this.#server = createServer(options, (socket) =>
+      onSecure(socket, proofOf(socket, this.#identity)),
+    );
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy());
   }
 
@@ -64,11 +58,6 @@ export class TlsSockets {
       this.#server.setSecureContext(tlsOptions(identity));
     }
     this.#server.emit('connection', socket);
-  }
-
-  /** The verification result for `address:port`; `undefined` for a plaintext connection. */
-  proofOf(peer: string): Proof | undefined {
-    return this.#proofs.get(peer);
   }
 }
 

@@ -7,15 +7,17 @@
  * WaiterQuota bounds. Only a call that has found its lock held counts, so a burst of uncontended
  * calls still queues in the client. The limit never drops, because that would refuse calls in transit.
  */
+
 import type { Http2Session } from 'node:http2';
 import { streamsPerConnectionMax } from '../../../base/limits.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { Handlers } from './engine.ts';
-import { peerOf } from './peer-of.ts';
+import { connectionOf } from './socket-connection.ts';
 
 /** Doubling from here stays within the ten unacknowledged SETTINGS frames that Node allows. */
 const extraStreamsMin = 64;
 
-interface Connection {
+interface SessionWaiters {
   readonly session: Http2Session;
   readonly waiters: Set<object>;
   extraStreams: number;
@@ -23,40 +25,35 @@ interface Connection {
 
 /** Counts the waiters of each connection. A worker's tunnel stands for its client's connection. */
 export class WaiterStreams {
-  /** By the client's `address:port`. */
-  readonly #connections = new Map<string, Connection>();
+  /** The newest session of each connection; a worker replaces its tunnel from time to time. */
+  readonly #sessions = new WeakMap<ClientConnection, SessionWaiters>();
 
   add(session: Http2Session): void {
-    const peer = peerOf(session.socket);
-    const connection: Connection = { session, waiters: new Set(), extraStreams: 0 };
-    this.#connections.set(peer, connection);
-    session.once('close', () => {
-      // A newer connection may have reused the client's port.
-      if (this.#connections.get(peer) === connection) this.#connections.delete(peer);
-    });
+    const counted = { session, waiters: new Set<object>(), extraStreams: 0 };
+    this.#sessions.set(connectionOf(session.socket), counted);
   }
 
   /** Wraps the handler of Acquire. */
   counting(handlers: Handlers): Handlers {
-    const connections = this.#connections;
+    const sessions = this.#sessions;
     return {
       ...handlers,
       async *acquire(query, context) {
-        const connection = connections.get(context.caller?.().peer ?? '');
-        const onWait = () => connection && addWaiter(connection, query);
+        const counted = context.caller && sessions.get(context.caller().connection);
+        const onWait = () => counted && addWaiter(counted, query);
         try {
           yield* handlers.acquire(query, { ...context, onWait });
         } finally {
-          connection?.waiters.delete(query);
+          counted?.waiters.delete(query);
         }
       },
     };
   }
 }
 
-function addWaiter(connection: Connection, waiter: object): void {
-  const { session, waiters, extraStreams } = connection;
+function addWaiter(counted: SessionWaiters, waiter: object): void {
+  const { session, waiters, extraStreams } = counted;
   if (waiters.add(waiter).size <= extraStreams || session.destroyed) return;
-  connection.extraStreams = Math.max(extraStreamsMin, 2 * extraStreams);
-  session.settings({ maxConcurrentStreams: streamsPerConnectionMax + connection.extraStreams });
+  counted.extraStreams = Math.max(extraStreamsMin, 2 * extraStreams);
+  session.settings({ maxConcurrentStreams: streamsPerConnectionMax + counted.extraStreams });
 }

@@ -1,6 +1,7 @@
 import { requestBytesInFlightMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { SequenceMap } from '../../../base/sequence-map.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { OverloadListener } from '../../status/recent-refusals.ts';
 import type { DirectMethod } from '../grpc/direct-calls.ts';
@@ -44,8 +45,8 @@ export class EngineCalls {
   }
 
   #forward(method: number, call: UnaryCall, callback: Callback): void {
-    const { clock, frames, connectionOf } = this.#components;
-    const connection = connectionOf(call.getPeer());
+    const { clock, frames, idOf } = this.#components;
+    const connection = idOf(call.connection);
     // The connection has just closed.
     if (connection === undefined) return;
     if (frames.unreadBytes > requestBytesInFlightMax) {
@@ -76,6 +77,6 @@ interface EngineCallsComponents {
   readonly clock: Clock;
   readonly frames: FrameSocket;
   readonly onOverload?: OverloadListener;
-  /** Looks up a connection id by `address:port`. */
-  readonly connectionOf: (peer: string) => number | undefined;
+  /** The id under which the engine knows a connection. */
+  readonly idOf: (connection: ClientConnection) => number | undefined;
 }

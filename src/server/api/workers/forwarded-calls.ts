@@ -1,4 +1,5 @@
 import { SequenceMap } from '../../../base/sequence-map.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { DirectMethod } from '../grpc/direct-calls.ts';
 import type { UnaryCall } from '../request/call-context.ts';
@@ -16,13 +17,13 @@ export class ForwardedCalls {
 
   /** Starts a call. */
   take(number: number, body: Buffer): void {
-    const { clock, frames, methods, peerOf } = this.#components;
+    const { clock, frames, methods, connections } = this.#components;
     const forwarded = decodeCall(body);
     const method = methods[forwarded.method];
-    const peer = peerOf(forwarded.connection);
+    const connection = connections.get(forwarded.connection);
     // The worker has already reported the connection closed.
-    if (method === undefined || peer === undefined) return;
-    const call = new ForwardedCall(forwarded, { peer, nowMs: clock.realtimeMs() });
+    if (method === undefined || connection === undefined) return;
+    const call = new ForwardedCall(forwarded, { connection, nowMs: clock.realtimeMs() });
     this.#open.set(number, call);
     method(call, (error, bytes) => {
       if (call.cancelled) return;
@@ -51,8 +52,8 @@ interface ForwardedCallsComponents {
   readonly frames: FrameSocket;
   /** In the order of the paths sent to the worker at startup. */
   readonly methods: readonly DirectMethod[];
-  /** The `address:port` of a connection; `undefined` once it has closed. */
-  readonly peerOf: (connection: number) => string | undefined;
+  /** The worker's open connections by id. */
+  readonly connections: ReadonlyMap<number, ClientConnection>;
 }
 
 /** The gRPC status of a failed call, which the worker relays. */
@@ -63,33 +64,32 @@ export interface ForwardedFailure {
 }
 
 interface Arrival {
-  readonly peer: string;
+  readonly connection: ClientConnection;
   readonly nowMs: number;
 }
 
 /** Implements the part of grpc-js's call interface that handlers use. */
 class ForwardedCall implements UnaryCall {
   readonly request: Buffer;
+  readonly connection: ClientConnection;
   cancelled = false;
   readonly #authorization: string | undefined;
-  readonly #peer: string;
   readonly #deadlineMs: number;
   readonly #onCancelled: (() => void)[] = [];
 
-  constructor({ authorization, leftMs, message }: ForwardedRequest, { peer, nowMs }: Arrival) {
+  constructor(
+    { authorization, leftMs, message }: ForwardedRequest,
+    { connection, nowMs }: Arrival,
+  ) {
     this.request = message;
     this.#authorization = authorization;
-    this.#peer = peer;
+    this.connection = connection;
     this.#deadlineMs = nowMs + leftMs;
   }
 
   get metadata() {
     const all = this.#authorization === undefined ? [] : [this.#authorization];
     return { get: (name: string) => (name === 'authorization' ? all : []) };
-  }
-
-  getPeer(): string {
-    return this.#peer;
   }
 
   getDeadline(): number {

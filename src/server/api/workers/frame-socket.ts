@@ -7,8 +7,8 @@ export const frameKinds = {
   call: 0,
   /** To the engine: the response was sent, or the client disconnected. */
   done: 1,
-  /** To the engine: a connection's certificate verification result, as JSON. */
-  proof: 2,
+  /** To the engine: the worker has begun to serve a connection. The body is a ConnectionInfo as JSON. */
+  opened: 2,
   /** To the engine: a connection has closed. */
   closed: 3,
   /** To the worker: a response message. */
@@ -19,6 +19,8 @@ export const frameKinds = {
   cutOff: 6,
   /** To the worker: ask this connection's client to reconnect. */
   drain: 7,
+  /** To the engine: a transferred socket has closed, whether or not it was ever served. */
+  released: 8,
 } as const;
 
 export type FrameKind = (typeof frameKinds)[keyof typeof frameKinds];

@@ -7,8 +7,9 @@ import {
 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import { streamsPerConnectionMax } from '../../../base/limits.ts';
-import { peerOf } from '../request/peer-of.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import { Delivery, type ResponseQuota } from '../request/response-quota.ts';
+import { connectionOf, connectionOfStream } from '../request/socket-connection.ts';
 import { Http2Tunnel } from './http2-tunnel.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 
@@ -23,26 +24,18 @@ export class Tunnels {
   readonly #address: TunnelAddress;
   readonly #clientOf: ClientOf;
   readonly #responseQuota: ResponseQuota;
-  readonly #disconnect: (peer: string) => void;
   /** The open tunnels of each client, oldest first. */
   readonly #sessions = new WeakMap<Http2Session, Set<Http2Tunnel>>();
 
-  /** @param disconnect closes the socket of the client with the given `address:port`. */
-  constructor(
-    address: TunnelAddress,
-    clientOf: ClientOf,
-    responseQuota: ResponseQuota,
-    disconnect: (peer: string) => void,
-  ) {
+  constructor(address: TunnelAddress, clientOf: ClientOf, responseQuota: ResponseQuota) {
     this.#address = address;
     this.#clientOf = clientOf;
-    this.#disconnect = disconnect;
     this.#responseQuota = responseQuota;
   }
 
   /** Proxies a whole HTTP/1.1 connection. */
   proxySocket(socket: Socket): void {
-    const tunnel = this.#open(peerOf(socket), 'http1');
+    const tunnel = this.#open(connectionOf(socket), 'http1');
     for (const [from, to] of [
       [socket, tunnel],
       [tunnel, socket],
@@ -59,7 +52,7 @@ export class Tunnels {
     if (session === undefined || stream.destroyed) return;
     try {
       const upstream = this.#tunnelFor(session).relay(stream, headers);
-      this.#chargeUnread(peerOf(session.socket), stream, upstream);
+      this.#chargeUnread(stream, upstream);
     } catch {
       // The engine is stopping, or Node's HTTP/2 client rejects these headers.
       stream.close(constants.NGHTTP2_REFUSED_STREAM);
@@ -67,9 +60,9 @@ export class Tunnels {
   }
 
   /** The engine considers a response sent once the tunnel has taken it, and may have ended the call. */
-  #chargeUnread(peer: string, stream: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
+  #chargeUnread(stream: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
     const quota = this.#responseQuota;
-    const delivery = new Delivery({ getPeer: () => peer, http2Stream: stream });
+    const delivery = new Delivery({ connection: connectionOfStream(stream), http2Stream: stream });
     upstream.on('pause', () => quota.add(delivery, pausedBytesMax));
     stream.on('drain', () => quota.taken(delivery, pausedBytesMax));
     upstream.on('end', () => quota.add(delivery, stream.writableLength));
@@ -80,11 +73,11 @@ export class Tunnels {
     const tunnels = this.#tunnelsOf(session);
     const newest = [...tunnels].at(-1);
     if (newest?.acceptsStreams === true) return newest;
-    const peer = peerOf(session.socket);
-    const tunnel = new Http2Tunnel(this.#open(peer, 'http2'), {
+    const connection = connectionOf(session.socket);
+    const tunnel = new Http2Tunnel(this.#open(connection, 'http2'), {
       // Node resets the streams of a lost connection with CANCEL, which clients do not retry. Close the
       // client's connection first, as the engine would have without a worker.
-      onLost: () => this.#disconnect(peer),
+      onLost: () => connection.close(),
       onClose: () => tunnels.delete(tunnel),
       onExtraStreams: () => raiseStreamLimit(session, tunnels),
     });
@@ -103,7 +96,7 @@ export class Tunnels {
     return tunnels;
   }
 
-  #open(peer: string, protocol: TunnelHeader['protocol']): Socket {
+  #open(connection: ClientConnection, protocol: TunnelHeader['protocol']): Socket {
     const { port, secret } = this.#address;
     const socket = connect({
       port,
@@ -111,14 +104,14 @@ export class Tunnels {
       noDelay: true,
       allowHalfOpen: protocol === 'http1',
     });
-    const header: TunnelHeader = { secret, protocol, ...this.#clientOf(peer) };
+    const header: TunnelHeader = { secret, protocol, ...this.#clientOf(connection) };
     socket.write(`${JSON.stringify(header)}\n`);
     return socket;
   }
 }
 
-/** Identifies a client connection by `address:port`. */
-type ClientOf = (peer: string) => Pick<TunnelHeader, 'connection' | 'proof'>;
+/** Describes a client connection to the engine. */
+type ClientOf = (connection: ClientConnection) => Pick<TunnelHeader, 'workerId' | 'connection'>;
 
 function ignore(): void {}
 

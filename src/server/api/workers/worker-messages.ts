@@ -8,7 +8,7 @@ export type ToWorker =
   /** The node's renewed certificate, with its key and CA. */
   | { readonly kind: 'identity'; readonly pem: string }
   /** Accompanies the socket handle of a new client. */
-  | { readonly kind: 'connection'; readonly number: number }
+  | { readonly kind: 'connection' }
   /** Finish open calls within `graceMs`, then exit. */
   | { readonly kind: 'stop'; readonly graceMs: number };
 
@@ -24,18 +24,27 @@ export interface TunnelAddress {
   readonly secret: string;
 }
 
-/** The JSON line that opens a tunnel. */
-export interface TunnelHeader {
-  readonly secret: string;
-  /** The id of the client connection. */
-  readonly connection: number;
-  readonly protocol: 'http1' | 'http2';
+/** Describes a client connection to the engine. */
+export interface ConnectionInfo {
+  /** Each worker numbers its connections from 0, in the order of its `opened` frames. */
+  readonly id: number;
+  readonly peer: string;
   /** The client's certificate verification result; `undefined` without TLS. */
   readonly proof: Proof | undefined;
 }
 
+/** The JSON line that opens a tunnel. */
+export interface TunnelHeader {
+  readonly secret: string;
+  readonly workerId: number;
+  readonly connection: ConnectionInfo;
+  readonly protocol: 'http1' | 'http2';
+}
+
 /** The configuration in the first message to a worker. */
 export interface WorkerStartup {
+  /** Never reused for another worker of the node. */
+  readonly workerId: number;
   /** Paths of the unary methods to forward. */
   readonly paths: readonly string[];
   readonly tunnel: TunnelAddress;

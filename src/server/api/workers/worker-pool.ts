@@ -11,30 +11,27 @@
  */
 
 import type { Socket } from 'node:net';
-import type { Proof } from '../../../model/proof.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import { sleep } from '../../../runtime/clock.ts';
 import type { Random } from '../../../runtime/random.ts';
 import { encodeIdentity, type TlsIdentity } from '../../../tls/tls-identity.ts';
 import type { PortTls } from '../request/tls-sockets.ts';
-import { ClientProofs } from './client-proofs.ts';
 import { TunnelPort } from './tunnel-port.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 import { WorkerProcess, type WorkerProcessComponents } from './worker-process.ts';
 
 /** Dependencies of the worker pool. */
-export interface WorkerPoolComponents extends Omit<WorkerProcessComponents, 'proofs'> {
+export interface WorkerPoolComponents extends WorkerProcessComponents {
   readonly random: Random;
   /** The quota for unread responses in workers, divided equally among them. */
   readonly responseBytesMax: number;
   readonly tls: PortTls | undefined;
   /** Serves a tunnel opened by a worker. */
-  readonly onTunnel: (socket: Socket, client: TunnelClient) => void;
-}
-
-/** The client behind a tunnel. */
-export interface TunnelClient extends Pick<TunnelHeader, 'protocol' | 'proof'> {
-  /** The client's `address:port`. */
-  readonly peer: string;
+  readonly onTunnel: (
+    socket: Socket,
+    protocol: TunnelHeader['protocol'],
+    connection: ClientConnection,
+  ) => void;
 }
 
 /** Restart delay after a worker exits before becoming ready. */
@@ -46,9 +43,8 @@ export class WorkerPool {
   readonly #count: number;
   readonly #tunnels: TunnelPort;
   readonly #running = new Set<WorkerProcess>();
-  readonly #proofs = new ClientProofs();
   #address: TunnelAddress | undefined;
-  #nextConnectionId = 0;
+  #nextWorkerId = 0;
   #isStopped = false;
   /** Whether the last worker to exit never became ready. */
   #isFailing = false;
@@ -86,23 +82,8 @@ export class WorkerPool {
     );
     const [worker] = available.sort((one, other) => one.connections - other.connections);
     if (worker === undefined || this.#isStopped) return false;
-    worker.take(socket, this.#nextConnectionId++, this.#newestPem());
+    worker.take(socket, this.#newestPem());
     return true;
-  }
-
-  /** The certificate verification result of the connection from `address:port`. */
-  proofOf(peer: string): Proof | undefined {
-    return this.#proofs.of(peer);
-  }
-
-  /** Asks the client at `address:port` to reconnect. */
-  drain(peer: string): void {
-    const connection = this.#proofs.connectionOf(peer);
-    if (connection !== undefined) for (const worker of this.#running) worker.drain(connection);
-  }
-
-  cutOff(peers: ReadonlySet<string>): void {
-    for (const worker of this.#running) worker.cutOff(peers);
   }
 
   /** Waits for the workers to exit. They abort calls that are still open after `graceMs`. */
@@ -130,13 +111,13 @@ export class WorkerPool {
     if (this.#isStopped || tunnel === undefined) return;
     const pem = this.#newestPem();
     const startup = {
+      workerId: this.#nextWorkerId++,
       paths: [...methods.keys()],
       tunnel,
       responseBytesMax: this.#components.responseBytesMax / this.#count,
       tls: tls && { pem, isRequired: tls.isRequired },
     };
-    const components = { ...this.#components, proofs: this.#proofs };
-    const worker = new WorkerProcess(components, startup, (how) => {
+    const worker = new WorkerProcess(this.#components, startup, (how) => {
       this.#running.delete(worker);
       if (this.#isStopped) {
         if (this.#running.size === 0) this.#onAllExited();
@@ -150,15 +131,12 @@ export class WorkerPool {
     this.#running.add(worker);
   }
 
-  #acceptTunnel(socket: Socket, { connection, protocol, proof }: TunnelHeader): void {
-    for (const worker of this.#running) {
-      const peer = worker.peerOf(connection);
-      if (peer === undefined) continue;
-      // The tunnel may arrive before the proof frame.
-      if (proof !== undefined) worker.prove(connection, proof);
-      return this.#components.onTunnel(socket, { peer, protocol, proof });
-    }
-    socket.destroy();
+  #acceptTunnel(socket: Socket, header: TunnelHeader): void {
+    const worker = [...this.#running].find(({ id }) => id === header.workerId);
+    const connection = worker?.connectionFor(header.connection);
+    if (connection === undefined) return void socket.destroy();
+    connection.addTunnel(socket);
+    this.#components.onTunnel(socket, header.protocol, connection);
   }
 
   /** The node's current TLS identity as PEM; empty without TLS. */

@@ -1,16 +1,15 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import type { Proof } from '../../../model/proof.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import type { OverloadListener } from '../../status/recent-refusals.ts';
 import type { DirectMethod } from '../grpc/direct-calls.ts';
-import { peerOf } from '../request/peer-of.ts';
-import type { ClientProofs } from './client-proofs.ts';
 import { ForwardedCalls } from './forwarded-calls.ts';
 import { FrameSocket, frameKinds } from './frame-socket.ts';
+import { WorkerConnection } from './worker-connection.ts';
 import {
+  type ConnectionInfo,
   type FromWorker,
   frameDescriptor,
   type ToWorker,
@@ -26,8 +25,6 @@ export interface WorkerProcessComponents {
   readonly logger: Logger;
   /** The unary methods by path. */
   readonly methods: ReadonlyMap<string, DirectMethod>;
-  /** Shared by all workers. */
-  readonly proofs: ClientProofs;
   readonly onOverload?: OverloadListener;
 }
 
@@ -39,13 +36,17 @@ export class WorkerProcess {
   readonly #child: ChildProcess;
   readonly #frames: FrameSocket;
   readonly #calls: ForwardedCalls;
-  /** Client `address:port` by connection id. */
-  readonly #peers = new Map<number, string>();
-  readonly #proofs: ClientProofs;
+  /** The connections that the worker serves, by id. */
+  readonly #connections = new Map<number, WorkerConnection>();
+  /** The id in the last `opened` frame. */
+  #lastOpenedId = -1;
   /** Sockets that the worker may not have received yet. */
   readonly #inTransfer = new Set<Socket>();
   /** The TLS identity last sent to the worker. */
   #pem: string;
+  readonly id: number;
+  /** The number of open sockets that were passed to the worker. */
+  connections = 0;
   /** Until the worker is ready, its connections queue in the IPC channel. */
   isReady = false;
   /** Resolves when the worker is ready or has exited. */
@@ -53,11 +54,11 @@ export class WorkerProcess {
 
   /** @param onExit called once when the worker exits or fails to spawn. */
   constructor(
-    { clock, logger, methods, onOverload, proofs }: WorkerProcessComponents,
+    { clock, logger, methods, onOverload }: WorkerProcessComponents,
     begin: WorkerStartup,
     onExit: (cause: string) => void,
   ) {
-    this.#proofs = proofs;
+    this.id = begin.workerId;
     this.#child = fork(mainPath, {
       execArgv: [],
       // A worker's start and exit would make a shared stderr blocking, and a stalled reader freeze the engine.
@@ -74,7 +75,7 @@ export class WorkerProcess {
     );
     this.#calls = new ForwardedCalls({
       ...{ clock, methods: [...methods.values()], frames: this.#frames },
-      peerOf: (connection) => this.#peers.get(connection),
+      connections: this.#connections,
     });
     let settle: () => void = () => undefined;
     this.begun = new Promise((resolve) => {
@@ -94,7 +95,7 @@ export class WorkerProcess {
       settle();
       socket.destroy();
       this.#calls.endAll();
-      for (const connection of [...this.#peers.keys()]) this.#removeConnection(connection);
+      for (const id of this.#connections.keys()) this.#removeConnection(id);
       for (const each of this.#inTransfer) each.destroy();
       onExit(cause);
     };
@@ -107,10 +108,6 @@ export class WorkerProcess {
     this.#child.on('exit', (code, signal) => end(signal ?? `exit code ${code}`));
   }
 
-  get connections(): number {
-    return this.#peers.size;
-  }
-
   /** Whether the IPC channel is open. It closes shortly before the exit event. */
   get isConnected(): boolean {
     return this.#child.connected;
@@ -121,40 +118,25 @@ export class WorkerProcess {
   }
 
   /** Transfers a socket, preceded by the node's TLS identity `pem` if that has changed. */
-  take(socket: Socket, number: number, pem: string): void {
+  take(socket: Socket, pem: string): void {
     if (pem !== this.#pem) this.send({ kind: 'identity', pem });
     this.#pem = pem;
-    const peer = peerOf(socket);
-    this.#peers.set(number, peer);
-    this.#proofs.begin(peer, number);
+    this.connections++;
     this.#inTransfer.add(socket);
-    this.#child.send({ kind: 'connection', number } satisfies ToWorker, socket, {}, (error) => {
+    this.#child.send({ kind: 'connection' } satisfies ToWorker, socket, {}, (error) => {
       this.#inTransfer.delete(socket);
       if (error !== null) socket.destroy();
     });
   }
 
-  /** Looks up a client's `address:port` by connection id. */
-  peerOf(connection: number): string | undefined {
-    return this.#peers.get(connection);
-  }
-
-  /** Records a connection's certificate verification result. */
-  prove(connection: number, proof: Proof): void {
-    const peer = this.#peers.get(connection);
-    if (peer !== undefined) this.#proofs.prove(peer, connection, proof);
-  }
-
-  /** Disconnects the clients with the given `address:port`. */
-  cutOff(peers: ReadonlySet<string>): void {
-    for (const [connection, peer] of this.#peers) {
-      if (peers.has(peer)) this.#frames.send(frameKinds.cutOff, connection);
-    }
-  }
-
-  /** Asks the client of a connection to reconnect, if this worker serves it. */
-  drain(connection: number): void {
-    if (this.#peers.has(connection)) this.#frames.send(frameKinds.drain, connection);
+  /**
+   * The handle of a connection, or `undefined` if the connection has closed. A tunnel can arrive before
+   * the `opened` frame, so whichever comes first creates the handle.
+   */
+  connectionFor(info: ConnectionInfo): WorkerConnection | undefined {
+    if (info.id > this.#lastOpenedId && !this.#connections.has(info.id))
+      this.#connections.set(info.id, new WorkerConnection(this.#frames, info));
+    return this.#connections.get(info.id);
   }
 
   kill(): void {
@@ -164,12 +146,15 @@ export class WorkerProcess {
   #onFrame(kind: number, number: number, body: Buffer): void {
     if (kind === frameKinds.call) return this.#calls.take(number, body);
     if (kind === frameKinds.done) return this.#calls.end(number);
-    if (kind === frameKinds.proof) return this.prove(number, JSON.parse(body.toString()));
-    this.#removeConnection(number);
+    if (kind === frameKinds.closed) return this.#removeConnection(number);
+    if (kind === frameKinds.released) return void this.connections--;
+    this.connectionFor(JSON.parse(body.toString()));
+    this.#lastOpenedId = number;
   }
 
-  #removeConnection(connection: number): void {
-    this.#proofs.end(this.#peers.get(connection) ?? '', connection);
-    this.#peers.delete(connection);
+  #removeConnection(id: number): void {
+    const connection = this.#connections.get(id);
+    if (connection !== undefined) connection.isClosed = true;
+    this.#connections.delete(id);
   }
 }

@@ -1,15 +1,15 @@
 import type { RequestListener } from 'node:http';
 import type { JoinRequest, JoinResponse } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { formatCertificateName } from '../../../model/certificate-name.ts';
-import type { Proof } from '../../../model/proof.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { hasExpired } from '../../../tls/proof.ts';
 import type { ApiServer } from '../../api/api-server.ts';
 import { Audit } from '../../api/auth/audit.ts';
 import { ClientListener } from '../../api/client-listener.ts';
+import { CallStreams } from '../../api/grpc/call-streams.ts';
 import { createServer } from '../../api/grpc/create-server.ts';
-import { peerOf } from '../../api/request/peer-of.ts';
 import type { LinkSet } from '../link-set.ts';
 import { serveSocketLink } from './inbound-link.ts';
 import type { PeerIdentity } from './peer-identity.ts';
@@ -35,28 +35,22 @@ interface PeerComponents {
 /** Serves peers on the client port, where each call must be authorized instead of each connection. */
 export function servePeersOnClientPort(
   components: PeerComponents,
-  api: Pick<ApiServer, 'addService' | 'proofOf'>,
+  api: Pick<ApiServer, 'addService' | 'callStreams'>,
 ): void {
-  api.addService(
-    peerService,
-    guardedHandlers(components, (peer) => api.proofOf(peer)),
-  );
+  api.addService(peerService, guardedHandlers(components, api.callStreams));
 }
 
 /** The handlers of PeerService, which require a node certificate and audit joins. */
-function guardedHandlers(components: PeerComponents, proofOf: (peer: string) => Proof | undefined) {
+function guardedHandlers(components: PeerComponents, callStreams: CallStreams) {
   const { admission, identity, logger, transportClock: clock } = components;
   const audit = new Audit({ clock, logger });
   const isNode = nodeCheck(components);
   return peerHandlers({
     ...components,
-    provenNode: (peer) => identity?.nodeIn(proofOf(peer)),
-    admits: (peer) => {
-      const proof = proofOf(peer);
-      return proof === undefined ? identity?.tls.isRequired !== true : isNode(proof, peer);
-    },
-    join: async (request, peer) => {
-      const proof = proofOf(peer);
+    callStreams,
+    provenNode: ({ proof }) => identity?.nodeIn(proof),
+    admits: isNode,
+    join: async (request, { peer, proof }) => {
       const certificate = proof?.name && {
         node: proof.name.name,
         isExpired: hasExpired(proof, clock.realtimeMs()),
@@ -71,14 +65,15 @@ function guardedHandlers(components: PeerComponents, proofOf: (peer: string) => 
   });
 }
 
-/** Returns a check for node certificates that records rejections in the audit log. */
+/** Returns a check for node certificates that audits rejections. Plaintext passes while TLS is optional. */
 function nodeCheck({
   transportClock: clock,
   logger,
   identity,
-}: PeerComponents): (proof: Proof, peer: string) => boolean {
+}: PeerComponents): (connection: ClientConnection) => boolean {
   const audit = new Audit({ clock, logger });
-  return (proof, peer) => {
+  return ({ proof, peer }) => {
+    if (proof === undefined) return identity?.tls.isRequired !== true;
     const isRevoked = identity?.isRevoked(proof) === true;
     if (!isRevoked && identity?.nodeIn(proof) !== undefined) return true;
     const user = proof.name && formatCertificateName(proof.name);
@@ -102,22 +97,20 @@ export class PeerServer {
     const server = createServer({});
     const { logger, transportClock: clock, identity } = components;
     const isNode = nodeCheck(components);
-    server.addService(
-      peerService,
-      guardedHandlers(components, (peer) => this.#listener.proofOf(peer)),
-    );
+    const callStreams = new CallStreams();
+    server.addService(peerService, guardedHandlers(components, callStreams));
     this.#listener = new ClientListener({
       clock,
       logger,
       server,
+      callStreams,
       onRequest: rejectHttpRequest,
       tls: identity?.tls,
       admits: isNode,
-      servePeer: (socket, proof) => {
-        const peer = peerOf(socket);
-        const isAdmitted = () => proof === undefined || isNode(proof, peer);
-        serveSocketLink(components, socket, identity?.nodeIn(proof), isAdmitted);
-      },
+      servePeer: (socket, connection) =>
+        serveSocketLink(components, socket, identity?.nodeIn(connection.proof), () =>
+          isNode(connection),
+        ),
     });
   }
 

@@ -16,9 +16,11 @@ import {
   PeerServiceService,
 } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import type { ClientConnection } from '../../../model/client-connection.ts';
 import { resolvedTarget } from '../../../runtime/grpc-resolver.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { connectionProblem } from '../../../wire/transport-failure.ts';
+import type { CallStreams } from '../../api/grpc/call-streams.ts';
 import { messageLimits } from '../../api/grpc/create-server.ts';
 import {
   decodeRequestFrame,
@@ -50,16 +52,16 @@ export const peerService = {
 
 /** Passes incoming streams to the link set, and join requests to admission. */
 export function peerHandlers(components: {
-  /** Handles the join request from `address:port`. */
-  readonly join: (request: JoinRequest, peer: string) => Promise<JoinResponse>;
+  readonly callStreams: CallStreams;
+  readonly join: (request: JoinRequest, connection: ClientConnection) => Promise<JoinResponse>;
   readonly links: Pick<LinkSet, 'accept'>;
   readonly logger: Logger;
-  /** The node that TLS authenticated at `address:port`, if any. */
-  readonly provenNode: (peer: string) => string | undefined;
-  /** Whether `address:port` may use the service. Checked for every call and frame. */
-  readonly admits: (peer: string) => boolean;
+  /** The node that TLS authenticated on a connection, if any. */
+  readonly provenNode: (connection: ClientConnection) => string | undefined;
+  /** Whether a connection may use the service. Checked for every call and frame. */
+  readonly admits: (connection: ClientConnection) => boolean;
 }): UntypedServiceImplementation {
-  const { admits } = components;
+  const { admits, callStreams } = components;
   const denied = {
     code: status.PERMISSION_DENIED,
     details: 'this service requires a node certificate that is not revoked',
@@ -69,21 +71,22 @@ export function peerHandlers(components: {
       call: ServerUnaryCall<JoinRequest, JoinResponse>,
       respond: sendUnaryData<JoinResponse>,
     ) => {
-      if (!admits(call.getPeer())) return respond(denied);
-      void components
-        .join(call.request, call.getPeer())
-        .then((response) => respond(null, response));
+      const { connection } = callStreams.clientOf(call);
+      if (!admits(connection)) return respond(denied);
+      void components.join(call.request, connection).then((response) => respond(null, response));
     },
     connect: (call: ServerDuplexStream<RequestFrame, ResponseFrame>) => {
-      const peer = call.getPeer();
-      if (!admits(peer)) return void call.emit('error', denied);
-      const proven = components.provenNode(peer);
+      const { connection } = callStreams.clientOf(call);
+      if (!admits(connection)) return void call.emit('error', denied);
+      const proven = components.provenNode(connection);
       const session = components.links.accept({
         send: (frame) => !call.writable || call.write(frame),
         close: () => call.end(),
       });
       call.on('data', (frame: RequestFrame) =>
-        admits(peer) ? deliverFrame(session, frame, proven, components.logger) : session.close(),
+        admits(connection)
+          ? deliverFrame(session, frame, proven, components.logger)
+          : session.close(),
       );
       call.on('drain', () => session.onDrain());
       call.on('end', () => session.close());

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { CertificateConnections } from '../../../../src/server/api/auth/certificate-connections.ts';
+import { fakeConnection } from '../../../support/network/fake-connection.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 /** Opens a connection whose certificate expires in `leftMs`. @returns when it is drained. */
@@ -18,13 +19,10 @@ async function drainedAfterMs(leftMs: number, isWatch: boolean) {
   const certificates = new CertificateConnections({
     clock,
     users: undefined,
-    connections: {
-      proofOf: () => proof,
-      drain: () => drains.push(time.nowMs - startMs),
-      cutOff: () => assert.fail('the client still has time to leave'),
-    },
+    drain: () => drains.push(time.nowMs - startMs),
   });
-  certificates.track('127.0.0.1:1', proof, isWatch);
+  const close = () => assert.fail('the client still has time to leave');
+  certificates.track(fakeConnection({ proof, close }), proof, isWatch);
   while (time.nowMs < startMs + 10_000) {
     certificates.sweep();
     await time.advance(500);

@@ -26,11 +26,12 @@ import {
   responseOf,
 } from '../../../../src/wire/codecs/pipeline-response-codec.ts';
 import { errorFromStatus } from '../../../../src/wire/error-status.ts';
+import { fakeConnection } from '../../../support/network/fake-connection.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
 
 type Call = PipelineRequest['calls'][number];
 
-const client = { getPeer: () => '127.0.0.1:1' };
+const client = { connection: fakeConnection() };
 const version = { clock: 1n << 16n, node: 'a' };
 const absent: ReadResult = { record: undefined, expireTimeMs: undefined, explanation: undefined };
 

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { describe, it } from 'node:test';
-import type { ServerUnaryCall, StatusObject } from '@grpc/grpc-js';
+import type { StatusObject } from '@grpc/grpc-js';
 import { messageBytesMax, valueBytesMax } from '../../../../src/base/limits.ts';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import type { CallContext } from '../../../../src/model/request.ts';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
 import { unary } from '../../../../src/server/api/grpc/bind-methods.ts';
+import type { UnaryCall } from '../../../../src/server/api/request/call-context.ts';
 import { ClientPacer } from '../../../../src/server/api/request/client-pacer.ts';
 import { ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
 import { errorFromWire, statusDetailsKey } from '../../../../src/wire/error-status.ts';
@@ -21,8 +22,8 @@ const responseQuota = new ResponseQuota(transportClock, { cutOff: () => undefine
 /** Calls a handler as gRPC does. */
 function call(handle: Handle, deadline: Date | number, request = 'request') {
   const emitter = new EventEmitter();
-  const fields = { request: Buffer.from(request), getDeadline: () => deadline, getPeer: () => '' };
-  const fake = Object.assign(emitter, fields) as unknown as ServerUnaryCall<Buffer, Buffer>;
+  const fields = { request: Buffer.from(request), getDeadline: () => deadline };
+  const fake = Object.assign(emitter, fields) as unknown as UnaryCall;
   const answer = new Promise<Answer>((resolve) => {
     const handler = unary(
       {

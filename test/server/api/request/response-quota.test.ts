@@ -7,17 +7,18 @@ import {
   ResponseQuota,
   Retained,
 } from '../../../../src/server/api/request/response-quota.ts';
+import { fakeConnection } from '../../../support/network/fake-connection.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 const mebibyte = 1024 * 1024;
-const clientAt = (peer: string): Client => ({ getPeer: () => peer });
+const clientAt = (peer: string): Client => ({ connection: fakeConnection({ peer }) });
 
 function open() {
   const time = new SimulatedTime();
   const cut: string[][] = [];
   const responseQuota = new ResponseQuota(new SimulatedHost(time), {
     bytesMax: 32 * mebibyte,
-    cutOff: (clients) => cut.push(clients.map((client) => client.getPeer())),
+    cutOff: (clients) => cut.push(clients.map((client) => client.connection.peer)),
   });
   const add = (peer: string, bytes: number) => {
     const delivery = new Delivery(clientAt(peer));

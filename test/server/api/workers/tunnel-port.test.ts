@@ -11,7 +11,7 @@ it('the tunnel port accepts only connections with the shared secret', async () =
   const passed: string[] = [];
   const components = { clock: new SystemClock(), random: new SystemRandom() };
   const tunnels = new TunnelPort(components, (socket, { connection }) => {
-    passed.push(`connection ${connection}`);
+    passed.push(`connection ${connection.id}`);
     socket.pipe(socket);
   });
   const { port, secret } = await tunnels.listen();
@@ -20,7 +20,8 @@ it('the tunnel port accepts only connections with the shared secret', async () =
     socket.on('error', () => undefined).end(words);
     return text(socket).catch(() => '');
   };
-  const head = { connection: 3, protocol: 'http1', proof: undefined } as const;
+  const connection = { id: 3, peer: '127.0.0.1:1', proof: undefined };
+  const head = { workerId: 0, connection, protocol: 'http1' } as const;
   const lineOf = (known: string) =>
     `${JSON.stringify({ secret: known, ...head } satisfies TunnelHeader)}\n`;
   for (const stranger of [

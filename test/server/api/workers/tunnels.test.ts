@@ -17,6 +17,10 @@ import { streamsPerConnectionMax } from '../../../../src/base/limits.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../../src/runtime/system-random.ts';
 import { type Client, ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
+import {
+  bindConnection,
+  SocketConnection,
+} from '../../../../src/server/api/request/socket-connection.ts';
 import { TunnelPort } from '../../../../src/server/api/workers/tunnel-port.ts';
 import { Tunnels } from '../../../../src/server/api/workers/tunnels.ts';
 import { until } from '../../../support/processes.ts';
@@ -29,7 +33,7 @@ async function start(context: TestContext) {
   const cutOff = (clients: readonly Client[]) => cut.push(...clients);
   const quota = new ResponseQuota(new SimulatedHost(time), { bytesMax: 1024 * 1024, cutOff });
   const engine = createServer();
-  const sockets: { tunnel?: Socket; client?: Socket } = {};
+  const sockets: { tunnel?: Socket } = {};
   const components = { clock: new SystemClock(), random: new SystemRandom() };
   const port = new TunnelPort(components, (socket) => {
     // As in ClientListener; a half-open socket would keep the process alive.
@@ -39,16 +43,15 @@ async function start(context: TestContext) {
   });
   const tunnels = new Tunnels(
     await port.listen(),
-    () => ({ connection: 1, proof: undefined }),
+    () => ({ workerId: 0, connection: { id: 1, peer: '', proof: undefined } }),
     quota,
-    () => sockets.client?.destroy(),
   );
   const worker = createServer().on('stream', (stream, headers) =>
     tunnels.proxyStream(stream, headers),
   );
-  worker.on('connection', (socket: Socket) => {
-    sockets.client = socket;
-  });
+  worker.prependListener('connection', (socket: Socket) =>
+    bindConnection(socket, new SocketConnection(socket)),
+  );
   await once(worker.listen(0, '127.0.0.1'), 'listening');
   context.after(() => {
     for (const server of [worker, engine, port]) server.close();

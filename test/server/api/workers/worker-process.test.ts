@@ -1,56 +1,38 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { after, it } from 'node:test';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { it } from 'node:test';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
-import { peerOf } from '../../../../src/server/api/request/peer-of.ts';
-import { ClientProofs } from '../../../../src/server/api/workers/client-proofs.ts';
 import { WorkerProcess } from '../../../../src/server/api/workers/worker-process.ts';
-import { freePorts, until } from '../../../support/processes.ts';
+import { until } from '../../../support/processes.ts';
 
-const proofOf = (problem: string) => ({ name: undefined, problem });
-
-it('a client that reuses a port does not inherit the previous identity', async () => {
-  const server = createServer({ pauseOnConnect: true }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  const clients: Socket[] = [];
-  // An ephemeral port could be shared with another connection, and then cannot be bound again.
-  const [localPort] = await freePorts(1);
-  const accept = async () => {
-    const client = connect({ port, host: '127.0.0.1', localPort });
-    clients.push(client.on('error', () => undefined));
-    const [[socket]] = await Promise.all([once(server, 'connection'), once(client, 'connect')]);
-    return { client, socket: socket as Socket };
-  };
-  const proofs = new ClientProofs();
-  const components = { clock: new SystemClock(), logger: silentLogger, methods: new Map(), proofs };
-  const tunnel = { port, secret: '' };
-  const worker = new WorkerProcess(
-    components,
-    { paths: [], tunnel, tls: undefined, responseBytesMax: 1e8 },
-    () => undefined,
-  );
-  after(() => {
+it('the tunnels of a connection share one handle, from before its frame until it closes', async (context) => {
+  const components = { clock: new SystemClock(), logger: silentLogger, methods: new Map() };
+  const tunnel = { port: 0, secret: '' };
+  const startup = { workerId: 0, paths: [], tunnel, tls: undefined, responseBytesMax: 1e8 };
+  const worker = new WorkerProcess(components, startup, () => undefined);
+  const server = createServer({ pauseOnConnect: true }, (socket) => worker.take(socket, ''));
+  context.after(() => {
     worker.kill();
-    for (const client of clients) client.destroy();
     server.close();
   });
-  await worker.begun;
+  await Promise.all([once(server.listen(0, '127.0.0.1'), 'listening'), worker.begun]);
+  const open = () => connect((server.address() as AddressInfo).port, '127.0.0.1');
 
-  const first = await accept();
-  const peer = peerOf(first.socket);
-  worker.take(first.socket, 1, '');
-  worker.prove(1, proofOf('ann'));
-  assert.deepEqual(proofs.of(peer), proofOf('ann'));
-  first.client.resetAndDestroy();
-  await once(first.client, 'close');
-  const second = await accept();
-  assert.equal(peerOf(second.socket), peer);
-  worker.take(second.socket, 2, '');
-  assert.equal(proofs.of(peer), undefined, 'it has proven nothing');
-  worker.prove(2, proofOf('bob'));
-  await until('the worker says that the first one is gone', () => worker.connections === 1);
-  assert.deepEqual(proofs.of(peer), proofOf('bob'));
+  const info = { id: 0, peer: '127.0.0.1:1', proof: undefined };
+  const early = worker.connectionFor(info) ?? assert.fail();
+  const client = open().on('error', () => undefined);
+  client.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+  await once(client, 'data');
+  assert.equal(worker.connectionFor(info), early);
+  assert.notEqual(worker.connectionFor({ ...info, id: 1 }), early);
+
+  const silent = open();
+  await until('both sockets are counted', () => worker.connections === 2);
+  early.close();
+  await until('the worker has closed it', () => early.isClosed && worker.connections === 1);
+  assert.equal(worker.connectionFor(info), undefined, 'a late tunnel is refused');
+  silent.destroy();
+  await until('a socket that was never served is released', () => worker.connections === 0);
 });

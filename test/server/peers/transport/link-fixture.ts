@@ -1,15 +1,18 @@
 /** A real peer port and dialers on loopback, whose frames and timeouts the test controls. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import type { ClientConnection } from '../../../../src/model/client-connection.ts';
 import type { Clock } from '../../../../src/runtime/clock.ts';
 import type { LogData } from '../../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../../src/runtime/system-random.ts';
 import { readTextFile } from '../../../../src/runtime/text-file.ts';
 import { ClientListener } from '../../../../src/server/api/client-listener.ts';
+import { CallStreams } from '../../../../src/server/api/grpc/call-streams.ts';
 import { createServer } from '../../../../src/server/api/grpc/create-server.ts';
 import type {
   FrameChannel,
@@ -113,10 +116,12 @@ export class LinkFixture {
       return { stop: () => server.stop() };
     }
     const server = createServer({});
-    const provenNode = (peer: string) => identity?.nodeIn(listener.proofOf(peer));
-    const access = { provenNode, admits: () => true, join: () => assert.fail() };
+    const provenNode = ({ proof }: ClientConnection) => identity?.nodeIn(proof);
+    const callStreams = new CallStreams();
+    const access = { callStreams, provenNode, admits: () => true, join: () => assert.fail() };
     server.addService(peerService, peerHandlers({ ...components, ...access }));
-    const listener: ClientListener = new ClientListener({
+    const listener = new ClientListener({
+      callStreams,
       clock: this.#clock,
       logger: this.#logger,
       server,

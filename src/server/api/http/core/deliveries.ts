@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Http2ServerResponse } from 'node:http2';
 import type { Socket } from 'node:net';
-import { peerOf } from '../../request/peer-of.ts';
 import { Delivery, type ResponseQuota } from '../../request/response-quota.ts';
+import { connectionOf } from '../../request/socket-connection.ts';
 
 /** Releases the quota of each HTTP response when it is sent or its connection closes. */
 export class Deliveries {
@@ -18,9 +18,8 @@ export class Deliveries {
   }
 
   open({ socket }: IncomingMessage, response: ServerResponse): Delivery {
-    const peer = peerOf(socket);
     const http2Stream = response instanceof Http2ServerResponse ? response.stream : undefined;
-    const delivery = new Delivery({ getPeer: () => peer, http2Stream });
+    const delivery = new Delivery({ connection: connectionOf(socket), http2Stream });
     const all = this.#open.get(socket) ?? this.#watch(socket);
     all.add(delivery);
     response.on('close', () => {

@@ -1,4 +1,5 @@
 /** Tests behavior shared by all routes: cross-site protection, limits and errors. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, afterEach, before, describe, it } from 'node:test';
@@ -6,6 +7,7 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { responseQuotaBytesMax } from '../../../../../src/base/limits.ts';
 import { QuorateError } from '../../../../../src/base/quorate-error.ts';
 import { Delivery } from '../../../../../src/server/api/request/response-quota.ts';
+import { fakeConnection } from '../../../../support/network/fake-connection.ts';
 import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
 
 const api = new HttpTestServer();
@@ -153,7 +155,7 @@ describe('a response', () => {
 
   it('is rejected if it is large and too little quota is free', async () => {
     await api.fetch(path, { method: 'PUT', body: large });
-    const others = new Delivery({ getPeer: () => '' });
+    const others = new Delivery({ connection: fakeConnection() });
     api.responseQuota.add(others, responseQuotaBytesMax - large.length);
     const refused = await api.fetch(path);
     assert.equal(refused.status, 429);
