@@ -1,5 +1,6 @@
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { Socket } from 'node:net';
+import { assert } from '../../base/assert.ts';
 import { headerBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { formatEndpoint, formatHostPort } from '../../model/node-address.ts';
@@ -91,6 +92,7 @@ export class ListeningSockets {
     };
     const listener = createServer(options, onRequest).on('checkContinue', onRequest);
     const [serveHttp1] = listener.listeners('connection') as ((socket: Socket) => void)[];
+    assert(serveHttp1 !== undefined, 'the HTTP server of Node.js has a connection listener');
     listener.removeAllListeners('connection');
     listener.on('connection', onConnection);
     Object.assign(listener, { pauseOnConnect });
@@ -98,7 +100,7 @@ export class ListeningSockets {
     return new Promise((resolve, reject) => {
       listener.once('error', reject);
       listener.listen(port, ip, () => {
-        this.#serveHttp1 ??= (socket) => serveHttp1?.call(listener, socket);
+        this.#serveHttp1 ??= (socket) => serveHttp1.call(listener, socket);
         listener.off('error', reject).on('error', (error) => {
           warnings.warn('cannot accept a connection', { reason: error.message });
         });
