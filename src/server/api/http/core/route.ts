@@ -65,6 +65,8 @@ export interface HttpResponse {
   readonly headers?: Readonly<Record<string, string>>;
   /** A stream is read with backpressure and closed when the client disconnects. */
   readonly body?: string | Uint8Array | AsyncIterable<Uint8Array>;
+  /** Whether a stream's headers wait for its first chunk. By default they are sent at once. */
+  readonly defersHeaders?: boolean;
 }
 
 /** A JSON response, with a trailing newline for terminals. */

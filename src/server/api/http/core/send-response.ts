@@ -13,7 +13,7 @@ const defaultHeaders = {
 export async function sendResponse(
   { method }: IncomingMessage,
   response: ServerResponse,
-  { status, headers, body = '' }: HttpResponse,
+  { status, headers, body = '', defersHeaders }: HttpResponse,
   responseQuota: ResponseQuota,
   delivery: Delivery,
 ): Promise<void> {
@@ -28,12 +28,14 @@ export async function sendResponse(
     else response.end();
     return;
   }
+  // On HTTP/2, `writeHead` would send the headers at once.
+  response.statusCode = status;
+  for (const [name, value] of Object.entries(all)) response.setHeader(name, value);
   // Without this header nginx holds back a streamed response until its buffer is full.
-  response.writeHead(status, { ...all, 'x-accel-buffering': 'no' });
+  response.setHeader('x-accel-buffering', 'no');
   // Skip the stream: a watch never ends.
   if (method === 'HEAD') return void response.end();
-  // Confirm a watch to the client before its first event.
-  response.flushHeaders();
+  if (defersHeaders !== true) response.flushHeaders();
   await sendStream(response, body, responseQuota, delivery);
 }
 

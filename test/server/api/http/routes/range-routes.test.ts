@@ -58,6 +58,22 @@ describe('listing keys', () => {
 });
 
 describe('a watch', () => {
+  it('rejects an empty key, unless a prefix selects the keys', async () => {
+    const statuses = {
+      'key=': 400,
+      'key=&current=true': 400,
+      'key=&prefix=x': 200,
+      'prefix=': 200,
+      'key=&prefix=': 200,
+    };
+    for (const [query, status] of Object.entries(statuses))
+      assert.equal(
+        (await api.fetch(`/v1/watch?${query}`, { method: 'HEAD' })).status,
+        status,
+        query,
+      );
+  });
+
   it('streams events and resumes after Last-Event-ID', async () => {
     const seen: unknown[] = [];
     let last: string | undefined;

@@ -11,6 +11,7 @@ import { rangeHandlers } from '../../../../../src/server/handlers/range-handlers
 import { encodePosition } from '../../../../../src/server/watch/watch-position.ts';
 import type { Watches } from '../../../../../src/server/watch/watches.ts';
 import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
+import { until } from '../../../../support/processes.ts';
 
 const positionAt = (timeMs: number) =>
   Buffer.from(encodePosition(rangeOfPrefix(Buffer.of()), { places: new Map(), timeMs }));
@@ -77,6 +78,29 @@ describe('a watch over HTTP', () => {
       (await resume('')).text,
       /\n\nevent: error\ndata: {"reason":"NODE_NOT_READY".*"retryable":true}\n\n$/,
     );
+  });
+
+  it('sends its headers with the first event, unlike a Connect stream', async (context) => {
+    const starts: (() => void)[] = [];
+    const { server } = await serve(context, async function* () {
+      await new Promise<void>((resolve) => starts.push(resolve));
+      throw new QuorateError('NODE_NOT_READY');
+    });
+    let isOpen = false;
+    const events = server.fetch('/v1/watch').finally(() => {
+      isOpen = true;
+    });
+    await until('the watch has begun', () => starts.length === 1);
+    await server.fetch('/quorate.v1.KeyValueService/Watch', {
+      method: 'POST',
+      headers: { 'content-type': 'application/connect+json' },
+      body: envelope(Buffer.from('{}')),
+    });
+    assert.equal(isOpen, false);
+    for (const start of starts) start();
+    const response = await events;
+    assert.equal(response.status, 200, 'a browser reconnects only after an error event');
+    assert.match(await response.text(), /^event: error\n/);
   });
 
   it('ends at connect-timeout-ms', async (context) => {
