@@ -13,6 +13,7 @@ import { parseJsonBody } from '../core/json-body.ts';
  * their decoders and handlers.
  */
 export type ContractMethod = KindOfMethod & {
+  readonly path: string;
   readonly isWrite: boolean;
   /** @throws QuorateError naming the invalid field. */
   readonly decode: (message: Buffer, isJson: boolean) => unknown;
@@ -36,6 +37,7 @@ export function contractMethods(handlers: Handlers): ReadonlyMap<string, Contrac
       : method.requestDeserialize;
     const encode = method.responseSerialize as (response: unknown) => Buffer;
     known.set(method.path, {
+      path: method.path,
       isWrite: method.isWrite,
       decode: (message, isJson) => decode(isJson ? fromJson(jsonMethod, message) : message),
       encode: (response, isJson) => {

@@ -94,7 +94,7 @@ function decodeChecked(
   request: HttpRequest,
 ): unknown {
   const message = method.decode(bytes, isJson);
-  if (method.isWrite) checkRestOptions(request, message as WriteMessage);
+  if (method.isWrite) checkRestOptions(method.path, request, message as WriteMessage);
   return message;
 }
 

@@ -1,9 +1,11 @@
 /** The TTLs, preconditions and levels of `/v1/keys`, when they are sent to the other writing routes. */
+
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { QuorateClient } from '../../../../../src/client/index.ts';
 import type { KeyRequest } from '../../../../../src/model/request.ts';
 import { hashRingRoutes } from '../../../../../src/server/api/http/routes/hash-ring-routes.ts';
+import { envelope } from '../../../../../src/server/api/request/envelopes.ts';
 import { TestCluster } from '../../../../../src/testing/index.ts';
 
 let cluster: TestCluster;
@@ -49,7 +51,15 @@ describe('/put and /delete', () => {
   });
 
   it('accept parameters that ask for nothing', async () => {
-    for (const query of ['trace=7', 'ttl=&consistency=', 'ttl=never', 'ttl=0&consistency=strong']) {
+    for (const query of [
+      'trace=7',
+      'ttl=&consistency=',
+      'ttl=never',
+      'ttl=Infinity',
+      'ttl=+Inf',
+      'expire-time=Infinity',
+      'ttl=0&consistency=strong',
+    ]) {
       assert.equal(await send(`/put?${query}`, { key: query, value: 'x' }), 200);
       assert.equal(await client.ttl(query), Number.POSITIVE_INFINITY);
     }
@@ -98,11 +108,35 @@ describe('a Connect write', () => {
     });
   }
 
-  it('refuses an expiry that contradicts its message', async () => {
-    const message = { textKey: 'contradicted', value: 'x', ttl: '3600s' };
-    for (const query of ['ttl=1m', 'ttl=60', 'ttl=soon', `expire-time=${time}`])
-      assert.equal(await send(`${put}?${query}`, message), 400, query);
-    assert.equal(await client.get('contradicted'), undefined);
+  it('prefers the expiry of its message to that of its URL', async () => {
+    const message = { textKey: 'timed', value: 'x', expireTime: time };
+    for (const query of ['ttl=1m', 'ttl=60', 'ttl=soon', 'expire-time=2099-01-01T00:00:00Z']) {
+      assert.equal(await send(`${put}?${query}`, message), 200, query);
+      assert.equal((await client.getEntry('timed')).expireTimeMs, Date.parse(time));
+    }
+  });
+
+  it('accepts a TTL in the URL of a call that stores nothing new', async () => {
+    const call = (method: string, message: object) =>
+      send(`/quorate.v1.KeyValueService/${method}?ttl=1h`, { textKey: 'old', ...message });
+    await client.put('old', 'x', { ttlMs: 60_000 });
+    assert.equal(await call('Expire', { persist: true }), 200);
+    assert.equal(await call('Delete', {}), 200);
+    assert.equal(await call('Increment', {}), 400);
+    assert.equal(await client.get('old'), undefined);
+  });
+
+  it('refuses a lease that would not last as long as only its URL asks', async () => {
+    const acquire = async (name: string, query: string, fields = {}) => {
+      const url = `http://${cluster.address('replica0')}/quorate.v1.LockService/Acquire?${query}`;
+      const body = envelope(Buffer.from(JSON.stringify({ name, noWait: true, ...fields })));
+      const headers = { 'content-type': 'application/connect+json' };
+      return (await fetch(url, { method: 'POST', headers, body })).text();
+    };
+    assert.match(await acquire('a', 'ttl=1h'), /does not read ttl/);
+    assert.match(await acquire('a', 'ttl=1h', { ttl: '60s' }), /"lease"/);
+    for (const query of ['ttl=30s', 'ttl=30', 'ttl=30000'])
+      assert.match(await acquire(query, query), /"lease"/);
   });
 
   it('refuses the dry run of a restore', async () => {
