@@ -69,9 +69,20 @@ describe('the ACL of a replaced file', { skip: skipWithoutLinux || skipWithoutAc
     for (const mode of [0o644, 0o600]) assert.deepEqual(accessAfter(mode), [0o640, oneReader]);
   });
 
-  it("is the directory's default ACL if the replaced file had none", () => {
+  it("is the directory's default ACL if a replaced users file had none", () => {
     grant(directory, 'default');
-    assert.deepEqual(accessAfter(0o600), [0o640, oneReader]);
+    assert.deepEqual(accessAfter(0o644), [0o640, oneReader]);
+  });
+
+  it("gives a private key no reader from the directory's default ACL", () => {
+    grant(directory, 'default');
+    assert.deepEqual(accessAfter(0o600), [0o640, null]);
+  });
+
+  it('masks a default ACL that cannot be removed from a private key', ({ mock }) => {
+    grant(directory, 'default');
+    mock.method(nativeFiles(), 'removeAttrSync', denied);
+    assert.equal(accessAfter(0o600)[0], 0o600);
   });
 
   it("is the directory's default ACL if the file is new", () => {
