@@ -21,34 +21,44 @@ export function rateLimitStore(client: CounterClient, prefix = 'limit:') {
   // biome-ignore lint/complexity/noArguments: the signature must not offer options
   warnOfIgnoredOptions('rateLimitStore()', arguments[2], [], 'pass options to rateLimit');
   const counters = new HitCounters(client);
+  let hasCounted = false;
   return {
     prefix,
     init: ({ windowMs }: { readonly windowMs: number }): void => {
       counters.ttlMs = configuredTtlOf("express-rate-limit's windowMs", Math.max(windowMs, 1));
-      warnOfSharedPrefix(Object(client), String(prefix), counters.ttlMs);
+      hasCounted = false;
     },
     get: (key: string): Promise<Hits | undefined> => counters.get(counterKey(prefix, key)),
-    increment: (key: string): Promise<Hits> => counters.increment(counterKey(prefix, key)),
+    increment: (key: string): Promise<Hits> => {
+      const followsOtherWindow = recordWindow(Object(client), String(prefix), counters.ttlMs);
+      // A replacement follows another window only with its first hit. Coexisting limiters alternate.
+      if (followsOtherWindow && hasCounted) warnOfSharedPrefix(String(prefix));
+      hasCounted = true;
+      return counters.increment(counterKey(prefix, key));
+    },
     decrement: (key: string): Promise<void> => counters.decrement(counterKey(prefix, key)),
     resetKey: (key: string): Promise<void> => counters.reset(counterKey(prefix, key)),
     resetAll: (): Promise<void> => counters.resetAll(prefix),
   };
 }
 
-/** The window of the first limiter of each client and prefix. */
+/** The window of the latest hit of each client and prefix. */
 const windowsByClient = new WeakMap<object, Map<string, number | undefined>>();
 /** A program may create a limiter for each of its tenants. */
 const prefixesMax = 1_000;
 
-function warnOfSharedPrefix(client: object, prefix: string, windowMs: number | undefined): void {
+/** @returns whether the previous hit under the prefix had a different window. */
+function recordWindow(client: object, prefix: string, windowMs: number | undefined): boolean {
   const windows = windowsByClient.get(client) ?? new Map<string, number | undefined>();
   windowsByClient.set(client, windows);
-  if (!windows.has(prefix)) {
-    if (windows.size < prefixesMax) windows.set(prefix, windowMs);
-  } else if (windows.get(prefix) !== windowMs) {
-    const message = `rate limiters with different windows share the prefix ${JSON.stringify(prefix)}, so one can reset the other's counters: give each its own, with rateLimitStore(client, prefix)`;
-    warnOnce('QUORATE_SHARED_PREFIX', message);
-  }
+  const isChanged = windows.has(prefix) && windows.get(prefix) !== windowMs;
+  if (isChanged || windows.size < prefixesMax) windows.set(prefix, windowMs);
+  return isChanged;
+}
+
+function warnOfSharedPrefix(prefix: string): void {
+  const message = `rate limiters with different windows share the prefix ${JSON.stringify(prefix)}, so one can reset the other's counters: give each its own, with rateLimitStore(client, prefix)`;
+  warnOnce('QUORATE_SHARED_PREFIX', message);
 }
 
 /** Key generators often return request data such as a bearer token, which may not fit in a key. */

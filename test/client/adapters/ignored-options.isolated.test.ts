@@ -85,6 +85,14 @@ it('does not delete keys because of text that means no expiry', async (test) => 
   }
 });
 
+it('keeps sessions if ttlMs is 0 or negative', async (test) => {
+  const { client, minutesAfter } = await start(test);
+  for (const ttlMs of [0, -1, -Infinity]) {
+    const save = saveSession(client, `b${ttlMs}`, { ttlMs });
+    assert.equal(await minutesAfter(save, `session:b${ttlMs}`), Infinity);
+  }
+});
+
 it("warns of connect-redis's options, without their values", async (test) => {
   const { client, warnings, minutesAfter } = await start(test);
   const options = { ttl: 60, url: 'redis://:secret@cache', disableTouch: undefined };
@@ -140,14 +148,37 @@ it('remembers a cron run for a day, or for a longer distributedLease', async (te
   assert.equal(await minutesAfter(shouldRun('b', 2 * 86_400_000), 'once:cron:b'), 2_880);
 });
 
-it("warns once if a client's limiters with different windows share a prefix", async (test) => {
-  const { client, warnings } = await start(test);
-  rateLimitStore(client, 'api:').init({ windowMs: 1_000 });
-  rateLimitStore(client, 'api:').init({ windowMs: 1_000 });
-  rateLimitStore(client, 'login:').init({ windowMs: 2_000 });
-  rateLimitStore(untyped({}), 'api:').init({ windowMs: 2_000 });
+function limiter(client: QuorateClient, prefix: string, windowMs: number) {
+  const store = rateLimitStore(client, prefix);
+  store.init({ windowMs });
+  return store;
+}
+
+it('does not warn of a limiter that is recreated with a new window', async (test) => {
+  const { time, client, warnings } = await start(test);
+  limiter(client, 'reloaded:', 500);
+  for (const windowMs of [1_000, 2_000, 1_000]) {
+    const store = limiter(client, 'reloaded:', windowMs);
+    await time.settle(store.increment('a'));
+    store.init({ windowMs: windowMs + 1 });
+    await time.settle(store.increment('a'));
+  }
   assert.deepEqual(warnings(), []);
-  for (const windowMs of [2_000, 3_000]) rateLimitStore(client, 'api:').init({ windowMs });
+});
+
+it("warns once if a client's limiters with different windows share a prefix", async (test) => {
+  const { time, client, warnings } = await start(test);
+  const hitTwice = async (...stores: ReturnType<typeof limiter>[]) => {
+    for (const store of [...stores, ...stores]) await time.settle(store.increment('a'));
+  };
+  const first = limiter(client, 'api:', 1_000);
+  await hitTwice(first, limiter(client, 'api:', 1_000), limiter(client, 'login:', 2_000));
+  await hitTwice(
+    first,
+    limiter(untyped({ increment: client.increment.bind(client) }), 'api:', 2_000),
+  );
+  assert.deepEqual(warnings(), []);
+  await hitTwice(first, limiter(client, 'api:', 2_000), limiter(client, 'api:', 3_000));
   assert.equal(warnings().length, 1);
   assert.match(warnings().join(), /share the prefix "api:"/);
 });
