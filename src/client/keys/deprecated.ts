@@ -52,6 +52,8 @@ export function warnOfSharedOptions(
   for (const [name, consequence] of Object.entries(consequences)) {
     const value: unknown = Reflect.get(options, name);
     if (rules[name] !== 'ignored' || !value || value === Reflect.get(inEffect, name)) continue;
+    // A read has no expiry to set, so it may share its options with a put.
+    if (name === 'ttlMs' && method === 'get') continue;
     const code = name === 'ttlMs' ? 'QUORATE_TTL_IGNORED' : 'QUORATE_OPTION_IGNORED';
     warnOnce(code, `${method}() ignores ${name}, ${consequence}`);
   }

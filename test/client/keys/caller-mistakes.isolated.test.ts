@@ -47,6 +47,14 @@ it('reads the keys of any iterable', async () => {
     await assert.rejects(client.getMany(other as never), { code: 'INVALID_ARGUMENT' });
 });
 
+it('returns undefined for the holes of a sparse array of keys', async () => {
+  await client.put('sparse', '1');
+  const keys = Object.assign(new Array<string>(3), { 1: 'sparse' });
+  for (const consistent of [false, true])
+    assert.deepEqual(await client.getMany(keys, { consistent }), [undefined, '1', undefined]);
+  await assert.rejects(client.getMany([undefined as never]), { code: 'INVALID_KEY' });
+});
+
 it('writes to the key that a reused buffer held at the call', async () => {
   const key = Buffer.alloc(1);
   await Promise.all(['x', 'y'].map((name) => client.put(key.fill(name), name)));

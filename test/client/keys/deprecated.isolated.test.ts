@@ -36,6 +36,16 @@ describe('a program written for the first release', () => {
     assert.deepEqual(warnings, ['connect() ignores ttlMs', 'view() ignores ttlMs']);
   });
 
+  it('is not warned of ttlMs in options that a put and a read share', async (test) => {
+    const warn = test.mock.method(process, 'emitWarning', () => undefined);
+    const shared = { timeoutMs: 10_000, ttlMs: 60_000 };
+    await client.put('cached', 'value', shared);
+    for (const read of ['get', 'getEntry', 'exists', 'ttl'] as const)
+      await client[read]('cached', shared);
+    await client.getMany(['cached'], shared);
+    assert.equal(warn.mock.callCount(), 0);
+  });
+
   it('is warned of each shared option that has no effect, unless its client or view has it', async (test) => {
     const warn = test.mock.method(process, 'emitWarning', () => undefined);
     const shared = { timeoutMs: 10_000, prefix: 'shop:', coordinator: 'replica0' };
