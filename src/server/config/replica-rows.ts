@@ -24,6 +24,7 @@ const titles: readonly RegExp[] = [
   /^peer(port)?$/,
 ];
 
+const emptyCellPattern = /[,;][\s"]*([,;]|$)/;
 const hostPortPattern = /^(\[[^\]]*\]|[^:]+):([^:]+)$/;
 
 /** The rows of a file. A row that is only `host:port` is named by its position: replica0, replica1. */
@@ -43,11 +44,31 @@ export function* replicaRows(file: string, path: string): Generator<ReplicaRow> 
       zoneColumn = zoneTitle;
       continue;
     }
-    const { zone, rest } = splitZone(cells, zoneColumn);
-    const ordered =
-      columns?.length === rest.length ? columns.map((column) => rest[column] ?? '') : rest;
+    // Tabs may also align columns, so two in a row are an empty cell only at the peer port.
+    const tabbed = text.split('\t');
+    const skipsPeerPort = tabbed.length === zoneColumn + 1 && tabbed[columns?.[3] ?? -1] === '';
+    const { zone, rest } = splitZone(skipsPeerPort ? cellsOf(tabbed.join()) : cells, zoneColumn);
+    const ordered = columns === undefined ? rest : inStandardOrder(rest, columns, text);
     yield { source, text, zone, cells: splitAddress(ordered, count++) };
   }
+}
+
+/** Reorders a row by its header, also if only one of the two has a peer port. */
+function inStandardOrder(
+  cells: readonly string[],
+  columns: readonly number[],
+  text: string,
+): readonly string[] {
+  // The short forms, such as `name host:port`, do not follow a header.
+  if (cells.length !== columns.length && Math.min(cells.length, columns.length) < 3) return cells;
+  const [, , , peerColumn] = columns;
+  // Between spaces or tabs, an empty cell leaves no trace. Only the peer port may be empty.
+  const isOmitted = peerColumn !== undefined && cells.length === 3 && !emptyCellPattern.test(text);
+  const all = isOmitted ? cells.toSpliced(peerColumn, 0, '') : cells;
+  return withoutPadding([
+    ...columns.map((column) => all[column] ?? ''),
+    ...all.slice(columns.length),
+  ]);
 }
 
 function splitZone(

@@ -114,3 +114,35 @@ describe('the replicas file', () => {
     );
   });
 });
+
+describe('a row of a replicas file with a header', () => {
+  for (const text of [
+    'host,name,port,peer-port\nh,a,1,',
+    'host;name;port;peer-port;zone\n"h";"a";"1";"";""',
+    'host name port peer-port\nh a 1',
+    'host,name,peer-port,port\nh,a,,1',
+    'host\tname\tpeer-port\tport\nh\ta\t\t1',
+    'peer-port,port,host,name\n,1,h,a',
+    'host,name,port,peer-port\na,h:1',
+  ]) {
+    it(`may lack its peer port in ${JSON.stringify(text)}`, () =>
+      assert.deepEqual(parseReplicas(text, 'nodes.txt'), [{ name: 'a', host: 'h', port: 1 }]));
+  }
+
+  it('keeps its zone after an empty peer port between tabs', () => {
+    const text = 'host\tname\tport\tpeer-port\tzone\nh\ta\t1\t\t2';
+    assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
+      { name: 'a', host: 'h', port: 1, zone: '2' },
+    ]);
+  });
+
+  it('may add a peer port that the header lacks', () => {
+    assert.deepEqual(parseReplicas('host name port\nh a 1 2', 'nodes.txt'), [
+      { name: 'a', host: 'h', port: 1, peerPort: 2 },
+    ]);
+  });
+
+  it('does not take its peer port for an empty client port', () => {
+    assert.match(refusal('host,name,peer-port,port\nh,a,2,'), /nodes\.txt:2: .* is not "name host/);
+  });
+});
