@@ -233,8 +233,17 @@ class ClientConnection implements ZookeeperConnection {
     try {
       action();
     } catch (error: unknown) {
-      this.#end('ended', `the client threw: ${error instanceof Error ? error.message : error}`);
+      const reason = error instanceof Error ? error.message : error;
+      // The library does not know this code, with which a server rejects every call of a session.
+      if (reason === 'Unknown code: -124') this.#endUnauthenticated();
+      else this.#end('ended', `the client threw: ${reason}`);
     }
+  }
+
+  #endUnauthenticated(): void {
+    const detail = 'the server requires authentication';
+    for (const fail of [...this.#pending]) fail(new ZookeeperError('NO_AUTH', detail));
+    this.#end('ended', detail);
   }
 
   #onClientState(name: string): void {

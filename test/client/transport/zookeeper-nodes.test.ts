@@ -144,7 +144,7 @@ describe('ZooKeeper discovery', () => {
       assertMissing(
         await list(fixture),
         'zookeeper',
-        /cannot connect to ZooKeeper at fake:1: is it.*maxClientCnxns/,
+        /cannot connect to ZooKeeper at fake:1: is it.*majority.*maxClientCnxns/,
       );
       assert.ok(fixture.clock.monotonicMs() - startMs <= 2_000, state);
       assert.equal(fixture.clock.timerCount, 0, state);
@@ -183,6 +183,12 @@ describe('ZooKeeper discovery', () => {
     const fixture = await zookeeperWith({ status: ready, members });
     fixture.zookeeper.injectFault('children', 'drop');
     assert.ok('nodes' in (await list(fixture)));
+  });
+
+  it('reports a denial if ZooKeeper requires authentication', async () => {
+    const fixture = await zookeeperWith({ status: ready, members });
+    fixture.zookeeper.injectFault('get', -124);
+    assertMissing(await list(fixture), 'zookeeper', /requires authentication/);
   });
 
   it('fails if an ACL denies access', async () => {

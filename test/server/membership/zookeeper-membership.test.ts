@@ -209,6 +209,23 @@ describe('ZookeeperMembership', () => {
     await fixture.settle(started);
   });
 
+  it('reports a denial, not an outage, while ZooKeeper requires authentication', async () => {
+    const fixture = new ZookeeperFixture();
+    for (let count = 0; count < 500; count++) {
+      for (const kind of ['exists', 'get', 'children', 'create', 'multi'] as const)
+        fixture.zookeeper.injectFault(kind, -124);
+    }
+    const { membership, errors } = join(fixture, 'replica0', 1n);
+    for (let step = 0; step < 50; step++) {
+      await fixture.time.advance(300);
+      assert.match(membership.warning ?? '', /denies replica0 access/);
+    }
+    assert.equal(errors.length, 1);
+    fixture.zookeeper.state = 'down';
+    await fixture.time.advance(2 * sessionTimeoutMs);
+    assert.match(membership.warning ?? '', /cannot reach ZooKeeper: start a majority/);
+  });
+
   it('starts when ZooKeeper denies access, and logs that once', async () => {
     const fixture = new ZookeeperFixture();
     const invalidAccessList = -114;
