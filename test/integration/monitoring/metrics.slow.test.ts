@@ -197,13 +197,21 @@ it('counts nodes that left service discovery as down in Grafana', { skip }, (con
   context.after(() => folder.remove());
   const [nodesDown] = JSON.parse(readFileSync(join(root, board), 'utf8')).panels;
   const expr = nodesDown.targets[0].expr.replaceAll('$job', 'quorate');
-  const tests = [0, 1].map((peerUp) => ({
+  const states = [
+    [1, 1],
+    [0, 1],
+    [1, 0],
+    [0, 0],
+  ] as const;
+  const tests = states.map(([peerUp, targetUp]) => ({
     input_series: [
       { series: 'up{job="quorate"}', values: '1' },
       { series: 'quorate_info{job="quorate",node="a"}', values: '1' },
       { series: 'quorate_peer_up{job="quorate",peer="b"}', values: String(peerUp) },
+      { series: 'up{job="quorate",instance="c"}', values: String(targetUp) },
+      { series: 'quorate_peer_up{job="quorate",peer="c"}', values: String(targetUp) },
     ],
-    promql_expr_test: [{ expr, exp_samples: [{ labels: '{}', value: 1 - peerUp }] }],
+    promql_expr_test: [{ expr, exp_samples: [{ labels: '{}', value: 2 - peerUp - targetUp }] }],
   }));
   const path = join(folder.path, 'test.yml');
   writeFileSync(path, JSON.stringify({ tests }));
