@@ -1,6 +1,7 @@
 /** Reads small user-supplied files, enforcing a size limit before anything is parsed. */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { QuorateError } from '../base/quorate-error.ts';
+import { redact } from '../base/redact.ts';
 import { toUtf8 } from './text-encoding.ts';
 
 const mebibyte = 1024 * 1024;
@@ -49,8 +50,10 @@ export function readFileUpTo(source: string | 0, bytesMax: number): Buffer | und
     }
     return undefined;
   } catch (error: unknown) {
-    const path = source === 0 ? 'standard input' : source;
-    const { reason } = QuorateError.from(error).details;
+    const given = source === 0 ? 'standard input' : source;
+    // An API token may be passed in place of a path. Unlike most paths, it has no slash or dot.
+    const path = /[/.\\]/.test(given) ? given : redact(given);
+    const reason = String(QuorateError.from(error).details['reason']).replace(given, () => path);
     throw new QuorateError('CONFIGURATION', { path }, `cannot read ${path}: ${reason}`);
   } finally {
     if (descriptor !== 0) closeSync(descriptor);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { after, describe, it } from 'node:test';
+import { inspect } from 'node:util';
 import { toUtf8Stream } from '../../src/runtime/text-encoding.ts';
 import { readTextFile } from '../../src/runtime/text-file.ts';
 
@@ -45,6 +46,15 @@ describe('text files', () => {
     assert.throws(() => read(Buffer.from('fffe000061000000', 'hex')), /UTF-32/);
     assert.throws(() => read('first\ns\0e\0'), /input\.txt:2: found a NUL byte/);
     assert.throws(() => readTextFile(folder), /cannot read .*EISDIR/);
+  });
+
+  it('does not repeat an API token that is given as a path', () => {
+    const token = 'q7Zk2Lm9Xw4Rt8Bv1Nc6Hy3Jd5Fg0PsA';
+    assert.throws(
+      () => readTextFile(token),
+      (error) => /ENOENT/.test(String(error)) && !inspect(error).includes(token),
+    );
+    assert.throws(() => readTextFile(join(folder, token)), new RegExp(token));
   });
 
   it('accepts a file at the size limit and rejects one more byte', () => {
