@@ -40,6 +40,8 @@ const samples: readonly Sample[] = [
   ['in', `${longKey}=1  # note\n`, { [longKey]: '1' }, /read as env/],
   ['in', `${longKey}  a.  b\n`, { [longKey]: 'a.  b' }, /key may extend/],
   ['in.env', 'A="C:\\temp"\n', { A: 'C:\\temp' }, /line 1 may have escapes/],
+  ['in.env', "A='it\\'s'\nB=`a\\`b`\n", { A: "it\\'s", B: 'a\\`b' }, /line 1 may have escapes/],
+  ['in.env', "A='C:\\'\nB=5'\n", { A: 'C:\\', B: "5'" }, silent],
   ['in.jsonl', '{"key":"a","value":"1","by":"ada"}\n', { a: '1' }, /one record, without "by"/],
   ['in', '{"key":"a","value":"1","ttl":false}', { a: '1' }, silent],
   ['in', '{"key":"a","ttl":"1h"}', { key: 'a', ttl: '1h' }, /record without a value/],

@@ -11,14 +11,16 @@ import { type ImportItem, newEntry, notUtf8, type ReadContext } from './import-i
 /** The start of an assignment, up to its value. */
 export const assignment = /^[ \t]*(?:export[ \t]+)?([\w.:/-]+)[ \t]*=[ \t]*/;
 
-const quoted = /"[^"\\]*(?:\\[\s\S][^"\\]*)*"|'[^']*'|`[^`]*`/.source;
+/** In single quotes and backticks, a backslash escapes a quote only if the value cannot end there. */
+const quoted = /"[^"\\]*(?:\\[\s\S][^"\\]*)*"|'[^']*(?:(?<=\\)'[^']*)*?'|`[^`]*(?:(?<=\\)`[^`]*)*?`/
+  .source;
 const lineTail = /[ \t]*(?:#.*)?$/.source;
 const quotedValue = new RegExp(`^(?:${quoted})${lineTail}`);
 /** An assignment with a quoted value, which may span lines, or else any single line. */
 export const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`, 'gm');
-/** A value with an escape of shells and Compose in double quotes, or of Java without quotes. */
+/** A value with an escape of shells and Compose in quotes, or of Java without quotes. */
 const keptEscape =
-  /^".*\\(["\\$`t]|u[\da-fA-F]{4})|^(?!["'`]).*\\([\\:=#! tnrf]|u[\da-fA-F]{4}|$)/s;
+  /^".*\\(["\\$`t]|u[\da-fA-F]{4})|^'[^']*\\'(?![ \t]*(#|$))|^(?!["'`]).*\\([\\:=#! tnrf]|u[\da-fA-F]{4}|$)/s;
 
 /** @param isDetected whether to warn of escapes that dotenv keeps, but other programs decode. */
 export function* readEnv(
