@@ -46,12 +46,22 @@ const shortForms: Readonly<Record<string, string>> = { '\n': '\\n', '\t': '\\t',
 
 /** Escapes all control characters, so that a value cannot inject terminal escape sequences. */
 export function visible(text: string): string {
-  return text.replace(/\p{Cc}/gu, (control) => shortForms[control] ?? codeOf(control));
+  return visibleLayout(text).replace(
+    /\p{Cc}/gu,
+    (control) => shortForms[control] ?? codeOf(control),
+  );
 }
 
 /** Escapes control characters other than line feeds and tabs. */
 export function visibleLines(text: string): string {
-  return text.replace(/[^\P{Cc}\n\t]/gu, codeOf);
+  return visibleLayout(text).replace(/[^\P{Cc}\n\t]/gu, codeOf);
+}
+
+/** Escapes line separators and bidirectional controls on a terminal. A pipe receives them as data. */
+function visibleLayout(text: string): string {
+  if (!process.stdout.isTTY) return text;
+  const layout = /[\u2028-\u202e\u2066-\u2069]/g;
+  return text.replace(layout, (character) => `\\u${character.charCodeAt(0).toString(16)}`);
 }
 
 /** Truncates long text and appends its length. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { printGet } from '../../../src/cli/framework/key-value-output.ts';
+import { entryLineOf, printGet } from '../../../src/cli/framework/key-value-output.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import type { Explanation, ReplicaState } from '../../../src/model/request.ts';
 
@@ -49,4 +49,16 @@ describe('the explanation of a read', () => {
       'write-backs 0, repairs started 1',
     ]);
   });
+});
+
+it('escapes line separators and bidirectional controls in a value only for a terminal', (context) => {
+  const { isTTY } = process.stdout;
+  context.after(() => Object.assign(process.stdout, { isTTY }));
+  const text = 'a\u202eb\u2028c\u2066';
+  const value = { kind: 'text', text } as const;
+  const entry = { value, version: '', writeTimeMs: undefined, expireTimeMs: undefined };
+  process.stdout.isTTY = true;
+  assert.equal(entryLineOf('k', entry, 'raw'), 'k\ta\\u202eb\\u2028c\\u2066');
+  process.stdout.isTTY = false;
+  assert.equal(entryLineOf('k', entry, 'raw'), `k\t${text}`);
 });
