@@ -6,7 +6,7 @@
 
 import { Execution } from '../base/execution.ts';
 import { QuorateError } from '../base/quorate-error.ts';
-import { settingsOfEnvironment } from '../server/config/settings.ts';
+import { emptySettingsOfEnvironment, settingsOfEnvironment } from '../server/config/settings.ts';
 import { allCommands } from './all-commands.ts';
 import { versionCommand } from './commands/version-command.ts';
 import { closedOutput } from './framework/closed-output.ts';
@@ -54,6 +54,7 @@ async function runCommand(words: readonly string[]): Promise<ExitCode> {
       hints: ['quorate help <command> explains a command.', ...exitCodesHelp],
       session: commandLineSession,
       settings: settingsOfEnvironment(process.env),
+      emptySettings: emptySettingsOfEnvironment(process.env),
       isConsole: false,
       execution,
     },

@@ -2,19 +2,22 @@ import type { Settings } from '../../server/config/settings.ts';
 import type { Warn } from '../../server/config/source-line.ts';
 import { clientCommands } from '../commands/client-commands.ts';
 import type { Command } from '../framework/command.ts';
-import { hasDryRun, settingNames } from '../framework/flag-sources.ts';
+import { hasDryRun, restrictsWrites, settingNames } from '../framework/flag-sources.ts';
 
-/** The console uses these values anyway. */
-const defaults: Settings = { consistency: 'quorum', output: 'table' };
+/** The console uses this value anyway. */
+const defaults: Settings = { consistency: 'quorum' };
+/** Besides conditions and prefixes, these settings would decide what a line stores or guarantees. */
+const significantSettings = ['consistency', 'ttl', 'verify'];
 
 /**
- * Selects the settings that a console passes to its commands, and warns about the others. Only a dry
- * run is passed on: a TTL or a level would change what existing scripts store.
+ * Selects the settings that a console passes to its commands, and warns about significant others. Only
+ * a dry run is passed on: a TTL or a level would change what existing scripts store.
  */
 export function forwardedSettings(console: Command, settings: Settings, warn: Warn): Settings {
   const used = [...settingNames(console), 'dry-run'];
   for (const name of new Set(clientCommands.flatMap(settingNames))) {
     if (!(name in settings) || used.includes(name)) continue;
+    if (!significantSettings.includes(name) && !restrictsWrites(name)) continue;
     if (settings[name]?.toLowerCase() === defaults[name]) continue;
     const advice =
       name === 'consistency' ? 'use the level command' : `add --${name} to each line that needs it`;

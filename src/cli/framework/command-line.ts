@@ -20,6 +20,8 @@ export interface LineInit {
   readonly session: Session;
   /** Values for flags that were not typed. */
   readonly settings: Settings;
+  /** The settings whose environment variable is empty. They count as unset. */
+  readonly emptySettings?: readonly string[];
   /**
    * In a console, lines begin with the command, a level may come last, and there is no `--config`.
    */
@@ -37,7 +39,7 @@ export interface LineInit {
  * @throws QuorateError from the command, or CONFIGURATION if the line is invalid.
  */
 export async function runWords(words: readonly Word[], init: LineInit): Promise<ExitCode> {
-  const { hints, session, settings, isConsole, isInteractive = false } = init;
+  const { hints, session, isConsole, isInteractive = false } = init;
   const warn = warnTo(session);
   const commands = init.commands.map((command) => withCommonFlags(command, init));
   if (words[0]?.text === completionRequest) {
@@ -63,7 +65,7 @@ export async function runWords(words: readonly Word[], init: LineInit): Promise<
     return exitCodes.ok;
   }
   const typed = readArguments(rest, command, { isConsole, isInteractive, warn });
-  return runCommand(command, resolveValues(command, typed, { commands, settings, warn }), init);
+  return runCommand(command, resolveValues(command, typed, { ...init, commands, warn }), init);
 }
 
 /** Runs a command. An error that follows a write gets `mayHaveApplied`. */

@@ -26,6 +26,7 @@ export interface SettingsContext {
   /** All commands: one config file may serve several of them. */
   readonly commands: readonly Command[];
   readonly settings: Settings;
+  readonly emptySettings?: readonly string[];
   readonly warn: Warn;
 }
 
@@ -59,6 +60,7 @@ export function resolveValues(
     environmentLayer(command.flags, settings),
     configLayer(command.flags, entries, warn),
   ]);
+  warnOfEmptyVariables(command.flags, merged, context);
   const flags = Object.entries({ ...command.positionals, ...command.flags });
   const configured = Object.fromEntries(
     entries.map(({ key, value }) => [kebab(key), String(value)]),
@@ -76,6 +78,24 @@ export function resolveValues(
 /** Whether the settings ask for a dry run. An invalid value counts as a request. */
 export function hasDryRun(settings: Settings): boolean {
   return booleanOf(settings['dry-run'] ?? 'false') !== false;
+}
+
+/** Whether a setting is a condition or a prefix, without which a command writes more. */
+export function restrictsWrites(setting: string): boolean {
+  return /^if-|(^|-)prefix$/.test(setting);
+}
+
+/** A script that passes on the result of a failed lookup would otherwise lose its condition silently. */
+function warnOfEmptyVariables(flags: Flags, merged: Layer, context: SettingsContext): void {
+  for (const [name] of settable(flags)) {
+    const setting = kebab(name);
+    const isDropped =
+      context.emptySettings?.includes(setting) && merged.get(name)?.given === undefined;
+    if (!isDropped || !restrictsWrites(setting)) continue;
+    context.warn(
+      `${environmentName(setting)} is empty and is ignored, so the command runs without --${setting}: set a value, or unset the variable`,
+    );
+  }
 }
 
 function parse(flag: Flag, value: SourcedValue | undefined): unknown {

@@ -12,9 +12,22 @@ export function settingsOfEnvironment(
     if (!name.startsWith(prefix) || text === undefined || text === '') continue;
     // Kubernetes and Docker links define this variable for any service named quorate.
     if (name === 'QUORATE_PORT' && text.startsWith('tcp://')) continue;
-    settings[name.slice(prefix.length).toLowerCase().replaceAll('_', '-')] = text;
+    settings[settingName(name)] = text;
   }
   return settings;
+}
+
+/** The names of the settings whose variable is defined but empty. */
+export function emptySettingsOfEnvironment(
+  environment: Readonly<Record<string, string | undefined>>,
+): readonly string[] {
+  return Object.keys(environment)
+    .filter((name) => name.startsWith(prefix) && environment[name] === '')
+    .map(settingName);
+}
+
+function settingName(variable: string): string {
+  return variable.slice(prefix.length).toLowerCase().replaceAll('_', '-');
 }
 
 /** The environment variable of a setting. */
