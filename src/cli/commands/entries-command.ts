@@ -2,6 +2,7 @@ import type { NodeClient } from '../../client/transport/node-client.ts';
 import type { EntryResult } from '../../client/transport/responses.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
+import { closedOutput } from '../framework/closed-output.ts';
 import { defineCommand } from '../framework/command.ts';
 import { formatEntryLine } from '../framework/entry-line.ts';
 import { exitCodes } from '../framework/exit-code.ts';
@@ -30,7 +31,9 @@ export const entriesCommand = defineCommand({
   ],
   run: (args, session) =>
     session.askOne(args, async (client) => {
-      await session.list(paced(entryLines(client, args.output, args.limit, args.timeout)));
+      const lines = entryLines(client, args.output, args.limit, args.timeout);
+      const isComplete = await session.list(paced(lines));
+      if (args.output === 'json') closedOutput.noteJsonListing(isComplete);
       return exitCodes.ok;
     }),
 });

@@ -3,6 +3,7 @@ import {
   dynamicMethods,
   isWritingMethod,
 } from '../../client/transport/dynamic-call.ts';
+import { closedOutput } from '../framework/closed-output.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { preset, required, targetFlags } from '../framework/flags.ts';
@@ -35,7 +36,9 @@ export const rpcCommand = defineCommand({
       { ...args, changesNode: /\/(DropHints|Snapshot)$/.test(method) },
       async ({ target, credentials }) => {
         const call = { ...credentials, target, timeoutMs: args.timeout };
-        await session.list(responseLines(method, request, call));
+        const isComplete = await session.list(responseLines(method, request, call));
+        if (/\/(List|ListEntries|ExportEntries)$/.test(method))
+          closedOutput.noteJsonListing(isComplete);
         return exitCodes.ok;
       },
     ),

@@ -219,6 +219,8 @@ export class ConsoleSession implements Session {
       if (interruption.aborted || !(await this.makeRoom(line))) return false;
       this.print(line);
     }
+    // A write reports a closed output only later, and the last lines may still be buffered.
+    if (!closedOutput.signal.aborted) await new Promise((done) => process.stdout.write('', done));
     return !closedOutput.signal.aborted;
   }
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, describe, it, type TestContext } from 'node:test';
 import {
   CliProcess,
   type ProcessCluster,
@@ -59,6 +59,14 @@ describe('the console in a pipe', () => {
     assert.deepEqual(stderr.match(/(?<=setting ")[\w-]+/g), ['consistency', 'ttl', 'dry-run']);
   });
 
+  it('does not warn about shared settings that decide no write', async () => {
+    const { stderr } = await runCli(['console', cluster.address('replica0')], {
+      input: 'level\n',
+      env: { QUORATE_TIMEOUT: '5s', QUORATE_OUTPUT: 'json', QUORATE_IF_ABSENT: 'true' },
+    });
+    assert.deepEqual(stderr.match(/(?<=setting ")[\w-]+/g), ['if-absent']);
+  });
+
   it('runs the whole script after its output is closed, and ends its streams', async (context) => {
     const folder = temporaryFolder();
     context.after(() => folder.remove());
@@ -95,6 +103,36 @@ describe('the console in a pipe', () => {
       assert.equal((await runConsole(['get exported'])).stdout, 'kept\n');
     });
   }
+
+  /** Runs a script whose output has no reader. */
+  async function runUnread(context: TestContext, input: string): Promise<CliProcess> {
+    const script = new CliProcess(['console', cluster.address('replica0')], { input });
+    context.after(() => script.kill());
+    script.closeOutput();
+    await script.until('the script ends', () => script.exit !== undefined);
+    return script;
+  }
+
+  for (const line of ['list archived -o json', 'entries -o json', 'rpc KeyValueService/List']) {
+    it(`stops before the write that follows a lost "${line}"`, async (context) => {
+      await runConsole(['put archived kept ALL']);
+      for (const reads of ['', 'get archived\nusage\n']) {
+        const script = await runUnread(context, `${line}\n${reads}delete archived`);
+        assert.equal(script.exit?.code, 5);
+        assert.match(
+          script.stderr,
+          new RegExp(`before line ${reads ? 4 : 2}.* listing is incomplete`),
+        );
+      }
+      assert.equal((await runConsole(['get archived'])).stdout, 'kept\n');
+    });
+  }
+
+  it('stops a flood of identical reads once its output is closed', async (context) => {
+    const script = await runUnread(context, 'exists flood\n'.repeat(15_000));
+    assert.equal(script.exit?.code, 5);
+    assert.match(script.stderr, /it only repeats reads/);
+  });
 
   it('accepts host and port as separate arguments', async () => {
     const [host = '', port = ''] = cluster.address('replica1').split(':');
