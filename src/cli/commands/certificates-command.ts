@@ -54,6 +54,8 @@ export const certificatesCommand = defineCommand({
     folder.requireCluster();
     const nodes = readReplicas(replicas);
     const warn = warnTo(session);
+    if (directory === '')
+      warn('--directory is empty, so the CA and its key are in the current directory');
     const usersPath = users?.path ?? usersDefault;
     const hasUsers = users !== undefined || existsSync(usersPath);
     const revocations = hasUsers ? readRevocations(usersPath, warn) : new Revocations();

@@ -14,6 +14,7 @@ import { exitCodes } from '../framework/exit-code.ts';
 import { optional, targetFlags, toggle } from '../framework/flags.ts';
 import { paced } from '../framework/paced.ts';
 import { countOf, ProgressLine } from '../framework/progress-line.ts';
+import { readOutputPath } from '../framework/readers.ts';
 import { type ClientArgs, type Session, warnTo } from '../framework/session.ts';
 
 /**
@@ -23,7 +24,9 @@ import { type ClientArgs, type Session, warnTo } from '../framework/session.ts';
 export const exportCommand = defineCommand({
   names: ['export'],
   describe: 'Export all keys as JSON lines, including tombstones',
-  positionals: { file: optional('the file to write, or - for stdout [default: stdout]', String) },
+  positionals: {
+    file: optional('the file to write, or - for stdout [default: stdout]', readOutputPath),
+  },
   flags: {
     ...targetFlags,
     resume: toggle('continue an interrupted export after its last complete line'),

@@ -14,6 +14,7 @@ import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { clientFlags, optional, required, timeoutFlag, toggle } from '../framework/flags.ts';
 import { countOf, ProgressLine } from '../framework/progress-line.ts';
+import { readOutputPath } from '../framework/readers.ts';
 import { type Session, warnTo } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
 import { givenTarget } from '../framework/target.ts';
@@ -24,7 +25,7 @@ const { zookeeper: _, ...survivorFlags } = clientFlags;
 export const salvageCommand = defineCommand({
   names: ['salvage'],
   describe: 'Merge surviving nodes and an export, after losing most disks',
-  positionals: { file: required('the export to write', String) },
+  positionals: { file: required('the export to write', readOutputPath) },
   flags: {
     ...survivorFlags,
     server: { ...clientFlags.server, describe: 'every surviving node, as host:port[,host:port]' },

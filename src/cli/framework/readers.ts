@@ -30,6 +30,12 @@ export function readPort(given: string): number {
   throw usageError(`"${given}" is not a port: use a number from 1 to 65535`);
 }
 
+/** The path of a file to write. */
+export function readOutputPath(given: string): string {
+  if (given !== '') return given;
+  throw usageError('the file name is empty: name the file to write');
+}
+
 /** A JSON document. The error contains `what` and `example`. */
 export function readJson(text: string, what: string, example: string): unknown {
   if (hasTooManyElements(Buffer.from(text))) {

@@ -20,7 +20,7 @@ import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { withRevocation } from '../../../src/server/config/revocations.ts';
 import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
 import { runLine } from '../../support/cli/run-line.ts';
-import { temporaryFolder } from '../../support/processes.ts';
+import { runCli, temporaryFolder } from '../../support/processes.ts';
 
 describe('quorate certificates', () => {
   let folder: ReturnType<typeof temporaryFolder>;
@@ -51,6 +51,15 @@ describe('quorate certificates', () => {
       },
     );
   };
+
+  it('warns that an empty --directory is the current directory', async () => {
+    const { code, stderr } = await runCli(['certificates', '--directory', ''], {
+      cwd: folder.path,
+    });
+    assert.equal(code, 0);
+    assert.match(stderr, /--directory is empty/);
+    assert.ok(readdirSync(folder.path).includes('authority.key'));
+  });
 
   it('warns about a node certificate that it does not renew', async () => {
     await run();

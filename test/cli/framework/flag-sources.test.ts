@@ -85,6 +85,11 @@ describe('settings', () => {
     await rejects('cluster', /c\.json:2: .* not a list/, config({ dataDir: ['a', 'b'] }));
   });
 
+  it('rejects an empty address to listen on', async () => {
+    await rejects('replica a --host=', /--host is empty/);
+    await rejects('replica a', /c\.json:2: host: --host is empty/, config({ host: '' }));
+  });
+
   it('rejects a config key that resembles a known one', async () => {
     const meanings = {
       servers: 'server',

@@ -38,6 +38,35 @@ describe('client commands', () => {
     return JSON.parse(stdout) as Record<string, unknown>;
   };
 
+  it('warn about an empty variable only if they lose a condition or a prefix', async () => {
+    const names = ['IF_VERSION', 'IF_ABSENT', 'PREFIX', 'TTL'];
+    const env = Object.fromEntries(names.map((name) => [`QUORATE_${name}`, '']));
+    const warned = async (line: string) => {
+      const words = [...line.split(' '), '-s', cluster.address('replica0')];
+      return (await runCli(words, { env })).stderr.match(/QUORATE_\w+(?= is empty)/g)?.join();
+    };
+    assert.equal(await warned('put unguarded ada'), 'QUORATE_IF_ABSENT,QUORATE_IF_VERSION');
+    assert.equal(await warned('put unguarded bob --if-absent'), 'QUORATE_IF_VERSION');
+    assert.equal(await warned('import - --verify'), 'QUORATE_PREFIX');
+    assert.equal(await warned('get unguarded'), undefined);
+    assert.equal(await warned('delete unguarded'), 'QUORATE_IF_VERSION');
+  });
+
+  it('warn that a list rounds long integers, but not about short numbers', async () => {
+    for (const [number, warns] of [
+      ['6.022e23', false],
+      ['-1e300', false],
+      ['1000000000000000001', true],
+      ['123456789012345678901234567890', true],
+    ] as const) {
+      const record = `{"key":"magnitude","value":{"n":${number}}}`;
+      assert.equal((await run('replica0', ['import', '-', '--overwrite'], record)).code, 0);
+      const { stderr } = await run('replica0', ['list', 'magnitude']);
+      assert.equal(stderr.includes('may round'), warns, number);
+    }
+    await run('replica0', ['delete', 'magnitude']);
+  });
+
   it('store and read text, with exit code 0 and data on stdout only', async () => {
     const put = await run('replica0', ['put', '7', 'hello']);
     assert.deepEqual([put.code, put.stderr], [0, '']);
@@ -307,6 +336,10 @@ describe('client commands', () => {
       [['get', '7', '--timeout', '31s'], /nodes allow 30s at most/],
       [['put', '7'], /give one value/],
       [['put', '7', '{', '--json'], /not JSON/],
+      [['increment', '7', '9223372036854775808'], /out of range/],
+      [['increment', '7', '-9223372036854775809'], /out of range/],
+      [['export', ''], /the file name is empty/],
+      [['salvage', ''], /the file name is empty/],
       [
         ['put', '7', '{"id": 1029384756019283745}', '--json'],
         /would be rounded to 102938475601928\d+:/,
