@@ -10,6 +10,7 @@ const [name] = process.argv.splice(2, 1);
 const names = [
   'get-put',
   'backup',
+  'churn',
   'failover',
   'growth',
   'hot-key',
