@@ -14,9 +14,9 @@ export const nemesisMutants: readonly NemesisMutant[] = [
     name: 'executes calls that the GOAWAY of a certificate drain refuses',
     edits: [
       {
-        file: 'src/server/api/client-listener.js',
-        find: 'this.#sessions.get(proof)?.close();',
-        replace: '[this.#sessions.get(proof)].find((each) => each?.destroyed === false)?.goaway();',
+        file: 'src/server/api/request/socket-connection.js',
+        find: 'this.session?.close();',
+        replace: 'if (this.session?.destroyed === false) this.session.goaway();',
       },
     ],
     violation:
