@@ -41,7 +41,8 @@ export const putCommand = defineCommand({
     ['$0 put seat:1 ada --if-absent', 'if the key exists, print its value and exit 1'],
     ['date | $0 put now -', 'standard input as text'],
   ],
-  notes: 'Put a value that begins with a dash last, after --.',
+  notes:
+    "A put without --ttl removes the key's TTL; to keep it, read it with quorate ttl and pass it again. Put a value that begins with a dash last, after --.",
   writes: () => true,
   run: (args, session) => {
     const { consistency, explain, ifAbsent, ifVersion, ttl: ttlMs } = args;

@@ -43,8 +43,10 @@ export const watchCommand = defineCommand({
   examples: [
     ['$0 watch config:', 'changes of all keys that begin with config:'],
     ['$0 watch config: --current -o json', 'current values, then each change'],
-    ['$0 watch job:7 --limit 1', 'waits for the next change'],
+    ['$0 watch job:7 --current --limit 1', 'waits until such a key exists'],
   ],
+  notes:
+    'Without --current, the watch can miss changes made while it starts. To wait for a value, use --current instead of reading the key first. If you interrupt the watch before --limit is reached, it warns and exits with 0.',
   run: async (args, session) => {
     const { prefix, current, output, limit = Number.POSITIVE_INFINITY } = args;
     warnOfWildcard(prefix, warnTo(session));

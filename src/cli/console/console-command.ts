@@ -43,7 +43,7 @@ export const consoleCommand: Command = defineCommand({
     ["echo 'get 7' | $0 console", 'commands from a pipe'],
   ],
   notes:
-    'The console sends all commands through one coordinator. If you name several nodes or a ZooKeeper, it fails over to another node. When reading from a pipe, it stops at the first error and returns that exit code. An absent key or an unmet condition does not stop it, and gives exit code 1 only on the last line.',
+    'The console sends all commands through one coordinator. If you name several nodes or a ZooKeeper, it fails over to another node. When reading from a pipe, it stops at the first error and returns that exit code. An absent key or an unmet condition does not stop it, and gives exit code 1 only on the last line. In a script, add -s HOST:PORT to hints drop and snapshot, because an earlier command may have failed over to another node. The console takes only its nodes, credentials, legacy-keys and dry-run from variables and the config file; pass other settings as flags on each line.',
   run: ({ target, port, ...flags }, session, _execution, settings = {}) => {
     const named = target === undefined ? targetOf(flags) : readCoordinator(target, port);
     return runConsole(

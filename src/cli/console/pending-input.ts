@@ -3,6 +3,8 @@
  * pasted text that readline cannot edit. A line that is not a command may belong to a value that
  * lacks its quotes, so it cancels a marked paste. Unmarked input may come from a script instead, so
  * only the lines that could form such a value are skipped. Pure.
+ *
+ * A paste is marked if the terminal supports bracketed paste.
  */
 import { quote } from '../../base/quote.ts';
 import { CommandSplitter, isIgnored } from './command-splitter.ts';

@@ -3,7 +3,8 @@
  * `jq @tsv`, MySQL and PostgreSQL's COPY use backslash escapes; awk and sqlite3 print cells unchanged.
  * A wrong guess would alter values or merge rows, so the whole input is examined before any of it is
  * imported. If it fits two dialects that give different results, quotes enclose cells and backslashes
- * are literal, with a warning.
+ * are literal, with a warning. Naming the dialect with `--format` avoids this pass, and the copy of a pipe
+ * that it needs.
  */
 import { elementsOf } from './chunked.ts';
 import { type CsvLayout, isQuotingOptional } from './csv-layout.ts';
