@@ -14,6 +14,10 @@ import { warnOfIgnoredOptions, warnOfNonTextPrefix } from './warnings.ts';
  *
  *     app.use(rateLimit({ windowMs: 60_000, limit: 100, store: rateLimitStore(client) }));
  *
+ * Hits are counted at QUORUM whatever the client's level. A counter without a TTL, as after a plain `put`,
+ * gets the window at its next hit. An existing TTL is kept, so a changed `windowMs` applies from each
+ * caller's next window.
+ *
  * @param prefix prepended to every key. Give each independent limiter its own prefix.
  */
 export function rateLimitStore(client: CounterClient, prefix = 'limit:') {

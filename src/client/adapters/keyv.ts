@@ -11,6 +11,10 @@ export { migrateKeyvKeys } from './migrate-keyv-keys.ts';
  * Creates a store for one Keyv instance. Keys may have up to 1,024 bytes, namespace included.
  *
  *     const cache = new Keyv({ store: keyvStore(client), namespace: 'cache' });
+ *
+ * A TTL of `Infinity` never expires. A negative TTL deletes the key in Keyv 5, and never expires in Keyv 6.
+ * Deletes use QUORUM whatever the client's level. `clear` may leave a permanent key that ends with
+ * `#quorate-cleared`, which only `migrateKeyvKeys` and earlier clients need.
  */
 export function keyvStore(client: KeyvClient) {
   // biome-ignore lint/complexity/noArguments: the signature must not offer options

@@ -18,6 +18,8 @@ const orderedDecrementsMax = 8;
  *
  * In strict order they alternate, so the backlog of a busy counter would grow without limit. After a few
  * decrements in one busy period, those that take back a hit of that period no longer delay later increments.
+ * A count can then include a hit that is being taken back. After a reset, the end of a window or a failed
+ * increment, such a decrement can cancel a later hit.
  */
 export class UnmergedChanges {
   readonly #order: CallOrder;
