@@ -112,7 +112,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Creates a view that converts values with `codec` and optionally prefixes every key.
+   * Creates a view that converts values with `codec` and optionally prefixes every key. `connect`, `get`,
+   * `put` and similar methods apply no `prefix` option, and emit the warning `QUORATE_OPTION_IGNORED`.
    *
    *     const users = client.view(json<User>(), { prefix: 'user:' });
    *     await users.put('42', { name: 'Ada' });   // the key "user:42"
@@ -352,7 +353,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Atomically adds to an integer and returns the new value. An absent key counts as 0.
+   * Atomically adds to an integer and returns the new value. An absent key counts as 0. A new counter is
+   * stored as text, and one that was written as a JSON number remains a JSON number.
    *
    *     const { value } = await client.increment('hits');
    *
@@ -394,6 +396,7 @@ export class QuorateClient implements AsyncDisposable {
    * another can acquire the lock, and `signal` is aborted when the paused process resumes. Only the
    * fencing `token` protects against writes that it makes before noticing.
    *
+   * @param name must not end with `#quorate-waiters`, the suffix of the key that holds a lock's queue.
    * @returns the callback's result.
    * @throws QuorateError LOCK_LOST if the lock was lost before the callback finished, CANCELLED if
    * the wait was aborted, or OVERLOADED if the client refused to queue the call any longer.
@@ -403,7 +406,10 @@ export class QuorateClient implements AsyncDisposable {
     return runRecipe(this.#recipes, lock, name, args, rules.lockOptions);
   }
 
-  /** Like {@link lock}, but returns `ran: false` if the lock is held. It throws during an outage. */
+  /**
+   * Like {@link lock}, but returns `ran: false` if the lock is held. It throws during an outage. It does
+   * not overtake waiters, and can take up to 2.5 s to skip a waiter that has crashed.
+   */
   async tryLock<T>(
     name: string,
     ...args: WorkArguments<LockOptions, LockWork<T>>
@@ -454,6 +460,15 @@ export class QuorateClient implements AsyncDisposable {
    * it. If the key expires during an outage or a pause, the client stores it again. Use it for
    * service discovery, with one key per process and a {@link mirror} as the reader.
    *
+   * Failed renewals are retried indefinitely. If another client deletes or overwrites the key, the next
+   * renewal restores it. A conditional write or `update` with a similar TTL counts as a second process
+   * instead, so its value can stay for one `ttlMs`, even after `close()`.
+   *
+   * Two processes with the same `ttlMs` may share a key during a reload, and the newer value wins. If the
+   * newer process ends, the older value returns within `ttlMs`. Readers may see a short gap or the older
+   * value if reloads follow each other within one TTL, or if the newer process exits soon after it starts.
+   * With three or more processes, the survivors can keep publishing the value of one that has crashed.
+   *
    * @throws QuorateError if the first write fails. The client then does not renew the key.
    */
   async register(key: string, value: AnyValue, options?: RegisterOptions): Promise<Registration> {
@@ -463,14 +478,16 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Waits for the writes that adapters have queued. Then rejects new calls, waits for pending ones,
-   * and disconnects. `await using` calls this method.
+   * Waits up to 30 s for the writes that adapters have queued, and accepts calls meanwhile. Then fails
+   * the writes that are still queued, rejects new calls, waits for pending ones, and disconnects.
+   * `await using` calls this method.
    *
    * Running callbacks of {@link lock}, {@link lead}, {@link claim} and {@link runOnce} first get up
    * to 5 s to finish and release their leases. Their signals, if any, are aborted at once, and they
    * can use the client during that time. Before that, queued calls of `runOnce` get up to 3 s to
-   * start. Waiting locks, candidates and updates, and claims whose callback has not started, are cancelled. The keys of {@link register} are
-   * deleted.
+   * start; the rest fail with CANCELLED, and their jobs can run later. Waiting locks, candidates and
+   * updates are cancelled, as are claims whose callback has not started. So are new recipe calls, even
+   * those that a running callback makes. The keys of {@link register} are deleted.
    */
   close(): Promise<void> {
     this.#closed ??= this.#shutDown();

@@ -17,7 +17,10 @@ export class BulkWriteError extends QuorateError {
   /** The number of successful writes. */
   readonly written: number;
   readonly failures: readonly KeyFailure[];
-  /** Whether the call stopped before the end of its input. */
+  /**
+   * Whether the call stopped before the end of its input. To resume, skip the first
+   * `written + failures.length` items. Create a generator again, because the call has closed it.
+   */
   readonly isStopped: boolean;
 
   constructor(

@@ -183,6 +183,7 @@ export interface GetManyOptions extends CallOptions {
   /**
    * Returns values that all held at one instant, by reading at QUORUM or ALL until two rounds agree.
    * `timeoutMs` then covers all rounds, and the call fails with READ_TIMEOUT if the keys keep changing.
+   * Keys that expire during the call may still disagree, because each node judges expiry by its own clock.
    */
   readonly consistent?: boolean | undefined;
 }
@@ -197,7 +198,8 @@ export interface ViewOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * Makes `list` and `watch` report a value that the codec rejects, and continue. A list omits the key,
-   * and a watch yields a `delete` event for it. Other methods still throw.
+   * and a watch yields a `delete` event for it. Other methods still throw INVALID_VALUE, with the key in
+   * `details.key`. This function must not throw.
    *
    * @param key as the list or watch yields it, without the view's prefix.
    */
@@ -222,7 +224,8 @@ export interface ConnectOptions extends Credentials, DeprecatedConnectOptions {
   /**
    * The cluster that the client may use. By default it is the first one reached, unless that keeps
    * its data in memory. `'first'` also pins an in-memory cluster, `'any'` follows a cluster that is
-   * recreated, and the `clusterId` from `quorate status -o json` accepts only that cluster.
+   * recreated, and the `clusterId` from `quorate status -o json` accepts only that cluster. Clones
+   * restored from snapshots share an ID, so the client cannot tell them apart.
    */
   readonly clusterId?: string | undefined;
   /** Whether to batch concurrent calls on one stream per node. Defaults to true. */

@@ -42,7 +42,10 @@ export interface ListedEntry<T, Key = string> extends ListedKey<Key> {
 export interface WatchRange<Given extends TextOrBytes = string> {
   readonly key?: Given | number | undefined;
   readonly prefix?: Given | undefined;
-  /** First yields all existing entries as `put` events, followed by a `current` event. */
+  /**
+   * First yields all existing entries as `put` events, followed by a `current` event. Set it to wait for
+   * a value: without it, the watch can miss changes made before its first `current` event.
+   */
   readonly includeCurrent?: boolean | undefined;
 }
 
