@@ -12,6 +12,22 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
+/**
+ * The same bytes in memory of exactly their size, for whatever outlives a request. A view retains its
+ * whole message, and a small result of `Buffer.from`, `concat` or `allocUnsafe` retains a block of
+ * Node's buffer pool, which has up to 64 KiB.
+ *
+ * @returns a Buffer for a Buffer. It may be `bytes` itself, so it is no protection against changes.
+ */
+export function ownedBytes<Bytes extends Uint8Array>(bytes: Bytes): Bytes {
+  if (bytes.length > onHeapBytesMax && bytes.length === bytes.buffer.byteLength) return bytes;
+  // Unlike a Buffer's own `slice`, this one copies.
+  return Uint8Array.prototype.slice.call(bytes) as Bytes;
+}
+
+/** V8 keeps arrays up to this size on its heap. Reading their `buffer` costs more than a copy. */
+const onHeapBytesMax = 64;
+
 /** Encodes text as UTF-8. */
 export function encodeText(text: string): Uint8Array {
   return encoder.encode(text);

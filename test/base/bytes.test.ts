@@ -8,9 +8,11 @@ import {
   encodeText,
   formatHex,
   mapKeyToBytes,
+  ownedBytes,
   parseHex,
 } from '../../src/base/bytes.ts';
 import { fc } from '../support/fast-check.ts';
+import { assertOwned, viewOf } from '../support/runtime/retained-bytes.ts';
 
 function compareTexts(left: string, right: string): number {
   if (left === right) return 0;
@@ -65,5 +67,23 @@ describe('bytes', () => {
     for (const bytes of [[0xff], [0xc0, 0x80], [0xe2, 0x82], [0xed, 0xa0, 0x80]]) {
       assert.equal(decodeText(Uint8Array.from(bytes)), undefined, `${bytes}`);
     }
+  });
+});
+
+describe('ownedBytes', () => {
+  it('copies a view or a pooled Buffer into memory of its own, and keeps its type', () => {
+    for (const length of [0, 1, 64, 65, 1_000, 100_000]) {
+      const view = viewOf('x'.repeat(length));
+      const plain = new Uint8Array(view.buffer, 0, length);
+      for (const bytes of [view, plain, Buffer.from(view)]) {
+        assertOwned(ownedBytes(bytes));
+        assert.deepEqual(ownedBytes(bytes), bytes);
+      }
+    }
+  });
+
+  it('does not copy a large array that has its own memory', () => {
+    const bytes = Buffer.alloc(1_000);
+    assert.equal(ownedBytes(bytes), bytes);
   });
 });
