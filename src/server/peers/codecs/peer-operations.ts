@@ -11,7 +11,7 @@ import {
 } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
-import { copyValue, type VersionedValue } from '../../../model/versioned-value.ts';
+import { ownedRecord, type VersionedValue } from '../../../model/versioned-value.ts';
 import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
 import type { LockRequest } from '../../protocol/lock-messages.ts';
 import type { ComparedVersion } from '../../protocol/repair-messages.ts';
@@ -112,7 +112,7 @@ const advisoryLease: Format<'acquire-advisory-lease' | 'release-advisory-lease'>
   },
   read(operation, { epoch, key, record, sender, vote, decodeAll }) {
     // The table retains the record, which must not keep the whole frame alive.
-    const chosen = vote && record && { ballot: vote.ballot, record: copyValue(record) };
+    const chosen = vote && record && { ballot: vote.ballot, record: ownedRecord(record) };
     const lease = { operation, epoch, key: validKey(key), round: decodeAll().round };
     return { ...lease, ...(sender && { sender }), ...(chosen && { chosen }) };
   },

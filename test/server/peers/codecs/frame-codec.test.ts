@@ -39,8 +39,9 @@ import type {
 import type { RingVote } from '../../../../src/server/protocol/topology-messages.ts';
 import type { ChangePosition, WatchPoll } from '../../../../src/server/protocol/watch-messages.ts';
 import { formatRing } from '../../../../src/server/ring/ring-text.ts';
-import { versionAt } from '../../../model/samples.ts';
+import { textRecord, versionAt } from '../../../model/samples.ts';
 import { fc } from '../../../support/fast-check.ts';
+import { assertOwned } from '../../../support/runtime/retained-bytes.ts';
 import {
   arbitraryReplies,
   arbitraryRequestFrame,
@@ -729,4 +730,16 @@ describe('the frame codec', () => {
     const trailing = Buffer.concat([encoded, Buffer.of(8, 1)]);
     assert.throws(() => decodeRequestFrame(trailing), { code: 'INVALID_ARGUMENT' });
   });
+});
+
+it('a ballot that is released with an advisory lease owns the bytes of its value', () => {
+  const chosen = { ballot: versionAt(2), record: textRecord(versionAt(1)) };
+  const key = Uint8Array.of(1);
+  const request = { operation: 'release-advisory-lease', key, round: 5n, chosen } as const;
+  const frame = decodeRequestFrame(
+    encodeRequestFrame({ kind: 'requests', requests: [{ id: 1, timeoutMs: 1_000, request }] }),
+  );
+  const decoded = frame.kind === 'requests' ? frame.requests[0]?.request : undefined;
+  assert.ok(decoded?.operation === 'release-advisory-lease');
+  assertOwned(decoded.chosen?.record.value?.bytes);
 });
