@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { asBuffer, decodeText } from '../base/bytes.ts';
+import { asBuffer, decodeText, ownedBytes } from '../base/bytes.ts';
 import { isKeyLength, keyBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import { keyBytes } from '../model/key-bytes.ts';
@@ -96,8 +96,9 @@ export function copyOfKey<Key extends WireKeySpelling>(key: Key): Key | Uint8Arr
   return types.isUint8Array(key) ? Uint8Array.prototype.slice.call(key) : key;
 }
 
-/** Converts the oneof to text or bytes. */
+/** Converts the oneof to text or bytes, which the application may keep. */
 export function plainKeyFromWire(form: KeyForm | undefined): PlainKey {
+  if (form?.$case === 'rawKey') return ownedBytes(form.value);
   return form?.$case === 'key' ? String(form.value) : (form?.value ?? new Uint8Array());
 }
 

@@ -1,5 +1,5 @@
 import { Value as JsonValue } from '../../generated/google/protobuf/struct.ts';
-import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
+import { asBuffer, decodeText, encodeText, ownedBytes } from '../base/bytes.ts';
 import { jsonGrowth, requestBytesMax, valueBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { Value } from '../model/versioned-value.ts';
@@ -216,7 +216,7 @@ function hasUndefined(json: unknown): boolean {
   return Object.values(json).some((member) => member !== undefined && hasUndefined(member));
 }
 
-/** Converts the oneof to a user's value. */
+/** Converts the oneof to a user's value, which the application may keep. */
 export function plainFromWire(form: ExactValueForm | undefined): PlainValue | undefined {
   switch (form?.$case) {
     case undefined:
@@ -224,7 +224,7 @@ export function plainFromWire(form: ExactValueForm | undefined): PlainValue | un
     case 'value':
       return { kind: 'text', text: form.value };
     case 'rawValue':
-      return { kind: 'bytes', bytes: form.value };
+      return { kind: 'bytes', bytes: ownedBytes(form.value) };
     case 'json':
       return { kind: 'json', json: form.value };
     case 'jsonText':

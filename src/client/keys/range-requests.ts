@@ -1,6 +1,6 @@
 /** Builds list and watch requests under a view's prefix, and strips the prefix from results. */
 import type { ListRequest, WatchRequest } from '../../../generated/quorate/v1/key_value.ts';
-import { asBuffer, compareBytes, encodeText } from '../../base/bytes.ts';
+import { asBuffer, compareBytes, encodeText, ownedBytes } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import { rangeOfPrefix } from '../../model/key-range.ts';
@@ -42,8 +42,8 @@ export function watchRequest(
 ): Pick<WatchRequest, 'keys' | 'includeCurrent'> {
   const keys =
     key === undefined
-      ? ({ $case: 'rawPrefix', value: withPrefix(viewPrefix, prefix) } as const)
-      : ({ $case: 'rawKey', value: withPrefix(viewPrefix, plainKey(key)) } as const);
+      ? ({ $case: 'rawPrefix', value: ownedBytes(withPrefix(viewPrefix, prefix)) } as const)
+      : ({ $case: 'rawKey', value: ownedBytes(withPrefix(viewPrefix, plainKey(key))) } as const);
   return { keys, includeCurrent };
 }
 
@@ -59,7 +59,7 @@ export function isInBytes(range: ListRange<TextOrBytes> & WatchRange<TextOrBytes
  * @throws QuorateError INVALID_KEY if the caller expects text and the key is not valid UTF-8.
  */
 export function keyInView(viewPrefix: string, key: TextOrBytes, inBytes: boolean): TextOrBytes {
-  if (inBytes) return withPrefix('', key).subarray(encodeText(viewPrefix).length);
+  if (inBytes) return ownedBytes(withPrefix('', key).subarray(encodeText(viewPrefix).length));
   if (typeof key === 'string') return key.slice(viewPrefix.length);
   const message = `the key ${asBuffer(key).toString('hex')} (hexadecimal) is not text: pass a binary range, such as prefix: new Uint8Array(), to receive all keys as bytes`;
   throw QuorateError.invalid('key', message, 'INVALID_KEY');

@@ -7,6 +7,7 @@ import {
   type ServiceError,
   type StatusObject,
 } from '@grpc/grpc-js';
+import { ownedBytes } from '../../base/bytes.ts';
 import { timerMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { resolvedTarget } from '../../runtime/grpc-resolver.ts';
@@ -175,7 +176,8 @@ export class Channel {
     this.#requireConnection();
     const stream = this.#client.makeServerStreamRequest(
       path,
-      requestSerialize,
+      // grpc-js retains the message until the call ends.
+      (message: Request) => ownedBytes(requestSerialize(message)),
       responseDeserialize,
       request,
       this.#metadata.clone(),

@@ -2,6 +2,7 @@
  * Encodes and decodes the responses in a PipelineResponse. Text and binary values are read without
  * generated objects. A test compares the results with the generated codec's.
  */
+
 import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire';
 import {
   ExpireResponse,
@@ -9,6 +10,7 @@ import {
   IncrementResponse,
   type PutResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
+import { asBuffer, ownedBytes } from '../../base/bytes.ts';
 import { jsonGrowth } from '../../base/limits.ts';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import { errorFromStatus, errorToWire } from '../error-status.ts';
@@ -131,8 +133,7 @@ export class PipelineResponseReader {
     try {
       while (reader.pos < this.#stop) {
         const tag = reader.uint32();
-        // A copy: a view would keep the whole message in memory.
-        if (tag === bytes(3)) return { kind: 'bytes', bytes: Buffer.from(reader.bytes()) };
+        if (tag === bytes(3)) return { kind: 'bytes', bytes: ownedBytes(asBuffer(reader.bytes())) };
         if (tag === bytes(4)) return plainFromResponse(this.read());
         if (tag === bytes(2)) text = this.#text();
         else if (tag === valueIsJsonTag) isJson = reader.bool();

@@ -4,8 +4,14 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { Mirror, type MirrorChange } from '../../../src/client/keys/mirror.ts';
 import type { Change } from '../../../src/client/keys/range-options.ts';
 import { FakeResponses } from '../../support/client/fake-answers.ts';
+import { isRetained } from '../../support/runtime/retained-bytes.ts';
 import { nextUncaught } from '../../support/runtime/uncaught.ts';
-import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+import {
+  SeededRandom,
+  SimulatedHost,
+  SimulatedTime,
+  settlePromises,
+} from '../../support/simulated-time.ts';
 
 type Told = Change<string, Uint8Array>;
 
@@ -53,7 +59,7 @@ describe('a mirror', () => {
   it('loads existing keys before it is ready, then emits each change', async () => {
     const { mirror, changes, tell } = mirrored();
     let isReady = false;
-    mirror.ready.then(() => {
+    void mirror.ready.then(() => {
       isReady = true;
     });
     await tell(put('a', '1', 'v1'), put('b', '1', 'v1'));
@@ -169,4 +175,21 @@ describe('a mirror', () => {
       ['1', true, 'CANCELLED'],
     );
   });
+});
+
+it('a mirror does not retain the binary keys of its entries', async () => {
+  let key: WeakRef<object> | undefined;
+  const mirror = new Mirror<string>({
+    clock: new SimulatedHost(new SimulatedTime()),
+    random: new SeededRandom(1),
+    async *watch() {
+      const change = put('a', '1', 'v1');
+      if ('key' in change) key = new WeakRef(change.key);
+      yield* [change, { type: 'current' } as const];
+    },
+  });
+  await mirror.ready;
+  await settlePromises();
+  assert.equal(await isRetained(key ?? assert.fail()), false);
+  assert.equal(mirror.get('a'), '1');
 });
