@@ -1,4 +1,4 @@
-import { mapKeyToBytes } from '../../base/bytes.ts';
+import { mapKeyToBytes, ownedBytes } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { KeyRange } from '../../model/key-range.ts';
 import type { PackedRecord } from '../../model/packed-records.ts';
@@ -6,7 +6,7 @@ import { tokensIn } from '../../model/partitioner.ts';
 import type { KeyedResult } from '../../model/range-request.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { clockToMs, isThresholdVersion } from '../../model/version.ts';
-import { madeAt } from '../../model/versioned-value.ts';
+import { madeAt, ownedRecord } from '../../model/versioned-value.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { expiryUnknown, trustedTimeMs } from '../coordinator/plan/expiry.ts';
 import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
@@ -368,13 +368,18 @@ export class Feed {
       this.#heldPositions.set(reading.mapKey, before);
     }
     this.#context.expiries.set(reading.mapKey, change.expireTimeMs, found.isPresent);
-    this.#onChange(change, audience);
+    this.#onChange(ownedChange(change), audience);
     for (const by of reading.wantedBy) {
       if (typeof by !== 'number' || this.#core.wantsOf(by) > 0) continue;
       this.#settling.get(by)?.();
       this.#settling.delete(by);
     }
   }
+}
+
+/** A slow watcher may keep a change indefinitely. All watchers share this copy. */
+function ownedChange({ key, record, expireTimeMs }: KeyedResult): KeyedResult {
+  return { key: ownedBytes(key), record: record && ownedRecord(record), expireTimeMs };
 }
 
 function foundIn({ record, expireTimeMs }: KeyedResult): Found {
