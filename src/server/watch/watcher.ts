@@ -26,6 +26,8 @@ export class Watcher {
   isOverrun = false;
   /** Whether the range's current contents are being sent. */
   isInSnapshot = false;
+  /** The watchers of the same range, this one included. They share the objects of their changes. */
+  siblings: { readonly size: number } = { size: 1 };
   #backlog: WatchBacklog | undefined;
   #waiting: WatchEvents | undefined;
   /** The newest change per key, once more than one batch is waiting. */
@@ -92,9 +94,11 @@ export class Watcher {
         isRestart: before.isRestart || events.isRestart,
       };
     }
-    const measure = () => (this.#newest === undefined ? bytesOf(events.changes) : this.#bytes);
+    const objectBytes = (this.#newest?.size ?? 0) * changeObjectBytes;
+    const heldBytes = this.#bytes + Math.ceil(objectBytes / Math.max(1, this.siblings.size));
+    const measure = () => (this.#newest === undefined ? bytesOf(events.changes) : heldBytes);
     const hasCapacity = this.#quota.hold(this.#held ?? events, measure);
-    if (this.#bytes > waitingBytesMax) this.#overrun();
+    if (this.#bytes + objectBytes > waitingBytesMax) this.#overrun();
     else if (!hasCapacity) this.end(QuorateError.overloaded({}, quotaExceededMessage));
     this.#wake?.();
   }
@@ -213,6 +217,8 @@ function changeBytes(change: KeyedResult): number {
 }
 
 const packedOverheadBytes = 64;
+/** The heap that a buffered change uses beyond {@link changeBytes}. A conditional write needs most. */
+const changeObjectBytes = 768;
 const waitingBytesMax = 8 * 1024 * 1024;
 const quotaExceededMessage =
   'Slow clients have filled the watch buffers of this node: resume the watch at another node';

@@ -15,6 +15,15 @@ function eventsOf(key: number, number: number, valueBytes = 1): WatchEvents {
   return { changes, position: Uint8Array.of(number), isCurrent: false, isRestart: false };
 }
 
+/** Sends one change for each of many different keys. */
+function tellSmallChanges(watcher: Watcher, from: number, to: number): void {
+  const events = eventsOf(0, 1);
+  for (let number = from; number < to; number++) {
+    const key = Buffer.from(String(number));
+    watcher.tell({ ...events, changes: events.changes.map((change) => ({ ...change, key })) });
+  }
+}
+
 const pacer = new SendPacer(new SystemClock(), Number.POSITIVE_INFINITY);
 const newWatcher = (quota = new WatchBufferQuota()) => new Watcher(quota, pacer);
 
@@ -39,6 +48,25 @@ describe('Watcher', () => {
     const watcher = newWatcher();
     for (let key = 0; key < 20; key++) watcher.tell(eventsOf(key, key + 1, 1024 * 1024));
     assert.equal(watcher.isOverrun, true);
+  });
+
+  it('counts the objects of small changes towards its limit', () => {
+    const watcher = newWatcher();
+    tellSmallChanges(watcher, 0, 5_000);
+    assert.equal(watcher.isOverrun, false);
+    // Each needs over 600 bytes of heap.
+    tellSmallChanges(watcher, 5_000, 14_000);
+    assert.equal(watcher.isOverrun, true);
+  });
+
+  it('charges the node quota once for the objects that the watchers of a range share', () => {
+    const chargedBytes = (size: number) => {
+      const quota = new WatchBufferQuota();
+      tellSmallChanges(Object.assign(newWatcher(quota), { siblings: { size } }), 0, 1_000);
+      return quota.bytes;
+    };
+    assert.ok(chargedBytes(1) > 600_000);
+    assert.ok(chargedBytes(100) < 100_000);
   });
 
   it('wakes a waiting client on overflow', async () => {
