@@ -1,4 +1,4 @@
-import { compareBytes, keyAfter } from '../base/bytes.ts';
+import { compareBytes, keyAfter, ownedBytes } from '../base/bytes.ts';
 
 /** The keys from `start` (empty: the first) up to, not including, `end` (`undefined`: all). */
 export interface KeyRange {
@@ -25,9 +25,9 @@ export function earlierEnd(
   return compareBytes(left, right) <= 0 ? left : right;
 }
 
-/** The range that contains exactly one key. */
+/** The range that contains exactly one key. Its bounds own their bytes, so a watch may keep them. */
 export function rangeOfKey(key: Uint8Array): KeyRange {
-  return { start: key, end: keyAfter(key) };
+  return { start: ownedBytes(key), end: ownedBytes(keyAfter(key)) };
 }
 
 export function isWithin(key: Uint8Array, { start, end }: KeyRange): boolean {

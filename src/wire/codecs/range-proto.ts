@@ -4,7 +4,7 @@ import {
   WatchRequest,
   WatchResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
-import { asBuffer } from '../../base/bytes.ts';
+import { asBuffer, ownedBytes } from '../../base/bytes.ts';
 import { keyBytesMax } from '../../base/limits.ts';
 import { Memo } from '../../base/memo.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
@@ -46,13 +46,13 @@ export function decodeWatch(bytes: Buffer): WatchQuery {
   return {
     range: watchedRange(keys),
     includesCurrent: includeCurrent,
-    position: position.length === 0 ? undefined : position,
+    position: position.length === 0 ? undefined : ownedBytes(position),
   };
 }
 
-/** Memoized, because watchers share batches of events. */
+/** Memoized, because watchers share batches of events. An idle watch retains its last one. */
 export function encodeWatchEvents(events: WatchEvents): Buffer {
-  return encodedBatches.of(events, () => encodeBatch(events));
+  return encodedBatches.of(events, () => ownedBytes(encodeBatch(events)));
 }
 
 const encodedBatches = new Memo<WatchEvents, Buffer>();
@@ -98,7 +98,7 @@ function rangeFromWire({ startForm, endForm }: KeyRangeForm): KeyRange {
 
 function boundFromWire({ $case, value }: BoundForm): Uint8Array {
   const bound = keyBytes(value);
-  if (bound.length <= keyBytesMax) return bound;
+  if (bound.length <= keyBytesMax) return ownedBytes(bound);
   const field = fieldNames[$case];
   const message = `${field} has ${bound.length} bytes, but keys are limited to ${keyBytesMax}`;
   throw QuorateError.invalid(field, message, 'INVALID_KEY');

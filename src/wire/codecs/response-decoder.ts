@@ -2,6 +2,7 @@
  * Decodes the responses that carry values, for clients. The results equal the generated decoders',
  * but JSON values are built in one pass, which halves the time for lists and watches.
  */
+
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import {
   GetResponse,
@@ -10,6 +11,7 @@ import {
   PutResponse,
   WatchResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
+import { ownedBytes } from '../../base/bytes.ts';
 import { decodePlainJson } from '../json/plain-json-decoder.ts';
 import { splitJson } from '../json/split-json.ts';
 import { bytes } from '../protobuf/protobuf.ts';
@@ -33,7 +35,8 @@ export function decodeListResponse(message: Buffer): ListResponse {
 
 export function decodeWatchResponse(message: Buffer): WatchResponse {
   const { nested, rest } = splitNested(message, 1, decodeEntry);
-  return { ...WatchResponse.decode(rest), changes: nested };
+  const response = WatchResponse.decode(rest);
+  return { ...response, changes: nested, position: ownedBytes(response.position) };
 }
 
 /** Decodes the part of `message` from the position of `reader` to `end`, and advances the reader. */

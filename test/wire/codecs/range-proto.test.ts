@@ -8,8 +8,14 @@ import {
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { PackedRecord } from '../../../src/model/packed-records.ts';
 import { encodeListed } from '../../../src/wire/codecs/listed-codec.ts';
-import { decodeList, decodeWatch } from '../../../src/wire/codecs/range-proto.ts';
+import {
+  decodeList,
+  decodeWatch,
+  encodeWatchEvents,
+} from '../../../src/wire/codecs/range-proto.ts';
+import { decodeWatchResponse } from '../../../src/wire/codecs/response-decoder.ts';
 import { jsonMethods } from '../../../src/wire/schema/json-methods.ts';
+import { assertOwned } from '../../support/runtime/retained-bytes.ts';
 
 function listed(request: Parameters<typeof ListRequest.fromPartial>[0]) {
   return decodeList(Buffer.from(ListRequest.encode(ListRequest.fromPartial(request)).finish()));
@@ -83,5 +89,26 @@ describe('a keys-only list', () => {
     const entry = PackedRecord.of({ key: Buffer.from('a'), record });
     const { entries } = ListResponse.decode(encodeListed({ entries: [entry], isKeysOnly: true }));
     assert.deepEqual([entries[0]?.found, entries[0]?.valueForm], [true, undefined]);
+  });
+});
+
+describe('an open watch owns the bytes', () => {
+  const position = Buffer.from('position');
+
+  it('of its range and its starting position', () => {
+    const value = Buffer.from('key');
+    for (const $case of ['rawKey', 'rawPrefix'] as const) {
+      const request = { keys: { $case, value }, includeCurrent: false, position };
+      const query = decodeWatch(Buffer.from(WatchRequest.encode(request).finish()));
+      assertOwned(query.range.start, `the start of a ${$case}`);
+      assertOwned(query.range.end, `the end of a ${$case}`);
+      assertOwned(query.position, 'the position');
+    }
+  });
+
+  it('of its last message on the node, and of its last position in the client', () => {
+    const message = encodeWatchEvents({ changes: [], position, isCurrent: true, isRestart: false });
+    assertOwned(message, 'the message');
+    assertOwned(decodeWatchResponse(message).position, 'the position');
   });
 });

@@ -1,4 +1,5 @@
 import type { Http2Stream } from 'node:http2';
+import { ownedBytes } from '../../../base/bytes.ts';
 import { headBytes } from '../request/envelopes.ts';
 import type { RequestQuota } from '../request/request-quota.ts';
 
@@ -16,7 +17,8 @@ export function releaseRequest(stream: Http2Stream, quota: RequestQuota, giveUp:
   let receivedBytes = 0;
   stream.on('data', (chunk: Buffer) => {
     receivedBytes += chunk.length;
-    if (head.length < headBytes) head = Buffer.concat([head, chunk.subarray(0, headBytes)]);
+    if (head.length < headBytes)
+      head = ownedBytes(Buffer.concat([head, chunk.subarray(0, headBytes)]));
   });
   // Runs before the quota releases the upload, so that the extra byte is released with it.
   stream.prependOnceListener('end', () => {

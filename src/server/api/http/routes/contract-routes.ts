@@ -1,3 +1,4 @@
+import { ownedBytes } from '../../../../base/bytes.ts';
 import { requestBytesMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { CallContext } from '../../../../model/request.ts';
@@ -122,7 +123,8 @@ async function* envelopes(
   try {
     for await (const response of method.handle(request, { ...context, onCancel, retain })) {
       signal.throwIfAborted();
-      yield envelope(method.encode(response, isJson));
+      // The message waits in the response's buffer for as long as the client does not read.
+      yield ownedBytes(envelope(method.encode(response, isJson)));
     }
     signal.throwIfAborted();
     yield endOfStream();

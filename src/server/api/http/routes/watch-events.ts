@@ -2,7 +2,7 @@
  * A watch as server-sent events. Each event's id is the point to resume from, which a browser sends back
  * in `Last-Event-ID`. An id is never empty, because that would make the browser forget its position.
  */
-import { asBuffer } from '../../../../base/bytes.ts';
+import { asBuffer, encodeText, ownedBytes } from '../../../../base/bytes.ts';
 import type { WatchEvents, WatchQuery } from '../../../../model/range-request.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
 import { toHandlerError } from '../../request/call-context.ts';
@@ -32,7 +32,8 @@ export function watchEvents(
   const method = contractMethods(handlers).get('/quorate.v1.KeyValueService/Watch');
   const lastId = String(headers['last-event-id'] ?? '');
   let mustRestart = lastId === restartId;
-  const position = lastId === '' || mustRestart ? undefined : Buffer.from(lastId, 'base64url');
+  const position =
+    lastId === '' || mustRestart ? undefined : ownedBytes(Buffer.from(lastId, 'base64url'));
   const responses = handlers.watch(
     { range, position, includesCurrent: includesCurrent || mustRestart },
     context,
@@ -46,7 +47,8 @@ export function watchEvents(
   return (async function* () {
     try {
       for await (const response of responses) {
-        yield Buffer.from(format(mustRestart ? { ...response, isRestart: true } : response));
+        // Unlike `Buffer.from`, this uses no pool. Events wait for as long as the client does not read.
+        yield encodeText(format(mustRestart ? { ...response, isRestart: true } : response));
         mustRestart = false;
       }
     } catch (thrown: unknown) {

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { QuorateError } from '../../../../../src/base/quorate-error.ts';
 import { rangeOfPrefix } from '../../../../../src/model/key-range.ts';
-import type { WatchEvents } from '../../../../../src/model/range-request.ts';
+import type { WatchEvents, WatchQuery } from '../../../../../src/model/range-request.ts';
 import { silentLogger } from '../../../../../src/runtime/logger.ts';
+import type { HttpRequest } from '../../../../../src/server/api/http/core/route.ts';
 import { contractRoutes } from '../../../../../src/server/api/http/routes/contract-routes.ts';
 import { rangeRoutes } from '../../../../../src/server/api/http/routes/range-routes.ts';
 import { envelope } from '../../../../../src/server/api/request/envelopes.ts';
@@ -12,6 +13,7 @@ import { encodePosition } from '../../../../../src/server/watch/watch-position.t
 import type { Watches } from '../../../../../src/server/watch/watches.ts';
 import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
 import { until } from '../../../../support/processes.ts';
+import { assertOwned } from '../../../../support/runtime/retained-bytes.ts';
 
 const positionAt = (timeMs: number) =>
   Buffer.from(encodePosition(rangeOfPrefix(Buffer.of()), { places: new Map(), timeMs }));
@@ -115,5 +117,40 @@ describe('a watch over HTTP', () => {
       body: envelope(Buffer.from('{}')),
     });
     assert.match(await response.text(), /"code":"deadline_exceeded"/);
+  });
+});
+
+describe('a watch over HTTP owns the bytes', () => {
+  /** Calls a route without a socket. @returns the watch's query and its first message. */
+  async function open(path: string, request: Partial<HttpRequest>) {
+    let query: WatchQuery | undefined;
+    const watch = (asked: WatchQuery) => {
+      query = asked;
+      return [{ ...large, changes: [] }];
+    };
+    const handlers = { ...new HttpTestServer().engine.handlers, watch };
+    const components = { handlers, logger: silentLogger };
+    const routes = [...rangeRoutes(components), ...contractRoutes(components)];
+    const route = routes.find((each) => each.path === path) ?? assert.fail();
+    const defaults = { headers: {}, query: new Map(), context: {}, onDeadline: () => undefined };
+    const { body } = await route.handle({ ...defaults, ...request } as HttpRequest);
+    for await (const message of body as AsyncIterable<Uint8Array>) return { query, message };
+    return assert.fail('the watch sent no message');
+  }
+
+  it('of its position and its server-sent events', async () => {
+    const { query, message } = await open('/v1/watch', { headers: { 'last-event-id': before } });
+    assertOwned(query?.position, 'the position');
+    assertOwned(message, 'the event');
+  });
+
+  it('of its Connect messages', async () => {
+    const { message } = await open('/quorate.v1.KeyValueService/{method}', {
+      rest: 'Watch',
+      mediaType: 'application/connect+proto',
+      body: envelope(Buffer.of()),
+    });
+    assert.equal(message[0], 0);
+    assertOwned(message);
   });
 });
