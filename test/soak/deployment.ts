@@ -102,6 +102,7 @@ export class Deployment {
           ...base,
           rssMiB: read('process_resident_memory_bytes') / mebibyte,
           heapMiB: read('nodejs_heap_size_used_bytes') / mebibyte,
+          externalMiB: read('nodejs_external_memory_bytes') / mebibyte,
           diskMiB: read('quorate_disk_data_bytes') / mebibyte,
           keys: read('quorate_keys'),
         };

@@ -7,15 +7,17 @@ import { SoakRun } from './soak-run.ts';
 
 const help = `npm run soak -- [options]
 
-Runs the example web service, counters, locks, a leader and a mirror on three nodes with default
-flags, in three phases: healthy; one node dead and the survivors restarted once; recovered.
+Runs the example web service, counters, locks, a leader, mirrors and paused watches on three nodes
+with default flags, in three phases: healthy; one node dead and the survivors restarted once;
+recovered.
 
   --phase DURATION   length of each phase [default: 15m]
-  --load FACTOR      multiplies the default of about 13 operations a second [default: 1]
+  --load FACTOR      multiplies the default of about 30 operations a second [default: 1]
   --keep             keep logs and data even if the run passes
 
 Exits with 1 if a call fails while a quorum exists (except one in flight at the kill), a counter
-is outside its acknowledged and uncertain increments, memory grows, or a process crashes.
+is outside its acknowledged and uncertain increments, memory grows on or outside the heap, or a
+process crashes.
 `;
 
 function readOptions(): { phaseMs: number; load: number; keep: boolean; help: boolean } {

@@ -2,6 +2,7 @@ import { Console } from 'node:console';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { until } from '../support/processes.ts';
+import { retainedBytes } from '../support/runtime/heap-growth.ts';
 import { CallLog } from './call-log.ts';
 import { type Deployment, nodeNames } from './deployment.ts';
 import { isCounterCorrect, memoryTrends, type UsageSample } from './verdict.ts';
@@ -33,7 +34,9 @@ export class SoakRun {
     await deployment.startService();
     const workload = new Workload(client, this.#calls, deployment.urlOf('service'));
     await workload.start(load);
-    await this.#phases(phaseMs).catch((error: unknown) => this.#problems.push(String(error)));
+    await this.#phases(workload, phaseMs).catch((error: unknown) =>
+      this.#problems.push(String(error)),
+    );
     await workload.stop();
     const counters = [];
     for (const counter of workload.counters) {
@@ -45,22 +48,27 @@ export class SoakRun {
     return this.#report(counters);
   }
 
-  async #phases(phaseMs: number): Promise<void> {
+  async #phases(workload: Workload, phaseMs: number): Promise<void> {
     const deployment = this.#deployment;
     const survivors = nodeNames.slice(0, 2);
     const victims = nodeNames.slice(2);
-    await this.#observe('healthy', phaseMs);
+    const observe = async (phase: string, durationMs: number) => {
+      // A paused watch does not resume after its node has stopped, so each phase needs its own.
+      await workload.pauseWatch();
+      await this.#observe(phase, durationMs);
+    };
+    await observe('healthy', phaseMs);
     await this.#calls.outage(() => deployment.stop('SIGKILL', victims));
-    await this.#observe('one node dead', phaseMs / 3);
+    await observe('one node dead', phaseMs / 3);
     const stoppedAtMs = performance.now();
     await this.#calls.outage(async () => {
       await deployment.stop('SIGTERM', survivors);
       await deployment.startNodes(survivors);
     });
     this.#log(`no quorum for ${Math.round(performance.now() - stoppedAtMs)} ms during the restart`);
-    await this.#observe('survivors restarted', (phaseMs * 2) / 3);
+    await observe('survivors restarted', (phaseMs * 2) / 3);
     await deployment.startNodes(victims);
-    await this.#observe('recovered', phaseMs);
+    await observe('recovered', phaseMs);
     const isHealthy = async () => (await deployment.summary()).startsWith('All is well');
     await until('status reports a healthy cluster', isHealthy, 60_000);
   }
@@ -72,7 +80,7 @@ export class SoakRun {
       await sleep(Math.min(sampleEveryMs, endMs - performance.now()));
       await this.#calls.record('metrics', async () => {
         samples = await this.#deployment.sample();
-        this.#samples.push(...samples);
+        this.#samples.push(...samples, await sampleClient());
       });
       if (performance.now() < progressAtMs) continue;
       progressAtMs = performance.now() + progressEveryMs;
@@ -121,4 +129,12 @@ export class SoakRun {
     const seconds = Math.round(performance.now() / 1_000);
     output.error(`[${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')}] ${line}`);
   }
+}
+
+/** The memory outside the heap of this process, which holds the client and its mirrors. */
+async function sampleClient(): Promise<UsageSample> {
+  // Collects garbage, so that only retained buffers count.
+  await retainedBytes();
+  const externalMiB = process.memoryUsage().external / 2 ** 20;
+  return { name: 'client', pid: process.pid, atMs: performance.now(), externalMiB };
 }

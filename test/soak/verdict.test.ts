@@ -41,4 +41,16 @@ describe('the soak verdict', () => {
     assert.equal(verdictAt(0.05, 450), 'growing');
     assert.equal(verdictAt(0, 20), 'too short to judge');
   });
+
+  it('finds a leak outside the heap that is too small to show in resident memory', () => {
+    const samples = Array.from({ length: 450 }, (_, index) => {
+      const usage = { heapMiB: 20, externalMiB: 5 + index * 0.05, rssMiB: 100 + index * 0.05 };
+      return { name: 'node', pid: 1, atMs: index * 2_000, ...usage };
+    });
+    const growing = memoryTrends(samples).filter(({ verdict }) => verdict === 'growing');
+    assert.deepEqual(
+      growing.map(({ measure }) => measure),
+      ['externalMiB'],
+    );
+  });
 });

@@ -10,8 +10,10 @@ export interface UsageSample {
   readonly name: string;
   readonly pid: number;
   readonly atMs: number;
-  readonly rssMiB: number;
+  readonly rssMiB?: number;
   readonly heapMiB?: number;
+  /** Buffers and other memory that JavaScript objects hold outside the heap. */
+  readonly externalMiB?: number;
   readonly diskMiB?: number;
   readonly keys?: number;
 }
@@ -25,7 +27,7 @@ export interface MemoryTrend {
 }
 
 /** Resident memory includes the mapped data file and V8's young generation, so it varies more. */
-const growthMiBMax = { heapMiB: 8, rssMiB: 48 };
+const growthMiBMax = { heapMiB: 8, externalMiB: 8, rssMiB: 48 };
 const judgedLifeMsMin = 4 * 60_000;
 
 export function isCounterCorrect({ acknowledged, uncertain }: Counter, value: unknown): boolean {
@@ -41,7 +43,7 @@ export function memoryTrends(samples: readonly UsageSample[]): readonly MemoryTr
     const life = samples.filter((sample) => sample.pid === pid);
     const lifeMs = (life.at(-1)?.atMs ?? 0) - (life[0]?.atMs ?? 0);
     const quarter = Math.floor(life.length / 4);
-    return (['heapMiB', 'rssMiB'] as const).flatMap((measure): MemoryTrend[] => {
+    return (['heapMiB', 'externalMiB', 'rssMiB'] as const).flatMap((measure): MemoryTrend[] => {
       const values = life.flatMap((sample) => sample[measure] ?? []);
       if (values.length < 4) return [];
       const early = Math.round(Math.min(...values.slice(quarter, 2 * quarter)));

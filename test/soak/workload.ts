@@ -8,8 +8,15 @@ import type { Counter } from './verdict.ts';
 
 const leaderTtlMs = 10_000;
 const waitMsMax = 10_000;
+const sparseKeysMax = 20_000;
+/** Small enough to be allocated from the buffer pool of every supported Node.js. */
+const filler = Buffer.alloc(3_000);
+const fillerKeys = Array.from({ length: 8 }, (_, index) => `sparse:filler:${index}`);
 
-/** Web sessions, long-lived counters, expiring keys, locks, a contested leadership and a mirror. */
+/**
+ * Web sessions, long-lived counters, expiring keys, locks, a contested leadership, mirrors, and
+ * sparse changes that caches, a mirror and paused watches keep.
+ */
 export class Workload {
   readonly counters: readonly Counter[] = Array.from({ length: 8 }, (_, index) => ({
     key: `counter:${index}`,
@@ -34,7 +41,8 @@ export class Workload {
   async start(load: number): Promise<void> {
     const client = this.#client;
     const mirror = client.mirror<number>('setting:');
-    await mirror.ready;
+    const sparse = client.mirror('sparse:key:');
+    await Promise.all([mirror.ready, sparse.ready]);
     await this.#login(0);
     const every = (ms: number, operation: string, call: (turn: number) => Promise<unknown>) =>
       this.#tasks.push(this.#repeat(ms / load, operation, call));
@@ -57,9 +65,23 @@ export class Workload {
       await client.put('setting:turn', turn);
       await until('the mirror is current', () => mirror.get('setting:turn') === turn, waitMsMax);
     });
+    every(500, 'sparse change', async (turn) => {
+      const key = `sparse:key:${turn % sparseKeysMax}`;
+      await client.put(key, Buffer.alloc(100), { ifAbsent: true });
+      // This traffic puts each change into another block of the pool, which a leak retains whole.
+      await Promise.all(fillerKeys.map((each) => client.put(each, filler)));
+      await until('the sparse change is mirrored', () => sparse.get(key) !== undefined, waitMsMax);
+    });
     every(5_000, 'leader', () =>
       until('there is a leader', () => this.#leadership?.aborted === false, 2 * leaderTtlMs),
     );
+  }
+
+  /** Opens a watch of the sparse changes and stops reading it, so that its node buffers them. */
+  async pauseWatch(): Promise<void> {
+    const { signal } = this.#stopping;
+    const watch = this.#client.watch({ prefix: 'sparse:' }, { signal });
+    await watch[Symbol.asyncIterator]().next();
   }
 
   async stop(): Promise<void> {
