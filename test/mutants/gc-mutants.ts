@@ -117,6 +117,39 @@ export const gcScenarioMutants: readonly ScenarioMutant[] = [
     test: ['test/server/gc/gc-participant.test.js', 'lists only durable writes'],
   },
   {
+    name: 'lets a GC round settle without the tracked keys that were discarded',
+    edits: [
+      {
+        file: 'src/server/gc/gc-participant.js',
+        find: 'cursor < round.discarded',
+        replace: 'false',
+      },
+    ],
+    test: ['test/server/gc/gc-participant.test.js', 'that it has discarded'],
+  },
+  {
+    name: 'copies the tracked keys of a long GC round in one step',
+    edits: [
+      {
+        file: 'src/server/gc/gc-round.js',
+        find: 'askReplica(this.#context, node, settle)',
+        replace: 'undefined',
+      },
+    ],
+    test: ['test/scenarios/gc/gc-under-load.slow.test.js', 'tracks more creates'],
+  },
+  {
+    name: 'reports nothing while its GC scan falls behind',
+    edits: [
+      {
+        file: 'src/server/gc/tombstone-gc.js',
+        find: 'this.overdue.noteScan(progress);',
+        replace: '',
+      },
+    ],
+    test: ['test/scenarios/gc/gc-under-load.slow.test.js', 'slower than the writes'],
+  },
+  {
     name: 'cannot resolve a create that the GC threshold has passed',
     edits: [
       {

@@ -50,11 +50,12 @@ interface Round {
   readonly id: bigint;
   readonly tokens: TokenSet;
   readonly clock: bigint;
-  state: 'joined' | 'open' | 'overrun' | 'closed' | 'left';
+  state: 'joined' | 'open' | 'closed' | 'left';
   /** The GC thresholds that all replicas adopted when the round was opened. */
   before: GcThresholds;
-  /** The keys written below `clock` since the round was opened. */
+  /** The keys written below `clock` since the round was opened, except the first `discarded`. */
   readonly trackedKeys: string[];
+  discarded: number;
   /** This replica's cursor in each peer's list of tracked keys. */
   readonly cursors: Map<string, Uint8Array>;
   /** The copy step, if it runs on a full disk. */
@@ -67,7 +68,7 @@ interface Round {
 export const ringChangeProblem =
   'a ring change is in progress; let it finish, or run `quorate ring abort`';
 
-/** About 30 MiB. A round that tracks more keys must restart. */
+/** About 30 MiB. The older half is then discarded, and the round fails if a peer still needs it. */
 const trackedKeysMax = 250_000;
 /** Must not exceed the time by which a request may outlive its deadline. */
 const waitMsMax = 500;
@@ -154,7 +155,8 @@ export class GcParticipant {
     for (const round of this.#rounds.values()) {
       if (round.state !== 'open' || !round.tokens.has(token)) continue;
       round.trackedKeys.push(bytesToMapKey(key));
-      if (round.trackedKeys.length > trackedKeysMax) round.state = 'overrun';
+      if (round.trackedKeys.length > trackedKeysMax)
+        round.discarded += round.trackedKeys.splice(0, trackedKeysMax / 2).length;
     }
   }
 
@@ -256,6 +258,7 @@ export class GcParticipant {
       state: 'joined',
       before: noThresholds,
       trackedKeys: [],
+      discarded: 0,
       cursors: new Map(),
       wait: undefined,
       endWait: () => undefined,
@@ -311,15 +314,16 @@ export class GcParticipant {
     const round = this.#rounds.get(id);
     if (round?.state !== 'open' && round?.state !== 'closed') return refused('not-now');
     let cursor = Number(decodeText(from) ?? 0);
-    const end = round.trackedKeys.length;
+    const end = round.discarded + round.trackedKeys.length;
     // Writes in the same batch as this request are submitted only after the batch is processed, so
     // yield before the barrier.
     await Promise.resolve();
     await gcThresholds.flushBarrier();
     const keys: KeyedVersion[] = [];
     const corrupt: Uint8Array[] = [];
+    if (cursor < round.discarded) return refused('not-now');
     for (; cursor < end && keys.length < trackedKeysPageSize; cursor++) {
-      const key = mapKeyToBytes(round.trackedKeys[cursor] ?? '');
+      const key = mapKeyToBytes(round.trackedKeys[cursor - round.discarded] ?? '');
       try {
         const version = storage.versionOf(key);
         if (version !== undefined) keys.push({ key, version });
@@ -338,6 +342,7 @@ export class GcParticipant {
     const gc = round.copy && { threshold: round.clock };
     // A record that a full replica skipped may shadow an older one that has arrived since.
     const rechecks = gc !== undefined && round.state === 'closed';
+    if (rechecks && round.discarded > 0) return false;
     if (rechecks) await gcThresholds.flushBarrier();
     const ownKeys = rechecks ? round.trackedKeys.map((key) => mapKeyToBytes(key)) : [];
     const areCopied = await Promise.all(

@@ -9,6 +9,7 @@ import { GcThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
+import type { RecordStore } from '../storage/records/storage.ts';
 import { proposeCommit } from './gc-consensus.ts';
 import { hasWritableQuorum } from './gc-participant.ts';
 import type { GcTiming } from './gc-timing.ts';
@@ -18,6 +19,7 @@ export interface GcRoundContext extends NodeContext {
   readonly replicas: ReplicaDirectory;
   readonly capabilities: Pick<CapabilityGate, 'allSupport'>;
   readonly gcTiming: GcTiming;
+  readonly storage: Pick<RecordStore, 'entryCount'>;
 }
 
 export interface RoundResult {
@@ -33,6 +35,8 @@ export interface RoundResult {
 
 /** A round gives up after this long, so that other tokens need not wait for it. */
 const copyMsMax = 60 * 60 * 1_000;
+/** Extends that limit for a large table, which would otherwise grow further with each failed round. */
+const copyMsPerRecord = 0.25;
 /** The disk time that opening a round may take. It covers one or two fsyncs; creates wait for up to ten. */
 const diskMsMax = 150;
 /** The total time that opening a round may take, including the round trip. */
@@ -171,11 +175,14 @@ export class GcRound {
 
   /** Makes each replica stream the tokens from all others. @returns whether all succeeded. */
   async #copyAll(): Promise<boolean> {
-    const { clock, gcTiming } = this.#context;
-    const untilMs = clock.monotonicMs() + copyMsMax;
+    const { clock, gcTiming, storage } = this.#context;
+    const untilMs =
+      clock.monotonicMs() + Math.max(copyMsMax, copyMsPerRecord * storage.entryCount());
     const tokens = this.#tokens.toBytes();
     const copy = { operation: 'repair-tokens', tokens, round: this.#id } as const;
+    const settle = { operation: 'gc-settle', round: this.#id } as const;
     let left = this.#replicas;
+    let polls = 0;
     do {
       const replies = await Promise.all(left.map((node) => askReplica(this.#context, node, copy)));
       const full = left[replies.findIndex(isOutOfSpace)];
@@ -186,6 +193,9 @@ export class GcRound {
       left = left.filter((_, index) => !isCopied(replies[index]));
       if (left.length === 0) return true;
       await this.#pause.sleep(gcTiming.pollMs);
+      // One step could not copy all the keys that a long round tracks. A later step makes up for a failure.
+      if (++polls > 1)
+        await Promise.all(this.#replicas.map((node) => askReplica(this.#context, node, settle)));
     } while (clock.monotonicMs() < untilMs && this.#canContinue());
     this.#problem = `${left.join(', ')} could not copy from the other replicas; check their logs`;
     return false;

@@ -2,6 +2,7 @@ import type { NodeHealth } from '../../model/node-health.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import type { GcScanContext } from './gc-scan.ts';
+import type { ScanProgress } from './scan-progress.ts';
 
 type GcHealth = Pick<NodeHealth, 'gcOverdueMs' | 'gcProblem'>;
 
@@ -24,12 +25,17 @@ const cacheMs = 1_000;
 
 /**
  * Reports tokens that have collectable records but whose GC threshold does not rise. Every replica
- * does this for its own tokens, because their leader may be the node that is down.
+ * does this for its own tokens, because their leader may be the node that is down. It also reports
+ * a scan that cannot keep up with the writes, whether or not thresholds rise.
  */
 export class OverdueGc {
   readonly #context: GcScanContext;
   readonly #problemOf: (tokens: TokenSet) => string | undefined;
   #due: readonly DueToken[] = [];
+  /** The scan in progress. */
+  #scan: ScanProgress | undefined;
+  /** Monotonic. Kept from one scan to the next, until that one has shown its own pace. */
+  #behindSinceMs: number | undefined;
   #cached = { untilMs: 0, health: {} as GcHealth };
 
   /** @param problemOf why a round cannot start for some tokens, as far as this node knows. */
@@ -38,8 +44,15 @@ export class OverdueGc {
     this.#problemOf = problemOf;
   }
 
+  /** Records the start of a scan. */
+  noteScan(scan: ScanProgress): void {
+    this.#scan = scan;
+  }
+
   /** Records the result of a scan. */
   noteDue(tokens: TokenSet): void {
+    this.#checkPace();
+    this.#scan = undefined;
     const { clock, gcThresholds } = this.#context;
     const earlier = new Map(this.#waiting().map((due) => [due.token, due]));
     const sinceMs = clock.monotonicMs();
@@ -56,28 +69,55 @@ export class OverdueGc {
     for (const due of this.#due) if (tokens.has(due.token)) due.roundProblem = problem;
   }
 
+  /** Whether rounds are overdue. */
+  get isBlocked(): boolean {
+    return this.#overdueAt(this.#context.clock.monotonicMs()).length > 0;
+  }
+
   /** Empty unless GC is overdue. */
   report(): GcHealth {
     const nowMs = this.#context.clock.monotonicMs();
-    if (nowMs >= this.#cached.untilMs)
-      this.#cached = { untilMs: nowMs + cacheMs, health: this.#healthAt(nowMs) };
+    if (nowMs >= this.#cached.untilMs) {
+      const health = this.#roundHealthAt(nowMs) ?? this.#scanHealthAt(nowMs) ?? {};
+      this.#cached = { untilMs: nowMs + cacheMs, health };
+    }
     return this.#cached.health;
   }
 
-  #healthAt(nowMs: number): GcHealth {
-    const graceMs = Math.min(graceMsMax, this.#context.tombstoneAgeMs);
-    const overdue = this.#waiting().filter(({ sinceMs }) => nowMs - sinceMs >= graceMs);
+  #scanHealthAt(nowMs: number): GcHealth | undefined {
+    if (this.#scan?.isSlow) this.#checkPace();
+    if (this.#behindSinceMs === undefined) return undefined;
+    const gcProblem = `${this.#context.node} removes them more slowly than new keys are written; write fewer new keys, add nodes, or give it a faster disk or more CPU`;
+    return { gcOverdueMs: Math.round(nowMs - this.#behindSinceMs), gcProblem };
+  }
+
+  #checkPace(): void {
+    if (this.#scan?.isBehind) this.#behindSinceMs ??= this.#scan.beganMs;
+    else this.#behindSinceMs = undefined;
+  }
+
+  #roundHealthAt(nowMs: number): GcHealth | undefined {
+    const overdue = this.#overdueAt(nowMs);
     const [first] = overdue;
-    if (first === undefined) return {};
+    if (first === undefined) return undefined;
     const gcProblem =
       this.#problemOf(TokenSet.of(overdue.map(({ token }) => token))) ??
       overdue.find(({ roundProblem }) => roundProblem)?.roundProblem;
     const gcOverdueMs = Math.round(nowMs - Math.min(...overdue.map(({ sinceMs }) => sinceMs)));
     if (gcProblem !== undefined) return { gcOverdueMs, gcProblem };
-    if (gcOverdueMs < unexplainedGraces * graceMs) return {};
+    const isScanLate = this.#behindSinceMs !== undefined;
+    if (isScanLate || gcOverdueMs < unexplainedGraces * this.#graceMs) return undefined;
     const [leader] = this.#context.ring.current.preferenceList(first.token);
     const advice = 'check the other warnings and its log, and use one --tombstone-age on all nodes';
     return { gcOverdueMs, gcProblem: `${leader} has not completed a round; ${advice}` };
+  }
+
+  get #graceMs(): number {
+    return Math.min(graceMsMax, this.#context.tombstoneAgeMs);
+  }
+
+  #overdueAt(nowMs: number): readonly DueToken[] {
+    return this.#waiting().filter(({ sinceMs }) => nowMs - sinceMs >= this.#graceMs);
   }
 
   #waiting(): readonly DueToken[] {

@@ -17,13 +17,15 @@ import type { RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { readClock } from '../../runtime/clock.ts';
 import { BackgroundTask } from '../process/background-task.ts';
+import { throttleFactor } from '../process/throttle.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import { type GcParticipant, ringChangeProblem } from './gc-participant.ts';
 import { availabilityProblem, GcRound, type GcRoundContext } from './gc-round.ts';
-import { type GcScanContext, gcScan } from './gc-scan.ts';
+import { type GcScanContext, type GcScanResult, gcScan } from './gc-scan.ts';
 import { shortLivedAgeMs, thresholdClock } from './gc-timing.ts';
 import { OverdueGc } from './overdue-gc.ts';
+import { ScanProgress } from './scan-progress.ts';
 
 /** Dependencies of {@link TombstoneGc}. */
 export interface TombstoneGcContext extends GcScanContext, GcRoundContext {
@@ -41,6 +43,8 @@ const scansPerAge = 10;
 /** Scans are a minute apart, or further if they are slow, so that they use about 1% of the time. */
 const idleMsMin = 60_000;
 const idlePerScan = 10;
+/** The throttle while most records are dead. The usual one is too slow for a node's write rate. */
+const urgentThrottleFactor = 3;
 /** How often an interrupted round is retried. */
 const retryEveryMs = 5_000;
 /** How often a round may restart because of too many concurrent writes. */
@@ -58,7 +62,8 @@ const attemptsMax = 3;
  *    From now on, no earlier round can raise a threshold above G.
  * 2. **Open**: each replica adopts G as its threshold and closed timestamp, and starts tracking the
  *    keys written below F. All earlier writes are durable before it responds.
- * 3. **Copy**: each replica streams the tokens from all others, and then their tracked keys.
+ * 3. **Copy**: each replica streams the tokens from all others, and their tracked keys
+ *    meanwhile, so that few remain however long the stream takes.
  * 4. **Close**: each replica durably promises to accept no record below F that it does not hold.
  * 5. **Settle**: each replica copies the keys that the others have tracked since step 3. Each has
  *    then seen everything that the others held below F at a time when that could no longer change.
@@ -96,6 +101,7 @@ export class TombstoneGc {
   readonly #scanIntervalMs: number;
   #nextScanMs = 0;
   #removed = 0;
+  #wasMostlyDead = false;
   /** Tokens of rounds interrupted after step 4, whose replicas may still be rejecting creates. */
   #interrupted = noTokens;
 
@@ -158,23 +164,40 @@ export class TombstoneGc {
   }
 
   async #step(): Promise<void> {
-    const { clock, logger, tombstoneAgeMs } = this.#context;
+    const { clock, tombstoneAgeMs } = this.#context;
     if (!this.#interrupted.isEmpty) {
       await this.#raiseAll(this.#interrupted, shortLivedAgeMs(tombstoneAgeMs));
     }
-    const beganMs = clock.monotonicMs();
-    if (beganMs < this.#nextScanMs) return;
-    this.#nextScanMs = beganMs + this.#scanIntervalMs;
-    const { removed, dropped, due, dueSoon } = await gcScan(this.#context, this.#task);
-    this.#removed += removed;
-    this.overdue.noteDue(due.union(dueSoon));
-    if (removed > 0) logger.info('old tombstones and expired values removed', { removed });
-    if (dropped > 0) logger.info('expired values dropped', { dropped });
-    const idleMs = Math.max(idleMsMin, idlePerScan * (clock.monotonicMs() - beganMs));
-    this.#nextScanMs = clock.monotonicMs() + Math.min(this.#scanIntervalMs, idleMs);
+    if (clock.monotonicMs() < this.#nextScanMs) return;
+    const { due, dueSoon } = await this.#scan();
     const urgent = dueSoon.union(this.#onFullDisks());
     await this.#raiseAll(urgent, shortLivedAgeMs(tombstoneAgeMs));
     await this.#raiseAll(due.without(urgent), tombstoneAgeMs);
+  }
+
+  /** Runs a scan and schedules the next. */
+  async #scan(): Promise<GcScanResult> {
+    const { clock, logger, tombstoneAgeMs } = this.#context;
+    const progress = new ScanProgress(this.#context);
+    this.#nextScanMs = progress.beganMs + this.#scanIntervalMs;
+    this.overdue.noteScan(progress);
+    const throttle = this.#isUrgent() ? urgentThrottleFactor : throttleFactor;
+    const result = await gcScan(this.#context, this.#task, progress, throttle);
+    const { removed, dropped, due, dueSoon } = result;
+    this.#removed += removed;
+    this.#wasMostlyDead = progress.isMostlyDead;
+    this.overdue.noteDue(due.union(dueSoon));
+    if (removed > 0) logger.info('old tombstones and expired values removed', { removed });
+    if (dropped > 0) logger.info('expired values dropped', { dropped });
+    const idleMs = Math.max(idleMsMin, idlePerScan * (clock.monotonicMs() - progress.beganMs));
+    const idleMsMax = this.#isUrgent() ? shortLivedAgeMs(tombstoneAgeMs) : idleMs;
+    this.#nextScanMs = clock.monotonicMs() + Math.min(this.#scanIntervalMs, idleMs, idleMsMax);
+    return result;
+  }
+
+  /** Whether dead records take most of the space, and faster scans would free it sooner. */
+  #isUrgent(): boolean {
+    return this.#wasMostlyDead && !this.overdue.isBlocked;
   }
 
   /**

@@ -235,12 +235,22 @@ describe('GcParticipant', () => {
     assert.deepEqual(versions.get(9), versionAt(9));
   });
 
-  it('refuses to close a timestamp after too many tracked writes', async () => {
+  it('refuses to list tracked keys that it has discarded, and lists the later ones', async () => {
     await join(1n);
     await open(1n);
-    for (let count = 0; count <= 250_000; count++) member.trackWrite(7, Uint8Array.of(1));
-    assert.deepEqual(await seal(1n), notNow);
-    assert.equal(gcThresholds.closedTimestampOf(7), 0n);
+    for (let count = 0; count < 250_000; count++) member.trackWrite(7, Uint8Array.of(1));
+    member.trackWrite(7, none9);
+    versions.set(9, versionAt(9));
+    const listFrom = (cursor: number) =>
+      ask({ operation: 'gc-list', round: 1n, key: Buffer.from(String(cursor)) });
+    assert.deepEqual(await listFrom(124_999), notNow);
+    const listed = await listFrom(125_000);
+    assert.ok(listed.outcome === 'listed');
+    assert.deepEqual(
+      listed.keys.map(({ version }) => version),
+      [versionAt(9)],
+    );
+    assert.equal(Buffer.from(listed.next ?? []).toString(), '250001');
   });
 
   it('copies the tracked keys of all peers and resumes at its cursors', async () => {
