@@ -274,6 +274,23 @@ describe('a conditional write', () => {
     assert.ok((await cluster.time.settle(overtaken)) instanceof QuorateError);
   });
 
+  it('increments a number that ends in a line break', async () => {
+    const cluster = await SimulatedCluster.start();
+    for (const [text, sum] of [
+      ['0\n', '1'],
+      ['41 \r\n', '42'],
+      ['-9223372036854775808\r\n', '-9223372036854775807'],
+    ] as const) {
+      await cluster.put('replica0', key, text);
+      assert.equal(told(await cluster.writeIf('replica3', key, add(1))), sum);
+      assert.equal(await cluster.get('replica2', key), sum);
+    }
+    for (const text of ['\n', '1\n2\n']) {
+      await cluster.put('replica0', key, text);
+      await assert.rejects(cluster.writeIf('replica3', key, add(1)), { code: 'NOT_A_NUMBER' });
+    }
+  });
+
   it('refuses to increment a non-integer value', async () => {
     const cluster = await SimulatedCluster.start();
     await cluster.put('replica0', key, 'seven');
