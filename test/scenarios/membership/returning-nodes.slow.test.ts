@@ -48,6 +48,22 @@ describe('a removed node that returns with its old directory', () => {
   });
 });
 
+describe('a removed founder that starts with an empty directory', () => {
+  it('is told to pass --join, and then joins', async () => {
+    const { cluster, time, operator, removeLost, assertAllServe } = await founded();
+    await removeLost('replica4');
+    cluster.disk('replica4').wipe();
+    cluster.disk('replica4').omitFlag();
+    operator.start('replica4');
+    await time.advance(10_000);
+    assert.match(cluster.exitMessages.get('replica4') ?? '', /start it with --join HOST:PORT/);
+    operator.start('replica4', true);
+    await assertAllServe();
+    await operator.changeRing('replica0', 'join', { node: 'replica4' });
+    await assertAllServe();
+  });
+});
+
 describe('a member that was down while a peer left and joined with a new directory', () => {
   /** The member has no tokens, so ring changes do not wait for it. It can reach only that peer. */
   async function missRejoin() {

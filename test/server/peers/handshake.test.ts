@@ -40,6 +40,12 @@ describe('validateHello', () => {
     assert.match(refusal.message, /^z has left the cluster, and a and its peers have taken over/);
   });
 
+  it('blames the replicas file for an unknown node only until the cluster is founded', () => {
+    const unknown = { node: 'z', clusterId: '' };
+    assert.match(judge(unknown)?.message ?? '', /start it with --join/);
+    assert.match(judge(unknown, { ...own, clusterId: '' })?.message ?? '', /same replicas file/);
+  });
+
   it('neither advises a rebuild nor prints full IDs on a cluster ID mismatch', () => {
     const { message = '' } = judge({ clusterId: '22222222bbbb' }) ?? {};
     assert.match(message, /do not rebuild it/);
