@@ -14,7 +14,8 @@ const splitPages = new Memo<Records, { messages: readonly Records[]; retained: R
 
 /**
  * Splits a page to fit the message size limit, and charges it to the response quota: a stream keeps
- * the whole page in memory for as long as its client leaves one message unread.
+ * the whole page in memory for as long as its client leaves one message unread. A page typically
+ * takes three times the size of its message.
  *
  * @throws QuorateError OVERLOADED
  */

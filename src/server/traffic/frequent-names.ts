@@ -13,6 +13,7 @@ import type { TrafficSummary } from '../protocol/traffic-messages.ts';
 
 type Counter = Record<Access | 'uncountedMax', number>;
 
+/** With these two sizes, a reported count is too low by at most 0.4% of all requests. */
 const trackedMax = 1_024;
 const listedMax = 256;
 

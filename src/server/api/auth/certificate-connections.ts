@@ -48,6 +48,7 @@ const drainLeadMs = 3_000;
 const watchLeadMs = 1_000;
 /** Certificates state times in whole seconds. */
 const lastSecondMs = 1_000;
+/** A connection that stays open after it was asked to reconnect is closed once its requests have ended. */
 const cutOffAfterMs = drainLeadMs + requestLifeMsMax;
 
 /** Tracks the connections whose calls authenticate by certificate. */

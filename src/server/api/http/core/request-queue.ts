@@ -35,4 +35,5 @@ export class RequestQueue {
   }
 }
 
+/** With this many requests queued on one connection, the node stops reading from it. */
 const waitingMax = 100;
