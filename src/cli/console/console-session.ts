@@ -4,6 +4,7 @@ import type { Seed } from '../../client/routing/seeds.ts';
 import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
 import { formatHostPort } from '../../model/node-address.ts';
+import { sleep } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import type { Settings } from '../../server/config/settings.ts';
 import { closedOutput } from '../framework/closed-output.ts';
@@ -214,14 +215,17 @@ export class ConsoleSession implements Session {
   }
 
   async list(lines: AsyncIterable<string>, interruption = this.interruption): Promise<boolean> {
+    let isEmpty = true;
     for await (const line of lines) {
+      isEmpty = false;
       if (closedOutput.signal.aborted) break;
       if (interruption.aborted || !(await this.makeRoom(line))) return false;
       this.print(line);
     }
-    // A write reports a closed output only later, and the last lines may still be buffered.
-    if (!closedOutput.signal.aborted) await new Promise((done) => process.stdout.write('', done));
-    return !closedOutput.signal.aborted;
+    // A failed write is reported in the next turn. Waiting for the reader could deadlock with a parent
+    // process that writes the whole script before it reads.
+    await sleep(new SystemClock(), 0);
+    return isEmpty || !closedOutput.signal.aborted;
   }
 
   print(line: string): void {

@@ -7,7 +7,23 @@ import { hasDryRun, restrictsWrites, settingNames } from '../framework/flag-sour
 /** The console uses this value anyway. */
 const defaults: Settings = { consistency: 'quorum' };
 /** Besides conditions and prefixes, these settings would decide what a line stores or guarantees. */
-const significantSettings = ['consistency', 'ttl', 'verify'];
+const significantSettings = [
+  'consistency',
+  'ttl',
+  'json',
+  'hex',
+  'file',
+  'verify',
+  'as-new',
+  'overwrite',
+  'format',
+  'encoding',
+  'delimiter',
+  'key-column',
+  'value-column',
+  'from-line',
+  'legacy-keys',
+];
 
 /**
  * Selects the settings that a console passes to its commands, and warns about significant others. Only

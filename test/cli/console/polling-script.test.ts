@@ -15,6 +15,8 @@ function split(input: string): readonly string[] {
 
 for (const [name, pieces, expected] of [
   ['a repeated read', ['level ONE\n', 'get a\n', 'exists b\n', 'get a\n'], true],
+  ['a repeated read after another command', ['use h:1\n', 'get a\n', 'get a\n'], false],
+  ['a repeated wait', ['watch a --limit 1\n', 'watch a --limit 1\n'], false],
   ['different reads', ['get a\n', 'get b\n'], false],
   ['repeated reads after a write', ['get a\rput a 1\n', 'get a\n', 'get a\n'], false],
   ['a file of reads', [file, file], false],
@@ -44,6 +46,12 @@ it('recognizes a producer that does not pause before its first long piece has ru
 it('takes no writing command for a read', () => {
   for (const line of ['explain put a 1', 'ring abort', 'hints drop n', 'rpc KeyValueService/Put'])
     assert.equal(isRead(line), false, line);
-  for (const line of ['explain get a', 'ring', 'hints', 'rpc KeyValueService/Get {}'])
+  for (const line of [
+    'explain get a',
+    'ring',
+    'hints',
+    'rpc KeyValueService/Get {}',
+    'rpc ClusterService/DescribeCluster',
+  ])
     assert.equal(isRead(line), true, line);
 });

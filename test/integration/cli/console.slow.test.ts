@@ -1,14 +1,17 @@
 /** The console with piped input against real nodes: output, exit codes and error handling. */
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import {
   CliProcess,
+  mainPath,
   type ProcessCluster,
   runCli,
   startCluster,
   temporaryFolder,
+  until,
 } from '../../support/processes.ts';
 
 let cluster: ProcessCluster;
@@ -127,6 +130,25 @@ describe('the console in a pipe', () => {
       assert.equal((await runConsole(['get archived'])).stdout, 'kept\n');
     });
   }
+
+  it('runs the write that follows an empty listing whose output is closed', async (context) => {
+    const script = await runUnread(context, 'level\nlist none -o json\nput after-none x ALL');
+    assert.equal(script.exit?.code, 0);
+    assert.equal((await runConsole(['get after-none'])).stdout, 'x\n');
+  });
+
+  it('runs the lines after a large rpc response that is not read yet', async (context) => {
+    await runConsole([`put large ${'x'.repeat(400_000)}`]);
+    const script = spawn(process.execPath, [mainPath, 'console', cluster.address('replica0')]);
+    context.after(() => script.kill('SIGKILL'));
+    script.stdin.end('rpc KeyValueService/Get {"text_key":"large"}\nput after-rpc x ALL\n');
+    await until(
+      'the put has run',
+      async () => (await runConsole(['get after-rpc'])).stdout === 'x\n',
+      30_000,
+    );
+    await runConsole(['delete large']);
+  });
 
   it('stops a flood of identical reads once its output is closed', async (context) => {
     const script = await runUnread(context, 'exists flood\n'.repeat(15_000));
