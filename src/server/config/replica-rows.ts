@@ -44,13 +44,27 @@ export function* replicaRows(file: string, path: string): Generator<ReplicaRow> 
       zoneColumn = zoneTitle;
       continue;
     }
-    // Tabs may also align columns, so two in a row are an empty cell only at the peer port.
     const tabbed = text.split('\t');
-    const skipsPeerPort = tabbed.length === zoneColumn + 1 && tabbed[columns?.[3] ?? -1] === '';
-    const { zone, rest } = splitZone(skipsPeerPort ? cellsOf(tabbed.join()) : cells, zoneColumn);
+    const hasEmptyCell = columns !== undefined && skipsOptionalCell(tabbed, columns, zoneColumn);
+    const { zone, rest } = splitZone(hasEmptyCell ? cellsOf(tabbed.join()) : cells, zoneColumn);
     const ordered = columns === undefined ? rest : inStandardOrder(rest, columns, text);
     yield { source, text, zone, cells: splitAddress(ordered, count++) };
   }
+}
+
+/** Tabs may also align columns, so two in a row are an empty cell only at the zone or the peer port. */
+function skipsOptionalCell(
+  tabbed: readonly string[],
+  columns: readonly number[],
+  zoneColumn: number,
+): boolean {
+  if (zoneColumn === -1 || tabbed.length !== columns.length + 1) return false;
+  const zone = tabbed[zoneColumn] ?? '';
+  // A number like a port is an aligned peer port rather than a zone.
+  return (
+    zone === '' ||
+    (zoneColumn === columns.length && tabbed[columns[3] ?? -1] === '' && !/^\d{4,5}$/.test(zone))
+  );
 }
 
 /** Reorders a row by its header, also if only one of the two has a peer port. */
@@ -65,10 +79,13 @@ function inStandardOrder(
   // Between spaces or tabs, an empty cell leaves no trace. Only the peer port may be empty.
   const isOmitted = peerColumn !== undefined && cells.length === 3 && !emptyCellPattern.test(text);
   const all = isOmitted ? cells.toSpliced(peerColumn, 0, '') : cells;
-  return withoutPadding([
-    ...columns.map((column) => all[column] ?? ''),
-    ...all.slice(columns.length),
-  ]);
+  const ordered = [...columns.map((column) => all[column] ?? ''), ...all.slice(columns.length)];
+  // A row that has a port only in the standard order does not follow its header either.
+  const followsHeader =
+    cells.length === columns.length ||
+    /^\d+$/.test(ordered[2] ?? '') ||
+    !/^\d+$/.test(cells[2] ?? '');
+  return followsHeader ? withoutPadding(ordered) : cells;
 }
 
 function splitZone(

@@ -142,7 +142,22 @@ describe('a row of a replicas file with a header', () => {
     ]);
   });
 
-  it('does not take its peer port for an empty client port', () => {
-    assert.match(refusal('host,name,peer-port,port\nh,a,2,'), /nodes\.txt:2: .* is not "name host/);
+  it('keeps its ports after an empty zone or an aligning tab', () => {
+    for (const text of [
+      'host\tname\tzone\tport\tpeer-port\nh\ta\t\t9090\t19095',
+      'name\thost\tport\tpeer-port\tzone\na\th\t9090\t\t19095',
+    ])
+      assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
+        { name: 'a', host: 'h', port: 9090, peerPort: 19095 },
+      ]);
+  });
+
+  it('is read in the standard order if it has a port only in that order', () => {
+    assert.deepEqual(parseReplicas('name,host,peer-port,port\na,h,1,', 'nodes.txt'), [
+      { name: 'a', host: 'h', port: 1 },
+    ]);
+    assert.deepEqual(parseReplicas('name port host\na h 1 2', 'nodes.txt'), [
+      { name: 'a', host: 'h', port: 1, peerPort: 2 },
+    ]);
   });
 });
