@@ -57,6 +57,7 @@ describe('/put and /delete', () => {
       'ttl=never',
       'ttl=Infinity',
       'ttl=+Inf',
+      'ttl=NaN',
       'expire-time=Infinity',
       'ttl=0&consistency=strong',
     ]) {
