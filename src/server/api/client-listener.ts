@@ -32,6 +32,7 @@ import type { Logger } from '../../runtime/logger.ts';
 import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import type { OverloadListener } from '../status/recent-refusals.ts';
 import { detectProtocol, type Protocol, peerAlpn } from './detect-protocol.ts';
+import { httpIdleMsMax } from './http2-keepalive.ts';
 import { type Http2RouterComponents, routeHttp2Streams } from './http2-router.ts';
 import { ListeningSockets } from './listening-sockets.ts';
 import { bindConnection, connectionOf, SocketConnection } from './request/socket-connection.ts';
@@ -120,6 +121,7 @@ export class ClientListener {
     });
     const onSecure = (socket: TLSSocket, proof: Proof): void => {
       const connection = new SocketConnection(socket, proof);
+      socket.once('end', () => this.#limitFinalWrites(socket));
       if (!admits(connection)) socket.destroy();
       else if (socket.alpnProtocol === peerAlpn) this.#serveTlsPeerLink(socket, connection);
       else this.#serveClient(socket.alpnProtocol === 'h2' ? 'http2' : 'http1', socket, connection);
@@ -197,6 +199,16 @@ export class ClientListener {
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
     return true;
+  }
+
+  /**
+   * Closes a TLS socket some time after its client has finished sending. If the client resets the
+   * connection while the session tickets are being sent, Node.js neither completes nor fails later writes.
+   */
+  #limitFinalWrites(socket: TLSSocket): void {
+    if (socket.destroyed) return;
+    const timer = this.#clock.schedule(httpIdleMsMax, () => socket.destroy());
+    socket.once('close', () => timer.cancel());
   }
 
   /** A peer link starts with its preface inside TLS too. Detection consumes that preface. */

@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, constants, createServer as createHttp2Server } from 'node:http2';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { it, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { connect as connectTls } from 'node:tls';
 import type { ClientConnection } from '../../../src/model/client-connection.ts';
 import { silentLogger as logger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
@@ -86,6 +87,35 @@ it('keeps a draining connection open while its client acknowledges probes', asyn
   await until('the probe is acknowledged', () => !session.pendingSettingsAck);
   await time.advance(9_000);
   assert.equal(session.destroyed, false);
+});
+
+it('closes a TLS connection whose client has left, although its last write never completes', async (context) => {
+  const time = new SimulatedTime();
+  const folder = temporaryFolder();
+  const identity = {
+    current: readIdentity({ certificate: new ClusterCertificates(folder.path).node('replica0') }),
+  };
+  let served: Socket | undefined;
+  const listener = new ClientListener({
+    ...{ clock: new SimulatedHost(time), server: createServer({}), logger },
+    tls: { identity, isRequired: true },
+    onConnection: (socket) => {
+      served = Object.assign(socket, { _write: ignore, _writev: ignore });
+    },
+    onRequest: (_request, response) => response.end(),
+  });
+  context.after(() => {
+    listener.kill();
+    folder.remove();
+  });
+  const port = await listener.listen('127.0.0.1', 0, '');
+  const client = connectTls(port, '127.0.0.1', tlsOptions(identity.current)).on('error', ignore);
+  client.resume().end('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
+  await until('the client has left', () => served?.readableEnded === true);
+  await time.advance(600_000);
+  assert.equal(listener.connections, 1);
+  await time.advance(60_000);
+  await until('the socket is closed', () => listener.connections === 0);
 });
 
 function ignore(): void {}
