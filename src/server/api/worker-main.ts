@@ -105,6 +105,7 @@ function begin({ workerId, paths, tunnel, tls, responseBytesMax }: WorkerStartup
   return opened;
 }
 
+/** The engine refuses a tunnel with the id -1, which stands for `closedConnection`. */
 function infoOf(connection: ClientConnection): ConnectionInfo {
   const { peer, proof } = connection;
   return { id: connectionIds.get(connection) ?? -1, peer, proof };

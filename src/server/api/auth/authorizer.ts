@@ -21,7 +21,7 @@ import type { User } from '../../config/users-file.ts';
 import type { Handlers, StreamContext } from '../request/engine.ts';
 import type { Audit } from './audit.ts';
 import { auditPolicy } from './audit-policy.ts';
-import { CertificateConnections } from './certificate-connections.ts';
+import { type CertificateComponents, CertificateConnections } from './certificate-connections.ts';
 import { GuardedStreams } from './guarded-streams.ts';
 import { readableParts, requirePermission } from './permissions.ts';
 import { restrictList } from './restrict-list.ts';
@@ -29,12 +29,10 @@ import { restrictWatch } from './restrict-watch.ts';
 import type { CallerCredentials, Users, UsersView } from './users.ts';
 
 /** The authorizer's sources of identity, and its audit log. */
-export interface AuthorizerComponents {
+export interface AuthorizerComponents extends Pick<CertificateComponents, 'drain'> {
   readonly clock: Clock;
   /** If `undefined`, every call is allowed. */
   readonly users: UsersView | undefined;
-  /** Asks the client to reconnect, and lets its open calls finish. */
-  readonly drain: (connection: ClientConnection) => void;
   readonly audit: Audit;
   /** Writes of keys under these prefixes are audited. */
   readonly auditedPrefixes?: readonly KeySpelling[] | undefined;

@@ -25,7 +25,7 @@ import { hasExpired } from '../../../tls/proof.ts';
 import { ExpiringCertificates } from './expiring-certificates.ts';
 import type { UsersView } from './users.ts';
 
-interface Components {
+export interface CertificateComponents {
   readonly clock: Clock;
   readonly users: UsersView | undefined;
   /** Asks the client to reconnect, and lets its open calls finish. */
@@ -54,11 +54,11 @@ const cutOffAfterMs = drainLeadMs + requestLifeMsMax;
 /** Tracks the connections whose calls authenticate by certificate. */
 export class CertificateConnections {
   readonly expiring: ExpiringCertificates;
-  readonly #components: Components;
+  readonly #components: CertificateComponents;
   /** Each connection has its own certificate object. */
   readonly #open = new Map<VerifiedCertificate, Connection>();
 
-  constructor(components: Components) {
+  constructor(components: CertificateComponents) {
     this.#components = components;
     this.expiring = new ExpiringCertificates(
       components.clock,

@@ -4,7 +4,6 @@ import type { Socket } from 'node:net';
 import { Memo } from '../../../base/memo.ts';
 import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { Proof } from '../../../model/proof.ts';
-import { peerOf } from './peer-of.ts';
 
 /** A connection whose socket belongs to this process. */
 export class SocketConnection implements ClientConnection {
@@ -15,7 +14,7 @@ export class SocketConnection implements ClientConnection {
   readonly #socket: Socket;
 
   constructor(socket: Socket, proof?: Proof) {
-    this.peer = peerOf(socket);
+    this.peer = `${socket.remoteAddress}:${socket.remotePort}`;
     this.proof = proof;
     this.#socket = socket;
   }

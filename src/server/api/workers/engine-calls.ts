@@ -47,7 +47,7 @@ export class EngineCalls {
   #forward(method: number, call: UnaryCall, callback: Callback): void {
     const { clock, frames, idOf } = this.#components;
     const connection = idOf(call.connection);
-    // The connection has just closed.
+    // The connection closed before the call could be attributed to it.
     if (connection === undefined) return;
     if (frames.unreadBytes > requestBytesInFlightMax) {
       this.#components.onOverload?.('requests');

@@ -71,7 +71,7 @@ export class WorkerPool {
 
   /** Client connections across all workers. */
   get connections(): number {
-    return [...this.#running].reduce((sum, worker) => sum + worker.connections, 0);
+    return [...this.#running].reduce((sum, worker) => sum + worker.sockets, 0);
   }
 
   /** Passes an unread socket to a worker. Returns false if none is available. */
@@ -80,7 +80,7 @@ export class WorkerPool {
     const available = [...this.#running].filter(
       ({ isConnected, isReady }) => isConnected && (isReady || !this.#isFailing),
     );
-    const [worker] = available.sort((one, other) => one.connections - other.connections);
+    const [worker] = available.sort((one, other) => one.sockets - other.sockets);
     if (worker === undefined || this.#isStopped) return false;
     worker.take(socket, this.#newestPem());
     return true;

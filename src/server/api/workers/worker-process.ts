@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
+import { assert } from '../../../base/assert.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import type { OverloadListener } from '../../status/recent-refusals.ts';
@@ -46,7 +47,7 @@ export class WorkerProcess {
   #pem: string;
   readonly id: number;
   /** The number of open sockets that were passed to the worker. */
-  connections = 0;
+  sockets = 0;
   /** Until the worker is ready, its connections queue in the IPC channel. */
   isReady = false;
   /** Resolves when the worker is ready or has exited. */
@@ -121,7 +122,7 @@ export class WorkerProcess {
   take(socket: Socket, pem: string): void {
     if (pem !== this.#pem) this.send({ kind: 'identity', pem });
     this.#pem = pem;
-    this.connections++;
+    this.sockets++;
     this.#inTransfer.add(socket);
     this.#child.send({ kind: 'connection' } satisfies ToWorker, socket, {}, (error) => {
       this.#inTransfer.delete(socket);
@@ -147,7 +148,8 @@ export class WorkerProcess {
     if (kind === frameKinds.call) return this.#calls.take(number, body);
     if (kind === frameKinds.done) return this.#calls.end(number);
     if (kind === frameKinds.closed) return this.#removeConnection(number);
-    if (kind === frameKinds.released) return void this.connections--;
+    if (kind === frameKinds.released) return void this.sockets--;
+    assert(kind === frameKinds.opened, 'a worker sends no other frames');
     this.connectionFor(JSON.parse(body.toString()));
     this.#lastOpenedId = number;
   }

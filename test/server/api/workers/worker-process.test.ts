@@ -29,10 +29,10 @@ it('the tunnels of a connection share one handle, from before its frame until it
   assert.notEqual(worker.connectionFor({ ...info, id: 1 }), early);
 
   const silent = open();
-  await until('both sockets are counted', () => worker.connections === 2);
+  await until('both sockets are counted', () => worker.sockets === 2);
   early.close();
-  await until('the worker has closed it', () => early.isClosed && worker.connections === 1);
+  await until('the worker has closed it', () => early.isClosed && worker.sockets === 1);
   assert.equal(worker.connectionFor(info), undefined, 'a late tunnel is refused');
   silent.destroy();
-  await until('a socket that was never served is released', () => worker.connections === 0);
+  await until('a socket that was never served is released', () => worker.sockets === 0);
 });
