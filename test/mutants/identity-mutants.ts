@@ -49,7 +49,11 @@ export const identityScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'forgets the data marks of all peers after missing ring changes',
     edits: [
-      { file: 'src/server/peers/data-history.js', find: '.some(wasKept)', replace: '.length < 0' },
+      {
+        file: 'src/server/peers/data-history.js',
+        find: 'keptTokenSince(after, peer, before.epoch)',
+        replace: 'false',
+      },
     ],
     test: ['test/scenarios/membership/returning-nodes.slow.test.js', 'still refuses an old copy'],
   },

@@ -38,6 +38,20 @@ describe('a removed node that returns with its old directory', () => {
     await assertAllServe();
   });
 
+  it('stops no reinstalled member that starts at the same time', async () => {
+    const { cluster, time, operator, removeLost, assertAllServe } = await founded();
+    await removeLost('replica4');
+    await operator.changeRing('replica0', 'leave', { node: 'replica1' });
+    cluster.kill('replica1');
+    cluster.disk('replica1').wipe();
+    cluster.disk('replica1').omitFlag();
+    await time.advance(4_000);
+    operator.start('replica1', true);
+    await time.advance(5);
+    operator.start('replica4', true);
+    await assertAllServe();
+  });
+
   it('stops no member if it misses the response of its seed', async () => {
     const { cluster, time, operator, removeLost, assertAllServe } = await founded();
     await removeLost('replica4');
@@ -96,6 +110,37 @@ describe('a member that was down while a peer left and joined with a new directo
 });
 
 describe('a member that has missed ring changes', () => {
+  it('does not let the former directory of a peer lock out its current one', async () => {
+    const { cluster, time, operator, removeLost, assertAllServe } = await founded();
+    const member = await operator.startNewNode();
+    const disk = cluster.disk('replica1');
+    await removeLost('replica1');
+    const former = disk.copyFolder(dataPath);
+    disk.wipe();
+    disk.omitFlag();
+    operator.start('replica1', true);
+    await time.advance(6_000);
+    cluster.kill(member);
+    await time.advance(4_000);
+    await operator.changeRing('replica0', 'join', { node: 'replica1', without: member });
+    cluster.kill('replica1');
+    const current = disk.copyFolder(dataPath);
+    operator.start(member);
+    await time.advance(4_000);
+
+    disk.putBack(former);
+    for (const node of cluster.founders)
+      if (node !== 'replica1') cluster.network.cut('replica1', node);
+    operator.start('replica1');
+    await time.advance(6_000);
+    assert.ok(!cluster.engine(member).parts.links.isLive('replica1'));
+    cluster.kill('replica1');
+    cluster.network.heal();
+    disk.putBack(current);
+    operator.start('replica1');
+    await assertAllServe();
+  });
+
   it('still refuses an old copy of a peer that has kept its tokens', async () => {
     const { cluster, time, operator } = await founded();
     const copy = cluster.disk('replica1').copyFolder(dataPath);
