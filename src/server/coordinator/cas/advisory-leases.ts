@@ -4,6 +4,7 @@ import { requestLifeMsMax } from '../../../base/limits.ts';
 import { reached } from '../../../base/rare-paths.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
 import { clockToMs, compareVersions, type Version } from '../../../model/version.ts';
+import { ownedRecord } from '../../../model/versioned-value.ts';
 import type { Proposal } from '../../protocol/paxos-messages.ts';
 import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import type { OperationContext } from '../plan/context.ts';
@@ -138,7 +139,7 @@ export class AdvisoryLeases {
       reached('cas: ballot passes to another coordinator');
       this.#markContended(mapKey);
     }
-    const base = { version, record, hasFullValue: true };
+    const base = { version, record: ownedRecord(record), hasFullValue: true };
     this.#lastWrites.set(mapKey, { ballot, epoch, base, visibleAfterSequence: 0 });
   }
 
