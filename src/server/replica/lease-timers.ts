@@ -8,7 +8,7 @@
  * which also depends on the wall clock. See docs/adr/0025-clock-steps.md.
  */
 
-import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
+import { bytesToMapKey, mapKeyToBytes, ownedBytes } from '../../base/bytes.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { rangeOfPrefix } from '../../model/key-range.ts';
 import { isLeaseKey, leaseDurationOf, leasePrefixes } from '../../model/lease.ts';
@@ -136,7 +136,7 @@ export class LeaseTimers implements Leases {
   #reportLate(mapKey: string, timer: LeaseTimer, expiresAtMs: number): void {
     const { clock } = this.#context;
     this.#onLate({
-      key: mapKeyToBytes(mapKey),
+      key: ownedBytes(mapKeyToBytes(mapKey)),
       version: timer.version,
       expiresAtMs,
       isRunning: () => this.#timers.get(mapKey) === timer && clock.monotonicMs() < timer.untilMs,
