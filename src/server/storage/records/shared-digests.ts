@@ -1,4 +1,4 @@
-import { bytesToMapKey } from '../../../base/bytes.ts';
+import { bytesToMapKey, ownedBytes } from '../../../base/bytes.ts';
 import { isSameEnd, type KeyRange } from '../../../model/key-range.ts';
 import { type Token, tokenCount } from '../../../model/partitioner.ts';
 import type { Ring } from '../../../model/ring.ts';
@@ -99,8 +99,7 @@ export class SharedDigests {
 
   #computeAndCache(range: KeyRange, round: bigint): CachedDigest {
     const digest = this.#digests.makeShared(range, this.#groups.sets, round);
-    // Copy the key, because a small Buffer can pin a much larger pool.
-    const end = digest.end && Uint8Array.from(digest.end);
+    const end = digest.end && ownedBytes(digest.end);
     const cached = { end, sums: digest.sums, round, number: ++this.#lastNumber };
     const key = bytesToMapKey(range.start);
     this.#cache.delete(key);
