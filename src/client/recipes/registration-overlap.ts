@@ -28,7 +28,7 @@ const graceFraction = 0.6;
 const ttlTolerance = 0.15;
 /** The part of its TTL within which a live peer renews without retries. */
 const proofFraction = 0.4;
-/** Fits in the grace period of a closing client. */
+/** How long closing may wait for that renewal. Fits in the grace period of a closing client. */
 const proofMsMax = 4_000;
 
 /** Decides what a registration writes, from the entries that its conditional writes find. */

@@ -37,6 +37,7 @@ export interface TombstoneGcContext extends GcScanContext, GcRoundContext {
 /** How long tombstones are kept after their deletes. */
 export const tombstoneAgeMsDefault = 10 * 24 * 60 * 60 * 1_000;
 
+/** The longest pause between scans. While most records are dead, `shortLivedAgeMs` also caps it. */
 const scanIntervalMsMax = 20 * 60 * 1_000;
 /** The number of scans per tombstone retention period. */
 const scansPerAge = 10;

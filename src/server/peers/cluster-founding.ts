@@ -30,7 +30,9 @@
  *    to claim must meet a member instead: all the others may have admitted it without ZooKeeper.
  * 10. No node replaces or adopts the ID in ZooKeeper while processes that it has not met are
  *    registered. If one stays registered and cannot be an unconnected peer, it belongs to another
- *    cluster. The node records that, so that it does not take the root when that cluster stops.
+ *    cluster. The node records that, so that it does not take the root when that cluster stops. A
+ *    refused cluster can still take the root if it restarts in memory, was only partly started, or
+ *    has held the root before.
  *
  * A crash before a new ID is durable is harmless, because the ID has not been announced. This
  * module makes the decisions; `cluster-joining.ts` collects the inputs and acts on them.
