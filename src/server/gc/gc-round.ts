@@ -23,8 +23,11 @@ export interface GcRoundContext extends NodeContext {
 }
 
 export interface RoundResult {
-  /** A round is `aborted` if it failed after closing its timestamp, and may be retried at once. */
-  readonly outcome: 'raised' | 'blocked' | 'aborted';
+  /**
+   * A round is `aborted` if it failed after closing its timestamp, and may be retried at once. It is
+   * `postponed` if a replica was slow to open it, which may pass within seconds.
+   */
+  readonly outcome: 'raised' | 'blocked' | 'aborted' | 'postponed';
   /** The tokens of the round, without those that a replica refused. */
   readonly tokens: TokenSet;
   /** Whether a replica may have missed the outcome, and still be rejecting creates. */
@@ -93,7 +96,8 @@ export class GcRound {
     const before = (await this.#join(this.#tokens)) ?? (await this.#joinUnblocked());
     if (before === undefined) return 'blocked';
     if (this.#tokens.tokens().every((token) => before.of(token) >= this.#target)) return 'raised';
-    if (!(await this.#open(before))) return 'blocked';
+    const opening = await this.#open(before);
+    if (opening !== 'open') return opening;
     if (!(await this.#copyAll())) return 'blocked';
     if (!(await this.#step('gc-settle'))) return 'blocked';
     if (!this.#areLinksFast()) return 'blocked';
@@ -137,7 +141,7 @@ export class GcRound {
    * Opens the round, and gives it up if a replica is slow: creates wait for several steps of this
    * cost once the round has closed. Full disks relax the limits, because they need GC to recover.
    */
-  async #open(before: GcThresholds): Promise<boolean> {
+  async #open(before: GcThresholds): Promise<'open' | 'blocked' | 'postponed'> {
     const { clock, replicas: directory } = this.#context;
     const replicas = this.#replicas;
     const open = { operation: 'gc-open', round: this.#id, thresholds: before.toBytes() } as const;
@@ -148,12 +152,12 @@ export class GcRound {
         slowest = node;
       }),
     );
-    if ((await Promise.all(replies)).includes(undefined)) return false;
+    if ((await Promise.all(replies)).includes(undefined)) return 'blocked';
     const tookMs = Math.round(clock.monotonicMs() - beganMs);
     const roundTripMs = Math.max(...replicas.map((node) => directory.distanceMs(node)));
     const isAnyFull = replicas.some((node) => !directory.takesWrites(node));
     const limitMs = isAnyFull ? stepMsMax : Math.min(roundTripMs + diskMsMax, stepMsMax);
-    return tookMs <= limitMs || !this.#postponeFor(slowest, tookMs);
+    return tookMs > limitMs && this.#postponeFor(slowest, tookMs) ? 'postponed' : 'open';
   }
 
   /** Checks again before the round closes, because a link can become slow during the copy step. */

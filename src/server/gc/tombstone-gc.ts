@@ -48,7 +48,7 @@ const idlePerScan = 10;
 const urgentThrottleFactor = 3;
 /** How often an interrupted round is retried. */
 const retryEveryMs = 5_000;
-/** How often a round may restart because of too many concurrent writes. */
+/** How often an aborted or postponed round is tried before the next scan. */
 const attemptsMax = 3;
 /**
  * Scans for collectable records and starts GC rounds.
@@ -251,7 +251,8 @@ export class TombstoneGc {
         this.#interrupted = this.#interrupted.without(result.tokens);
         logger.info('tombstone GC threshold raised', { tokens: result.tokens.tokens().length });
       }
-      if (result.outcome !== 'aborted') return;
+      if (result.outcome === 'postponed') await this.#task.sleep(gcTiming.pollMs);
+      else if (result.outcome !== 'aborted') return;
     }
   }
 

@@ -102,6 +102,21 @@ describe('the GC scan', () => {
   });
 });
 
+describe('a GC round that one slow flush postpones', () => {
+  it('is tried again before the next scan', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 1, isDurable: true });
+    const { time } = cluster;
+    const { fileSystem } = cluster.disk('replica0');
+    await cluster.putFor(1_000, 'replica0', 7, 'expired');
+    fileSystem.slownessMs = 300;
+    const { gcParticipant } = cluster.engine('replica0').parts;
+    await time.until(() => gcParticipant.trackedBelow(7) > 0n, 15 * minuteMs, 100);
+    fileSystem.slownessMs = 0;
+    await time.advance(5_000);
+    assert.ok(cluster.gcThresholdOf('replica0', 7) > 0n);
+  });
+});
+
 describe('a GC round after a long outage', () => {
   /** Opens a round on the slowest supported cluster, and makes its copy step last `copyMs`. */
   async function open(nodes: number, copyMs: number) {
