@@ -112,8 +112,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Creates a view that converts values with `codec` and optionally prefixes every key. `connect`, `get`,
-   * `put` and similar methods apply no `prefix` option, and emit the warning `QUORATE_OPTION_IGNORED`.
+   * Creates a view that converts values with `codec` and optionally prefixes every key.
    *
    *     const users = client.view(json<User>(), { prefix: 'user:' });
    *     await users.put('42', { name: 'Ada' });   // the key "user:42"
@@ -353,8 +352,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Atomically adds to an integer and returns the new value. An absent key counts as 0. A new counter is
-   * stored as text, and one that was written as a JSON number remains a JSON number.
+   * Atomically adds to an integer and returns the new value. An absent key counts as 0.
    *
    *     const { value } = await client.increment('hits');
    *
@@ -396,7 +394,6 @@ export class QuorateClient implements AsyncDisposable {
    * another can acquire the lock, and `signal` is aborted when the paused process resumes. Only the
    * fencing `token` protects against writes that it makes before noticing.
    *
-   * @param name must not end with `#quorate-waiters`, the suffix of the key that holds a lock's queue.
    * @returns the callback's result.
    * @throws QuorateError LOCK_LOST if the lock was lost before the callback finished, CANCELLED if
    * the wait was aborted, or OVERLOADED if the client refused to queue the call any longer.
@@ -406,10 +403,7 @@ export class QuorateClient implements AsyncDisposable {
     return runRecipe(this.#recipes, lock, name, args, rules.lockOptions);
   }
 
-  /**
-   * Like {@link lock}, but returns `ran: false` if the lock is held. It throws during an outage. It does
-   * not overtake waiters, and can take up to 2.5 s to skip a waiter that has crashed.
-   */
+  /** Like {@link lock}, but returns `ran: false` if the lock is held. It throws during an outage. */
   async tryLock<T>(
     name: string,
     ...args: WorkArguments<LockOptions, LockWork<T>>
@@ -459,15 +453,6 @@ export class QuorateClient implements AsyncDisposable {
    * Stores a key and renews its TTL until the registration or the client is closed, which deletes
    * it. If the key expires during an outage or a pause, the client stores it again. Use it for
    * service discovery, with one key per process and a {@link mirror} as the reader.
-   *
-   * Failed renewals are retried indefinitely. If another client deletes or overwrites the key, the next
-   * renewal restores it. A conditional write or `update` with a similar TTL counts as a second process
-   * instead, so its value can stay for one `ttlMs`, even after `close()`.
-   *
-   * Two processes with the same `ttlMs` may share a key during a reload, and the newer value wins. If the
-   * newer process ends, the older value returns within `ttlMs`. Readers may see a short gap or the older
-   * value if reloads follow each other within one TTL, or if the newer process exits soon after it starts.
-   * With three or more processes, the survivors can keep publishing the value of one that has crashed.
    *
    * @throws QuorateError if the first write fails. The client then does not renew the key.
    */

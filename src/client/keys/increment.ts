@@ -10,7 +10,12 @@ import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts'
 import { errorWithKey } from './error-with-key.ts';
 import type { Key, PutOptions } from './key-view.ts';
 
-/** Implements `QuorateClient.increment`. @throws QuorateError */
+/**
+ * Implements `QuorateClient.increment`. A new counter is stored as text, and one that was written as a
+ * JSON number remains a JSON number.
+ *
+ * @throws QuorateError
+ */
 export async function increment(
   calls: Pick<Calls, 'make'>,
   defaults: DeprecatedConnectOptions & {

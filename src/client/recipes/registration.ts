@@ -12,13 +12,25 @@ export interface RegisterOptions {
   readonly ttlMs?: number | undefined;
 }
 
-/** A key that the client keeps alive. `await using` closes it. */
+/**
+ * A key that the client keeps alive. `await using` closes it.
+ *
+ * Failed renewals are retried indefinitely. If another client deletes or overwrites the key, the next
+ * renewal restores it. A conditional write or `update` with a similar TTL counts as a second process
+ * instead, so its value can stay for one `ttlMs`, even after `close()`.
+ *
+ * Two processes with the same `ttlMs` may share a key during a reload, and the newer value wins. If the
+ * newer process ends, the older value returns within `ttlMs`. Readers may see a short gap or the older
+ * value if reloads follow each other within one TTL, or if the newer process exits soon after it starts.
+ * With three or more processes, the survivors can keep publishing the value of one that has crashed.
+ */
 export interface Registration extends AsyncDisposable {
   /** Why the latest renewal failed, or CANCELLED once closed; otherwise `undefined`. */
   readonly problem: QuorateError | undefined;
   /**
    * Stops renewing and deletes the key, unless another process has registered it too. Never rejects:
-   * if the delete fails, the key expires.
+   * if the delete fails, the key expires. It can take up to 4 s if the registration has just replaced
+   * the entry of another process.
    */
   close(): Promise<void>;
 }

@@ -9,7 +9,10 @@ import type { Run } from './run-once.ts';
 const held = new QuorateError('CANCELLED');
 const once = { retryForMs: 0, isFair: true, triesOnce: true, onHeld: () => held };
 
-/** Implements `QuorateClient.tryLock`. */
+/**
+ * Implements `QuorateClient.tryLock`. It does not overtake waiters, and can take up to 2.5 s to skip a
+ * waiter that has crashed.
+ */
 export async function tryLock<T>(
   context: LimitedContext,
   name: string,
