@@ -31,6 +31,7 @@ const hostPortPattern = /^(\[[^\]]*\]|[^:]+):([^:]+)$/;
 export function* replicaRows(file: string, path: string): Generator<ReplicaRow> {
   let columns: readonly number[] | undefined;
   let zoneColumn = -1;
+  let isAligned = false;
   let count = 0;
   for (const [index, line] of file.split('\n').entries()) {
     const text = line.replace(/#.*/s, '').trim();
@@ -42,10 +43,12 @@ export function* replicaRows(file: string, path: string): Generator<ReplicaRow> 
     if (header?.length) {
       columns = header;
       zoneColumn = zoneTitle;
+      isAligned = text.includes('\t\t');
       continue;
     }
     const tabbed = text.split('\t');
-    const hasEmptyCell = columns !== undefined && skipsOptionalCell(tabbed, columns, zoneColumn);
+    const hasEmptyCell =
+      columns !== undefined && !isAligned && skipsOptionalCell(tabbed, columns, zoneColumn);
     const { zone, rest } = splitZone(hasEmptyCell ? cellsOf(tabbed.join()) : cells, zoneColumn);
     const ordered = columns === undefined ? rest : inStandardOrder(rest, columns, text);
     yield { source, text, zone, cells: splitAddress(ordered, count++) };

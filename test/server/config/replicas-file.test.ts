@@ -152,6 +152,13 @@ describe('a row of a replicas file with a header', () => {
       ]);
   });
 
+  it('has no empty cell between tabs if the header is aligned with tabs too', () => {
+    const text = 'name\t\tzone\thost\tport\tpeer-port\na\t\teu\th\t1';
+    assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
+      { name: 'a', host: 'h', port: 1, zone: 'eu' },
+    ]);
+  });
+
   it('is read in the standard order if it has a port only in that order', () => {
     assert.deepEqual(parseReplicas('name,host,peer-port,port\na,h,1,', 'nodes.txt'), [
       { name: 'a', host: 'h', port: 1 },
