@@ -1,6 +1,7 @@
 import type { NodeHealth } from '../../model/node-health.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { TokenSet } from '../../model/token-set.ts';
+import { BacklogTrend } from './backlog-trend.ts';
 import type { GcScanContext } from './gc-scan.ts';
 import type { ScanProgress } from './scan-progress.ts';
 
@@ -36,6 +37,7 @@ export class OverdueGc {
   #scan: ScanProgress | undefined;
   /** Monotonic. Kept from one scan to the next, until that one has shown its own pace. */
   #behindSinceMs: number | undefined;
+  readonly #trend = new BacklogTrend();
   #cached = { untilMs: 0, health: {} as GcHealth };
 
   /** @param problemOf why a round cannot start for some tokens, as far as this node knows. */
@@ -51,6 +53,7 @@ export class OverdueGc {
 
   /** Records the result of a scan. */
   noteDue(tokens: TokenSet): void {
+    if (this.#scan !== undefined) this.#trend.add(this.#scan);
     this.#checkPace();
     this.#scan = undefined;
     const { clock, gcThresholds } = this.#context;
@@ -92,7 +95,7 @@ export class OverdueGc {
   }
 
   #checkPace(): void {
-    if (this.#scan?.isBehind) this.#behindSinceMs ??= this.#scan.beganMs;
+    if (this.#scan?.isBehind || this.#trend.isGrowing) this.#behindSinceMs ??= this.#scan?.beganMs;
     else this.#behindSinceMs = undefined;
   }
 

@@ -37,6 +37,11 @@ export class ScanProgress {
     if (dead > 0) this.#deadMs += (elapsedMs * dead) / scanned;
   }
 
+  /** The dead records so far. */
+  get dead(): number {
+    return this.#dead;
+  }
+
   get isMostlyDead(): boolean {
     return 2 * this.#dead > this.#scanned;
   }

@@ -77,6 +77,21 @@ describe('the GC scan', () => {
     assert.equal(await warnings(), '');
   });
 
+  it('is reported while the table grows slowly from one scan to the next', async (context) => {
+    const { time, storage, store, slowDown, warnings } = await start();
+    slowDown(context, 10_240);
+    const counts: number[] = [];
+    const seen: string[] = [];
+    for (let second = 0; second < 1_500; second += 10) {
+      await store(950);
+      await time.advance(10_000);
+      counts.push(storage.entryCount());
+      seen.push(await warnings());
+    }
+    assert.ok(Math.min(...counts.slice(-30)) > Math.min(...counts.slice(30, 60)), counts.join());
+    for (const warning of seen.slice(-60)) assert.match(warning, /removes them more slowly/);
+  });
+
   it('is not reported while it keeps up', async (context) => {
     const { storage, slowDown, load } = await start();
     slowDown(context, 500);
