@@ -198,7 +198,7 @@ export class GcRound {
       if (left.length === 0) return true;
       await this.#pause.sleep(gcTiming.pollMs);
       // One step could not copy all the keys that a long round tracks. A later step makes up for a failure.
-      if (++polls > 1)
+      if (++polls > 1 && this.#canContinue())
         await Promise.all(this.#replicas.map((node) => askReplica(this.#context, node, settle)));
     } while (clock.monotonicMs() < untilMs && this.#canContinue());
     this.#problem = `${left.join(', ')} could not copy from the other replicas; check their logs`;
