@@ -1,3 +1,23 @@
+/**
+ * Recovers the data of a cluster that has lost most replicas of some keys. It merges the records of the
+ * survivors, the running nodes that have kept their data, with an optional export. The result is
+ * imported into a new cluster.
+ *
+ * Keeping the newest record of each key is not enough. GC purges tombstones, so an old export would
+ * bring back deleted keys. Nor can every key that a survivor lacks be dropped, because the survivor may
+ * have missed the write. Each page of a survivor's records therefore comes with its coverage: the tokens
+ * of which the survivor is a complete replica, their GC thresholds, and the page's corrupt keys. A
+ * replica has every live record from before its threshold, so an older record that it lacks was deleted.
+ *
+ * Snapshots contain no thresholds, and releases up to 0.3.0 report no coverage. Such a replica is only
+ * presumed complete before a time, `presumedMs`: that of the cluster's first snapshot, or infinity for
+ * an old release. A key that is dropped for this reason counts as `presumed-deleted`, with a warning.
+ *
+ * Invariant: a record from the export is never kept if a survivor's GC threshold proves that it was
+ * deleted. See docs/adr/0012-tombstone-gc.md for the thresholds, and
+ * docs/backup.md#if-most-disks-are-lost for the procedure.
+ */
+
 import { compareBytes } from '../../base/bytes.ts';
 import type { EntryResult, ImportedEntry } from '../../client/transport/responses.ts';
 import { keyBytes } from '../../model/key-bytes.ts';
@@ -14,15 +34,21 @@ type Batch = readonly ImportedEntry[];
 
 /** Merges the survivors' records and an export in one pass. `salvage-core.ts` decides each key. */
 export class Salvage {
-  /** The number of keys by the source of their record, or by the reason for leaving them out. */
+  /**
+   * The number of keys by the source of their record, or by the reason for leaving them out. `absent`
+   * means that no source has a value.
+   */
   readonly counts = { survivors: 0, export: 0, absent: 0, deleted: 0, 'presumed-deleted': 0 };
   readonly #survivors: readonly SurvivorCursor[];
   readonly #partitioner: Partitioner;
+  /** Every ID by which the survivors know their cluster; see `#identifyCluster`. */
   #clusterIds: readonly string[] = [];
   #lastExportedKey: Uint8Array = new Uint8Array();
+  /** Whether a record of the export has no cluster ID, so that its source cannot be checked. */
   #isExportAnonymous = false;
 
   constructor(survivors: readonly Survivor[]) {
+    // A survivor may have missed a ring change. Use the newest ring of a node that is not rebuilding.
     const newest = survivors
       .map(({ cluster }) => cluster)
       .reduce((left, right) =>
@@ -35,8 +61,8 @@ export class Salvage {
   /**
    * Yields the merged records in key order. Call it once.
    *
-   * @throws QuorateError CONFIGURATION if a survivor is blank, the inputs are from different clusters,
-   * or the export is unsorted.
+   * @throws QuorateError CONFIGURATION if a survivor is blank (it has no records and no cluster ID), the
+   * inputs are from different clusters, or the export is unsorted.
    */
   async *merge(
     exported: AsyncIterable<Batch> | Iterable<Batch>,
@@ -54,6 +80,7 @@ export class Salvage {
       const batch = new BatchCursor(entries);
       yield* this.#mergeWhile(batch, () => batch.key !== undefined);
     }
+    // The survivors may have keys beyond the last key of the export.
     yield* this.#mergeWhile(new BatchCursor([]), () => true);
   }
 
@@ -84,17 +111,20 @@ export class Salvage {
       yield "the export does not name its cluster; make sure that it is from the survivors' cluster";
   }
 
+  /** Merges keys in ascending order, until `isWanted` returns `false` or all sources are exhausted. */
   async *#mergeWhile(
     exported: BatchCursor,
     isWanted: () => boolean,
   ): AsyncIterable<readonly EntryResult[]> {
     const merged: EntryResult[] = [];
     while (isWanted()) {
+      // The lowest next key of any source. An exhausted page offers `end`, the next page's first key.
       const key = this.#survivors.reduce(
         (low, { batch, end }) => lowerKey(low, batch.key ?? end),
         exported.key,
       );
       if (key === undefined) break;
+      // A key is decided only when the current page of every survivor covers it.
       const finished = this.#survivors.filter(({ end }) => end && compareBytes(end, key) <= 0);
       if (finished.length > 0) {
         yield merged.splice(0);
@@ -110,6 +140,7 @@ export class Salvage {
   #mergeKey(key: Uint8Array, exported: ImportedEntry | undefined): EntryResult | undefined {
     const token = this.#partitioner.tokenOf(key);
     const copies = this.#survivors.map((survivor) => survivor.take(key, token));
+    // The export is no replica, so a key that it lacks is neither proven nor presumed deleted.
     const kept = salvageKey([
       ...copies,
       { entry: exported, isReplica: false, thresholdMs: 0, presumedMs: 0 },
@@ -119,11 +150,17 @@ export class Salvage {
       return undefined;
     }
     this.counts[kept === exported ? 'export' : 'survivors']++;
-    // Without any ID, the new cluster would skip records below its own GC threshold.
+    // The new cluster skips records below its GC threshold, unless they name another cluster.
     return { ...kept, token, clusterId: this.#clusterIds[0] ?? 'unknown' };
   }
 
-  /** A restored node has no ID until its cluster forms, and may then get one that differs from its snapshot's. */
+  /**
+   * Collects the survivors' cluster IDs, and rejects survivors of different clusters.
+   *
+   * A survivor has up to two IDs. `clusterId` is that of the cluster that it has joined, and
+   * `snapshotClusterId` is that of the cluster in which its snapshot was taken. A restored node has
+   * only the second until its cluster forms. The two may then differ, so a match of either is enough.
+   */
   #identifyCluster(): void {
     for (const { cluster, coverage } of this.#survivors) {
       const known = this.#clusterIds;
@@ -137,6 +174,7 @@ export class Salvage {
     }
   }
 
+  /** Rejects a record of the export that has no version, is out of order, or is from another cluster. */
   #checkExported({ key, version, clusterId }: ImportedEntry): void {
     const known = this.#clusterIds;
     const bytes = keyBytes(key);

@@ -1,3 +1,21 @@
+/**
+ * Makes the coordinators that compete for a key run their conditional writes one at a time.
+ *
+ * Paxos alone is safe, but competing coordinators keep preempting each other's ballots until some writes
+ * time out. Forwarding all writes of a key to one coordinator fails too: if that node froze, the sender
+ * could neither learn the outcome nor retry safely. So before it writes a contended key, a coordinator
+ * asks the key's first live replica, the grantor, for an advisory lease. The grantor serves requests in
+ * FIFO order (`replica/advisory-lease-table.ts`). Uncontended keys skip this step.
+ *
+ * A coordinator caches the ballot that chose a key's last record, so that its next write can skip the
+ * prepare phase. The cached ballot travels with the lease: the holder surrenders it on release, and the
+ * next holder adopts it.
+ *
+ * Invariants: safety never depends on the lease, so a write proceeds without one when its time runs
+ * short. A cached ballot is moved and never copied, because two nodes must not propose different records
+ * for one version under one ballot. See docs/adr/0011-conditional-writes.md.
+ */
+
 import { bytesToMapKey } from '../../../base/bytes.ts';
 import { capacityOf } from '../../../base/capacity-limits.ts';
 import { requestLifeMsMax } from '../../../base/limits.ts';
@@ -11,14 +29,7 @@ import type { OperationContext } from '../plan/context.ts';
 import { firstLiveReplica } from '../plan/replica-plan.ts';
 import type { LastWrite } from './reject-from-last-write.ts';
 
-/**
- * Acquires an advisory lease from a key's first live replica before a conditional write, if other
- * coordinators recently competed for the key. Uncontended keys skip this step. Safety never depends on
- * the lease, and a write proceeds without one when its time runs short.
- *
- * The cached ballot travels with the lease, so the next holder needs no prepare. It is moved and never
- * copied, because two nodes must not propose different records for one version under one ballot.
- */
+/** Tracks which keys are contended, and acquires and releases this coordinator's leases on them. */
 export class AdvisoryLeases {
   readonly #context: OperationContext;
   readonly #lastWrites: RecentMap<LastWrite>;
@@ -48,6 +59,10 @@ export class AdvisoryLeases {
   }
 
   /**
+   * Gets a lease for a write. The write inherits the lease of the previous local write if it may and
+   * that lease is recent, and otherwise asks the grantor. The caller must release the lease, even if
+   * the wait ended without a grant: the release then cancels the request.
+   *
    * @param onAcquired called once, possibly synchronously, and without a lease if the key is not
    * contended.
    */
@@ -55,6 +70,7 @@ export class AdvisoryLeases {
     const { clock } = this.#context;
     const { key, mayInherit } = applicant;
     const mapKey = bytesToMapKey(key);
+    // Gives the write a counted reference to the lease.
     const share = (held: HeldLease): void => {
       held.writes++;
       onAcquired({
@@ -72,7 +88,16 @@ export class AdvisoryLeases {
     });
   }
 
-  /** Calls `onAcquired` when a grantor replies, or when the write's time runs short. */
+  /**
+   * Requests a lease from the grantor, and waits for the first of three events:
+   *
+   * - The grantor replies, or the request fails: the write begins.
+   * - The write's time runs short: it may extend the wait once, and then begins without a grant.
+   * - The grantor stops responding: the request is cancelled, and the first live replica is asked.
+   *
+   * @param onAcquired called once, with the grantor (`undefined` if no replica is live) and a function
+   * that releases the lease.
+   */
   #acquire(
     applicant: Applicant,
     onAcquired: (grantor: string | undefined, release: () => void) => void,
@@ -82,13 +107,16 @@ export class AdvisoryLeases {
     const node = firstLiveReplica(this.#context, key);
     if (node === undefined) return onAcquired(node, () => undefined);
     const grantor = replicas.clientOf(node);
+    // `round` is a random ID by which the grantor matches the release to the request.
     const lease = { key, round: random.uint64() };
     const { epoch } = ring.current;
+    // Releases the lease, or cancels the request if it is still queued at the grantor.
     const release = (ballot?: BallotHandoff) => {
       const request = { operation: 'release-advisory-lease', ...lease, ...ballot } as const;
       grantor.send(request, clock.monotonicMs() + releaseTimeoutMs, () => undefined);
     };
     let isWaiting = true;
+    // Stops the timer and the failure watch. Returns `true` only for the first of the three events.
     const endWait = (): boolean => {
       if (!isWaiting) return false;
       isWaiting = false;
@@ -96,6 +124,7 @@ export class AdvisoryLeases {
       unwatch();
       return true;
     };
+    // Starts the write. A `prepared` reply is a grant that carries the previous holder's ballot.
     const begin = (reply?: ReplicaReply) => {
       if (!endWait()) return;
       if (reply?.outcome === 'prepared' && reply.proposal) this.#adopt(key, reply.proposal, epoch);
@@ -105,12 +134,14 @@ export class AdvisoryLeases {
         release(this.#surrender(key));
       });
     };
+    // Starts over if the grantor stops responding.
     const unwatch = failures.watch(node, () => {
       if (!endWait()) return;
       reached('cas: grantor of an advisory lease fails');
       release();
       this.#acquire(applicant, onAcquired);
     });
+    // Runs at the first deadline. The second deadline calls `begin` directly.
     const extendOnce = () => {
       const untilMs = extendWait?.();
       if (untilMs === undefined) return begin();
@@ -122,9 +153,10 @@ export class AdvisoryLeases {
   }
 
   /**
-   * A write proceeds without the lease after half of its time, since the holder may be faulty. If this
-   * node's own rounds are slow, it waits longer: competing rounds would then all time out. A write
-   * without the time for one round waits until its deadline, because it could only disturb the holder.
+   * When a write stops waiting for the lease. It waits for half of its remaining time, since the holder
+   * may be faulty. If this node's own rounds are slow, it waits for three quarters: competing rounds
+   * would then all time out. A write without the time for one round waits until its deadline, because
+   * it could only disturb the holder.
    */
   #waitEndMs({ deadlineMs, roundMs }: Applicant): number {
     const leftMs = deadlineMs - this.#context.clock.monotonicMs();
@@ -132,6 +164,10 @@ export class AdvisoryLeases {
     return deadlineMs - leftMs / (this.#lastHeldMs > slowShare * leftMs ? 4 : 2);
   }
 
+  /**
+   * Caches the ballot that arrived with a grant, and the record that it chose. If this node surrendered
+   * the ballot with that same record, no other coordinator has written, so contention is not renewed.
+   */
   #adopt(key: Uint8Array, { ballot, record }: Proposal, epoch: number): void {
     const mapKey = bytesToMapKey(key);
     const { version } = record;
@@ -140,10 +176,11 @@ export class AdvisoryLeases {
       this.#markContended(mapKey);
     }
     const base = { version, record: ownedRecord(record), hasFullValue: true };
+    // 0 means that the time of the write is unknown, so its record cannot be used to fail queued writes.
     this.#lastWrites.set(mapKey, { ballot, epoch, base, visibleAfterSequence: 0 });
   }
 
-  /** Removes the key's cached ballot, if it can be passed on. */
+  /** Removes and returns the key's cached ballot, if it can be passed on with its whole record. */
   #surrender(key: Uint8Array): BallotHandoff | undefined {
     const mapKey = bytesToMapKey(key);
     const last = this.#lastWrites.get(mapKey);
@@ -177,7 +214,7 @@ export interface Applicant {
   readonly deadlineMs: number;
   /** The least time that its Paxos round is expected to take. */
   readonly roundMs: number;
-  /** Called when the wait ends without a lease. Returns a later end, if the write can afford one. */
+  /** Called when the wait times out. Returns a later end, if the write can afford one. */
   readonly extendWait?: () => number | undefined;
 }
 
@@ -195,6 +232,7 @@ interface Contention {
   surrendered?: Version | undefined;
 }
 
+/** A cached ballot, the record that it chose, and the ring epoch in which it was promised. */
 interface BallotHandoff {
   readonly epoch: number;
   readonly chosen: Proposal;
@@ -203,6 +241,7 @@ interface BallotHandoff {
 interface HeldLease {
   readonly grantor: string | undefined;
   readonly release: () => void;
+  /** The monotonic time until which further local writes may inherit the lease. */
   readonly untilMs: number;
   /** Reference count: two while one write passes the lease to the next. */
   writes: number;
@@ -212,5 +251,6 @@ interface HeldLease {
 const slowShare = 0.1;
 /** How long queued local writes may keep inheriting one lease. */
 const sharedMsMax = 50;
+/** How long a key counts as contended after a sign of another coordinator. */
 const contendedMs = 5_000;
 const releaseTimeoutMs = 1_000;
