@@ -1,3 +1,12 @@
+/**
+ * Many conditional writes of one key. Increments that queue at a coordinator share one Paxos round, as
+ * a batch; see docs/adr/0023-increment-batching.md.
+ *
+ * The tests count rounds by `version.number`. Each round that stores a record raises that number by
+ * one, however many increments it carries. On a new key, the number in the last result is therefore
+ * the count of successful rounds.
+ */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
@@ -12,6 +21,10 @@ import { SeededRandom } from '../../support/simulated-time.ts';
 const key = 7;
 const nodes = ['replica0', 'replica1', 'replica2'];
 
+/**
+ * Increments the key by `by`, with `node` as the coordinator. Returns the caller's sum and version,
+ * and the number of successful Paxos rounds since the key's creation or last plain put.
+ */
 async function add(
   cluster: SimulatedCluster,
   by: bigint,
@@ -34,8 +47,10 @@ describe('queued increments', () => {
       results.map(({ sum }) => sum),
       [1n, 11n, 8n, 8n, 108n],
     );
+    // The first increment starts at once. The other four queue behind it and share the second round.
     assert.equal(results.at(-1)?.rounds, 2);
     const versions = results.map(({ version }) => version);
+    // The versions are distinct and ascending. Only the last is current, so only it matches below.
     assert.deepEqual([...new Set(versions)].sort(), versions);
     for (const text of versions) {
       const version = parseExpectedVersion(text);
@@ -52,6 +67,9 @@ describe('queued increments', () => {
     }
   });
 
+  // Batching needs support on every node, so the restarted coordinator must remember what the dead
+  // replica2 last announced. Each row has the end of the test's name, the capabilities that replica2
+  // announced, and the rounds that five increments take.
   for (const [outcome, capabilities, rounds] of [
     ['still share a round', ownRelease.capabilities, 2],
     ['share no round if it had rolled back', [], 5],
@@ -84,6 +102,7 @@ describe('queued increments', () => {
         ({ code }) => code,
       ),
     );
+    // Each outcome is the sum's distance from the maximum, or an error code. Only adding 5 overflows.
     assert.deepEqual(await cluster.time.settle(Promise.all(calls)), [2n, 1n, 'NOT_A_NUMBER', 6n]);
   });
 
@@ -101,18 +120,23 @@ describe('queued increments', () => {
       add(cluster, 1n),
     ];
     await cluster.time.settle(Promise.all(calls));
+    // The last increment follows the reset. Had it joined the earlier batch, the value would be 100.
     assert.equal(await cluster.get('replica1', key), '101');
   });
 
   it('are applied exactly once when retried with their attempts under partitions', async () => {
+    // Retries of increments that were part of a batch. Too few would leave that path untested.
     let batchRetries = 0;
     for (let seed = testSeed; seed < testSeed + 12; seed++) {
       const cluster = await SimulatedCluster.start({ nodes: 3, seed });
       const random = new SeededRandom(seed);
+      // The sum that each acknowledged increment returned.
       const sums: bigint[] = [];
+      // Increments that may have been applied, but whose error has no attempt to retry with.
       let unknown = 0;
       let isRunning = true;
       const callers = Array.from({ length: 24 }, async () => {
+        // Identifies the failed increment's proposal, so that a retry cannot apply it twice.
         let attempt: Attempt | undefined;
         while (isRunning || attempt !== undefined) {
           if (attempt?.share) batchRetries++;
@@ -139,6 +163,7 @@ describe('queued increments', () => {
       }
       isRunning = false;
       await cluster.time.settle(Promise.all(callers));
+      // The counter must include each acknowledged increment once, and each unknown one at most once.
       const total = Number((await cluster.time.settle(add(cluster, 0n))).sum);
       assert.equal(new Set(sums).size, sums.length, `seed ${seed}: a sum was returned twice`);
       assert.ok(
@@ -154,6 +179,7 @@ describe('an overloaded key', () => {
   it('sheds writes that cannot meet their deadline instead of leaving them uncertain', async () => {
     const cluster = await SimulatedCluster.start();
     const calls: Promise<string>[] = [];
+    // 4,000 increments a second. A request ID prevents batching, so each needs its own round.
     for (let sent = 0; sent < 2_000; sent++) {
       const call = add(cluster, 1n, { requestId: `r${sent}`, timeoutMs: 100 });
       calls.push(
@@ -165,6 +191,8 @@ describe('an overloaded key', () => {
       await cluster.time.advance(0.25);
     }
     const outcomes = await cluster.time.settle(Promise.all(calls));
+    // `shed` failed and was certainly not applied; `uncertain` failed but may have been applied.
+    // Only the steady state is checked, without the start and the end of the overload.
     assert.deepEqual(new Set(outcomes.slice(1_000, 1_900)), new Set(['applied', 'shed']));
   });
 });

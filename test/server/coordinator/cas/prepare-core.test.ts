@@ -1,3 +1,27 @@
+/**
+ * Each test gives a `PrepareCore` the prepare replies of replicas a, b and c, of which two are a
+ * majority, and checks the coordinator's next step. See docs/adr/0011-conditional-writes.md.
+ *
+ * `core.step(own, fate, lost)` describes the request's earlier attempt, which must not apply twice:
+ *
+ * - `own`: the version that the attempt proposed, or `undefined` if there was no attempt.
+ * - `fate`: its outcome under the request's own ballots: `chosen`, `open` (votes are outstanding) or
+ *   `unknown`, the default.
+ * - `lost`: the request's ballots that certainly did not choose it.
+ *
+ * The steps are:
+ *
+ * - `wait`: more replies are needed.
+ * - `again`: prepare again with a new ballot.
+ * - `judge`: evaluate the condition on `base`, the newest record. No earlier attempt can take effect.
+ * - `finish`: first complete an accepted proposal, which may have been chosen.
+ * - `unpromised`: a replica withheld its promise, because the condition failed on its record.
+ * - `repeat`: propose the earlier attempt again, because its version is still free.
+ * - `applied`: the earlier attempt has taken effect.
+ * - `behind`: repair the replicas whose version is still below that of the attempt.
+ * - `forgotten`: all replicas have replied, and the attempt's outcome is still unknown.
+ */
+
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { thresholdVersion, type Version, versionAfter } from '../../../../src/model/version.ts';
@@ -8,12 +32,21 @@ import type { ReplicaReply } from '../../../../src/server/protocol/replica-messa
 import { textRecord, versionAt } from '../../../model/samples.ts';
 import { planOf } from '../plan/plans.ts';
 
+// v1 < next < v2: a conditional write on v1 proposes `next`, and a later put at v2 supersedes both.
 const [v1, v2] = [versionAt(1), versionAt(2)];
 const next = versionAfter(v1);
 const ballot = versionAt(9);
 
 type Prepared = Extract<ReplicaReply, { readonly outcome: 'prepared' }>;
 
+/**
+ * The promise of a replica that stores a record at `version`. In `more`:
+ *
+ * - `proposal` is a proposal that the replica has accepted.
+ * - `known` is its knowledge of the earlier attempt: it was `chosen`, an `other` request was chosen for
+ *   its version, the replica `accepted` it or `never` did, or the replica has `forgotten`.
+ * - `soleBallot` is the only ballot under which the replica accepted that attempt.
+ */
 function holding(version: Version, more: Partial<Prepared> = {}): Prepared {
   const record = textRecord(version);
   return {
@@ -55,6 +88,7 @@ describe('PrepareCore', () => {
 
   it('gives up a ballot that a majority has refused', () => {
     core.add('a', holding(v1));
+    // b has promised a greater ballot. c then fails without naming one.
     core.addFailure('b', versionAt(20));
     assert.deepEqual(core.step(undefined), { kind: 'wait' });
     core.addFailure('c');
@@ -85,6 +119,7 @@ describe('PrepareCore', () => {
   });
 
   describe('after an earlier attempt', () => {
+    /** The step for an attempt at `next`, if a, b and c in turn hold v2 and report this knowledge. */
     const outcomeOf = (...known: readonly AttemptKnowledge[]) => {
       for (const [index, one] of known.entries()) {
         core.add('abc'[index] ?? '', holding(v2, { known: one }));
@@ -116,6 +151,7 @@ describe('PrepareCore', () => {
       assert.equal(core.step(next).kind, 'judge');
     });
 
+    /** The promise of a replica that has no record, and reports its GC threshold at `clock` instead. */
     const absent = (clock: bigint, known: AttemptKnowledge) =>
       holding(thresholdVersion(clock) ?? v1, { record: undefined, known });
 
@@ -125,6 +161,7 @@ describe('PrepareCore', () => {
       core.add('b', absent(before, 'accepted'));
       core.add('c', absent(before, 'accepted'));
       assert.equal(core.step(next).kind, 'behind');
+      // After its repair, b completes a majority whose threshold has discarded the attempt.
       core.add('b', absent(after, 'never'));
       assert.equal(core.step(next).kind, 'judge');
     });
@@ -135,12 +172,14 @@ describe('PrepareCore', () => {
       assert.equal(core.step(next).kind, 'behind');
     });
 
+    /** A ballot of the earlier attempt. It counts as lost only where it is passed to `step`. */
     const lost = versionAt(5);
 
     it('reevaluates if it was accepted only under lost ballots', () => {
       core.add('a', holding(v2, { known: 'accepted', soleBallot: lost }));
       core.add('b', holding(v2, { known: 'accepted', soleBallot: lost }));
       assert.equal(core.step(next, 'unknown', [versionAt(4), lost]).kind, 'judge');
+      // Unless the ballot is known to be lost, the same replies prove nothing.
       assert.equal(core.step(next, 'open').kind, 'again');
       assert.equal(core.step(next, 'unknown').kind, 'wait');
     });
@@ -155,6 +194,7 @@ describe('PrepareCore', () => {
     });
 
     it('reports a chosen record as applied if its chain has continued', () => {
+      // A chain is a run of conditional writes. a holds the attempt's successor, which built on it.
       core.add('a', holding(versionAfter(next), { known: 'forgotten' }));
       core.add('b', holding(v1, { known: 'forgotten' }));
       assert.equal(core.step(next, 'chosen').kind, 'applied');
