@@ -338,8 +338,6 @@ export class GcParticipant {
   /** Copies the keys that the other replicas have tracked so far. */
   async #settle(round: Round): Promise<boolean> {
     const { gcThresholds, streamer } = this.#context;
-    // Until a full replica's dry run has succeeded, it must not spend its reserve on a partial copy.
-    if (round.copy === 'running' || round.copy === 'failed') return false;
     // Set on a full disk, to copy only the records that the round needs.
     const gc = round.copy && { threshold: round.clock };
     // A record that a full replica skipped may shadow an older one that has arrived since.

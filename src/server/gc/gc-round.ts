@@ -177,6 +177,18 @@ export class GcRound {
     return true;
   }
 
+  /**
+   * Copies the keys tracked so far, because one step could not copy all those of a long round. A later
+   * step makes up for a failure. A full replica waits for its copy, whose dry run protects its reserve.
+   */
+  async #settleEarly(copying: readonly string[]): Promise<void> {
+    const settle = { operation: 'gc-settle', round: this.#id } as const;
+    const nodes = this.#replicas.filter(
+      (node) => this.#context.replicas.takesWrites(node) || !copying.includes(node),
+    );
+    await Promise.all(nodes.map((node) => askReplica(this.#context, node, settle)));
+  }
+
   /** Makes each replica stream the tokens from all others. @returns whether all succeeded. */
   async #copyAll(): Promise<boolean> {
     const { clock, gcTiming, storage } = this.#context;
@@ -184,7 +196,6 @@ export class GcRound {
       clock.monotonicMs() + Math.max(copyMsMax, copyMsPerRecord * storage.entryCount());
     const tokens = this.#tokens.toBytes();
     const copy = { operation: 'repair-tokens', tokens, round: this.#id } as const;
-    const settle = { operation: 'gc-settle', round: this.#id } as const;
     let left = this.#replicas;
     let polls = 0;
     do {
@@ -197,9 +208,7 @@ export class GcRound {
       left = left.filter((_, index) => !isCopied(replies[index]));
       if (left.length === 0) return true;
       await this.#pause.sleep(gcTiming.pollMs);
-      // One step could not copy all the keys that a long round tracks. A later step makes up for a failure.
-      if (++polls > 1 && this.#canContinue())
-        await Promise.all(this.#replicas.map((node) => askReplica(this.#context, node, settle)));
+      if (++polls > 1 && this.#canContinue()) await this.#settleEarly(left);
     } while (clock.monotonicMs() < untilMs && this.#canContinue());
     this.#problem = `${left.join(', ')} could not copy from the other replicas; check their logs`;
     return false;
