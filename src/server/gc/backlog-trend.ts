@@ -1,34 +1,51 @@
 import type { ScanProgress } from './scan-progress.ts';
 
-/** The backlog counts as growing once it exceeds its level at the start of the series by this factor. */
+/** The state after one scan. */
+interface Sample {
+  readonly dead: number;
+  readonly entries: number;
+}
+
+/** The backlog counts as growing once it exceeds its baseline by this factor. */
 const growthFactorMin = 1.1;
 
 /**
  * Detects a backlog of dead records that grows from one slow scan to the next. Writes that are only a
  * little faster than GC add too few records during any one scan to show there.
  *
- * A scan can fall before or after a round, so the counts alternate. They are compared in pairs.
+ * A scan can fall before or after a round, so the counts alternate. The level is therefore the higher
+ * of the last two. The baseline is the lowest level since the last report ended.
  */
 export class BacklogTrend {
-  /** The dead records of each slow scan since the backlog last stopped growing. */
-  #counts: readonly number[] = [];
+  isGrowing = false;
+  /** The last four slow scans, oldest first. */
+  #recent: readonly Sample[] = [];
+  #baseline: Sample | undefined;
 
-  /** Records a completed scan. */
-  add({ dead, isSlow }: Pick<ScanProgress, 'dead' | 'isSlow'>): void {
-    if (!isSlow) {
-      // A scan with nothing to remove is quick, however large the backlog is.
-      if (dead < Math.min(...this.#counts)) this.#counts = [];
-      return;
-    }
-    const counts = [...this.#counts, dead];
-    const hasNewPeak = Math.max(...counts.slice(-2)) > Math.max(...counts.slice(0, -2));
-    this.#counts = hasNewPeak ? counts : counts.slice(-2);
+  /** Records a completed scan, and the number of records after it. */
+  add({ dead, isSlow }: Pick<ScanProgress, 'dead' | 'isSlow'>, entries: number): void {
+    if (isSlow) return this.#addSlow({ dead, entries });
+    // A scan with nothing to remove is quick, however large the backlog is.
+    if (dead >= ((this.#baseline ?? this.#recent[0])?.dead ?? 0)) return;
+    this.#recent = [];
+    this.#baseline = undefined;
+    this.isGrowing = false;
   }
 
-  get isGrowing(): boolean {
-    const counts = this.#counts;
-    return (
-      counts.length > 2 && Math.max(...counts) > growthFactorMin * Math.max(...counts.slice(0, 2))
-    );
+  #addSlow(sample: Sample): void {
+    const recent = [...this.#recent, sample].slice(-4);
+    this.#recent = recent;
+    if (recent.length < 2) return;
+    const level = highestOf(recent.slice(-2));
+    const hasLevelledOff = this.isGrowing && level.dead <= highestOf(recent.slice(0, 2)).dead;
+    if (!this.#baseline || hasLevelledOff || level.dead < this.#baseline.dead)
+      this.#baseline = level;
+    const { dead, entries } = this.#baseline;
+    // Keys that expire without new writes also add dead records, but no entries.
+    this.isGrowing = level.dead > growthFactorMin * dead && level.entries > entries;
   }
+}
+
+function highestOf(samples: readonly Sample[]): Sample {
+  return samples.reduce((one, other) => (other.dead > one.dead ? other : one));
 }

@@ -53,7 +53,7 @@ export class OverdueGc {
 
   /** Records the result of a scan. */
   noteDue(tokens: TokenSet): void {
-    if (this.#scan !== undefined) this.#trend.add(this.#scan);
+    if (this.#scan !== undefined) this.#trend.add(this.#scan, this.#context.storage.entryCount());
     this.#checkPace();
     this.#scan = undefined;
     const { clock, gcThresholds } = this.#context;

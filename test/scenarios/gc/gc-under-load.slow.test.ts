@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { encodeText } from '../../../src/base/bytes.ts';
 import { everything } from '../../../src/model/key-range.ts';
 import { clockAtMs } from '../../../src/model/version.ts';
+import { GcRound } from '../../../src/server/gc/gc-round.ts';
 import type { KeyedVersion } from '../../../src/server/protocol/data-messages.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../../support/simulated-cluster.ts';
 import { statusOf } from '../../support/simulated-connection.ts';
@@ -106,6 +107,29 @@ describe('the GC scan', () => {
     slowDown(context, 1_000);
     assert.deepEqual(new Set(await load(10, 70)), new Set(['']));
     assert.ok(storage.entryCount() < 1_000, `${storage.entryCount()} records`);
+  });
+
+  it('starts no round right after another while most records are live', async (context) => {
+    const { time, storage, store, slowDown } = await start({});
+    const record = {
+      version: { clock: 1n, node: 'replica0' },
+      value: { kind: 'bytes', bytes: new Uint8Array(1), expireTimeMs: 2 ** 45 },
+    } as const;
+    const live = Array.from({ length: 3_000 }, (_, key) => ({
+      key: encodeText(`0${key}`),
+      record,
+    }));
+    await time.settle(storage.applyBatch(live));
+    const beganMs = slowDown(context, 2 * minuteMs);
+    const rounds = context.mock.method(GcRound.prototype, 'run');
+    for (let minute = 0; minute < 120; minute++) {
+      await store(1);
+      await time.advance(minuteMs);
+    }
+    // Each scan has three slices.
+    const scans = beganMs.length / 3;
+    const count = rounds.mock.callCount();
+    assert.ok(count >= 2 && count <= scans / 2, `${count} rounds in ${scans} scans`);
   });
 
   it('is repeated within five minutes while most records are dead', async (context) => {
