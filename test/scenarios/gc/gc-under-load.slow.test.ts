@@ -120,7 +120,7 @@ describe('the GC scan', () => {
       record,
     }));
     await time.settle(storage.applyBatch(live));
-    const beganMs = slowDown(context, 2 * minuteMs);
+    const beganMs = slowDown(context, 3 * minuteMs);
     const rounds = context.mock.method(GcRound.prototype, 'run');
     for (let minute = 0; minute < 120; minute++) {
       await store(1);
