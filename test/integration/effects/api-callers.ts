@@ -44,6 +44,17 @@ export function clientCallers(): Caller[] {
 /** HTTP cannot warn, and routes that have always accepted undefined parameters must keep doing so. */
 const lacksHttpSpelling = ({ http }: Spellings) => http === undefined;
 
+/**
+ * Released programs append a TTL to the URL of every call. These methods store nothing that could expire,
+ * or have their own expiry in the message, which takes precedence.
+ */
+function isRedundantExpiry(method: string, { http }: Spellings): boolean {
+  const isExpiry = ['ttl', 'expire-time'].some((name) => name in (http?.query ?? {}));
+  return (
+    isExpiry && ['delete', 'expire', 'renew', 'release', 'dropHints', 'changeRing'].includes(method)
+  );
+}
+
 function urlOf({ address }: Fixture, path: string, http: Spellings['http']): string {
   const url = new URL(path, `http://${address}`);
   for (const [name, value] of Object.entries(http?.query ?? {})) url.searchParams.set(name, value);
@@ -132,7 +143,7 @@ function callersOfRpc(
     },
     {
       title: `${title} over Connect, in the URL or a header`,
-      isExempt: lacksHttpSpelling,
+      isExempt: (input) => lacksHttpSpelling(input) || isRedundantExpiry(name, input),
       prepare: (fixture, input) => () => overConnect(fixture, requestOf(fixture), input?.http),
     },
   ];
