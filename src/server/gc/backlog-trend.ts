@@ -8,6 +8,8 @@ interface Sample {
 
 /** The backlog counts as growing once it exceeds its baseline by this factor. */
 const growthFactorMin = 1.1;
+/** A backlog grows only through slow scans, so this many quick ones in a row end a report. */
+const quickScansMax = 4;
 
 /**
  * Detects a backlog of dead records that grows from one slow scan to the next. Writes that are only a
@@ -21,12 +23,15 @@ export class BacklogTrend {
   /** The last four slow scans, oldest first. */
   #recent: readonly Sample[] = [];
   #baseline: Sample | undefined;
+  #quickScans = 0;
 
   /** Records a completed scan, and the number of records after it. */
   add({ dead, isSlow }: Pick<ScanProgress, 'dead' | 'isSlow'>, entries: number): void {
+    this.#quickScans = isSlow ? 0 : this.#quickScans + 1;
     if (isSlow) return this.#addSlow({ dead, entries });
     // A scan with nothing to remove is quick, however large the backlog is.
-    if (dead >= ((this.#baseline ?? this.#recent[0])?.dead ?? 0)) return;
+    const isCleared = dead < ((this.#baseline ?? this.#recent[0])?.dead ?? 0);
+    if (!isCleared && this.#quickScans < quickScansMax) return;
     this.#recent = [];
     this.#baseline = undefined;
     this.isGrowing = false;

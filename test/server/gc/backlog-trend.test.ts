@@ -22,6 +22,7 @@ for (const [name, counts, expected] of [
   ],
   ['a backlog that levels off', [100, 120, 140, 150, 150, 149, 152], '..!!!..'],
   ['a backlog that has been cleared', [100, 120, 140, -10, 100], '..!..'],
+  ['a larger backlog on a faster disk', [100, 120, 140, -130, -130, -130, -130], '..!!!!.'],
   ['a level backlog whose counts alternate', [60, 100, 62, 104, 58, 99, 61], '.......'],
   ['a shrinking backlog', [200, 150, 100, 50], '....'],
   ['a backlog that quick scans handle', [-100, -200, -400, -800], '....'],
