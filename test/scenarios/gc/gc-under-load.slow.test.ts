@@ -197,3 +197,44 @@ describe('a GC round after a long outage', () => {
     assert.equal(cluster.gcThresholdOf('replica0', 7), target);
   });
 });
+
+describe('a GC round during the dry run of a full replica', () => {
+  /** Fills the disk of replica1, which starts rounds, and makes each of its dry runs last 20 s. */
+  async function open(context: TestContext) {
+    const options = { nodes: 3, isDurable: true, tombstoneAgeMs: 31_000 };
+    const cluster = await SimulatedCluster.start(options);
+    const { time } = cluster;
+    const { gcParticipant, streamer } = cluster.engine('replica1').parts;
+    const copyFrom = streamer.copyFrom.bind(streamer);
+    streamer.copyFrom = async (source, tokens, copy) => {
+      if (copy?.gc?.measure !== undefined) await time.sleep(20_000);
+      return copyFrom(source, tokens, copy);
+    };
+    const countSettles = (node: string) => {
+      const { mock } = context.mock.method(cluster.engine(node).parts.gcParticipant, 'handle');
+      return () => mock.calls.filter((call) => call.arguments[0]?.operation === 'gc-settle').length;
+    };
+    const settles = { full: countSettles('replica1'), other: countSettles('replica2') };
+    await cluster.put('replica0', 7, 'live', 'ALL');
+    cluster.disk('replica1').fileSystem.spaceLevel = 'reserve-only';
+    await time.until(() => gcParticipant.trackedBelow(7) > 0n, 2 * minuteMs, 5);
+    return { cluster, time, settles, target: gcParticipant.trackedBelow(7) };
+  }
+
+  it('asks only the others to settle, since 0.7.0 would spend its reserve', async (context) => {
+    const { cluster, time, settles, target } = await open(context);
+    await time.advance(15_000);
+    assert.ok(settles.other() > 0);
+    assert.equal(settles.full(), 0);
+    await time.until(() => cluster.gcThresholdOf('replica1', 7) > 0n, minuteMs, 100);
+    assert.equal(cluster.gcThresholdOf('replica1', 7), target);
+  });
+
+  it('commits if the replica regains space', async (context) => {
+    const { cluster, time, target } = await open(context);
+    await time.advance(2_000);
+    cluster.disk('replica1').fileSystem.spaceLevel = 'ample';
+    await time.advance(10_000);
+    assert.equal(cluster.gcThresholdOf('replica1', 7), target);
+  });
+});
