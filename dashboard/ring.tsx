@@ -17,6 +17,7 @@ const ownerWidth = 22;
 const copyWidth = 9;
 const gap = 3;
 const letterWidth = 6.5;
+const lineHeight = 14;
 /** Half the SVG's width without node labels, and its maximum with them. */
 const halfMin = outerRadius + 12;
 const halfMax = outerRadius + 60;
@@ -41,7 +42,7 @@ export function Ring({ state, found }: RingProps) {
   };
   const names = ownerLabels(state);
   const width = Math.max(halfMin, ...names.map((name) => name.half));
-  const hasNames = width <= halfMax;
+  const hasNames = names.length > 0 && width <= halfMax;
   const half = hasNames ? width : halfMin;
   return (
     <section class="card ring">
@@ -73,15 +74,19 @@ export function Ring({ state, found }: RingProps) {
             </g>
           ))}
           {hasNames &&
-            names.map(({ name, liveness, x, y, anchor }) => (
+            names.map(({ name, tokens, liveness, x, y, anchor }) => (
               <text key={name} x={x} y={y} text-anchor={anchor} class={liveness}>
                 {name}
+                <tspan x={x} dy={lineHeight} class="tokens">
+                  {tokens}
+                </tspan>
               </text>
             ))}
           {found !== undefined && <Mark token={found.token} copies={copiesOf(state)} />}
         </svg>
         <Hub state={state} range={shown} found={pointed === undefined ? found : undefined} />
       </div>
+      {!hasNames && <OwnerList state={state} />}
     </section>
   );
 }
@@ -143,7 +148,10 @@ function pointAt(token: number, radius: number): { readonly x: number; readonly 
   return { x: radius * Math.sin(angle), y: -radius * Math.cos(angle) };
 }
 
-/** Positions the owners' labels. Returns none unless each owner's tokens are contiguous. */
+/**
+ * Positions a label with each owner's name and token range. Returns none unless each owner's tokens
+ * are contiguous.
+ */
 function ownerLabels({ nodes, tokenRanges: ranges }: DashboardState) {
   const parts = mergeByOwner(ranges);
   if (new Set(parts.map(({ name }) => name)).size < parts.length) return [];
@@ -152,9 +160,36 @@ function ownerLabels({ nodes, tokenRanges: ranges }: DashboardState) {
     const isAside = Math.abs(x) > 20;
     const anchor = isAside ? (x > 0 ? 'start' : 'end') : 'middle';
     const liveness = nodes.find((node) => node.name === name)?.liveness;
-    const half = Math.max(isAside ? Math.abs(x) + name.length * letterWidth : 0, Math.abs(y) + 12);
-    return { name, liveness, x, y: y + 4, anchor, half } as const;
+    const tokens = formatTokens({ first, last });
+    const textWidth = Math.max(name.length, tokens.length) * letterWidth;
+    // The second line extends the label away from the ring.
+    const nameY = y + 4 + (lineHeight / 2) * (y / (outerRadius + 18) - 1);
+    const half = Math.max(isAside ? Math.abs(x) + textWidth : 0, Math.abs(y) + 12 + lineHeight);
+    return { name, tokens, liveness, x, y: nameY, anchor, half } as const;
   });
+}
+
+/** Lists each node's token ranges below a ring that has no room for labels. */
+function OwnerList({ state: { nodes, tokenRanges } }: Pick<RingProps, 'state'>) {
+  const parts = mergeByOwner(tokenRanges);
+  return (
+    <ul class="owners">
+      {nodes.map(({ name }, index) => {
+        const owned = parts.filter((part) => part.name === name);
+        return (
+          <li key={name}>
+            <i class="swatch" style={{ '--colour': nodeColour(index) }} />
+            {name} <span class="tokens">{owned.map(formatTokens).join(', ') || 'no tokens'}</span>
+          </li>
+        );
+      })}
+    </ul>
+  );
+}
+
+/** `first` is negative for a range that wraps around. */
+function formatTokens({ first, last }: Pick<Range, 'first' | 'last'>): string {
+  return `${(first + tokenCount) % tokenCount}–${last}`;
 }
 
 /** Merges adjacent ranges that have the same owner, even if their other replicas differ. */

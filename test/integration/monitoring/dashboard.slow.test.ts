@@ -67,6 +67,24 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
       await page.close();
     });
 
+    it('labels each owner with its token range, which may wrap around', async () => {
+      const page = await browser.newPage();
+      let state = invent({}, Date.now());
+      await page.route('**/dashboard/state?*', (route) => route.fulfill({ json: state }));
+      await page.goto(server.address);
+      const labels = page.locator('.ring .tokens');
+      await labels.first().waitFor();
+      assert.deepEqual(await labels.allTextContents(), ['0–63', '64–127', '128–191', '192–255']);
+      const preferenceList = state.tokenRanges[0]?.preferenceList ?? [];
+      const tokenRanges = state.tokenRanges.map((range) =>
+        range.last === 255 ? { ...range, preferenceList } : range,
+      );
+      state = { ...state, tokenRanges };
+      await page.getByText('192–63').waitFor();
+      assert.deepEqual(await labels.allTextContents(), ['192–63', '64–127', '128–191']);
+      await page.close();
+    });
+
     it('shows the repair mode and the state of ZooKeeper', async () => {
       const page = await browser.newPage();
       let state = invent({}, Date.now());
@@ -102,8 +120,13 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
         const joint = state.tokenRanges.filter(({ next }) => next.length > 0).length;
         const arrivals = await page.locator('.ring .arrival').count();
         assert.equal(arrivals, joint, 'what changes hands is shown');
-        const names = await page.locator('.ring text').allTextContents();
+        const names = await page
+          .locator('.ring text')
+          .evaluateAll((labels) => labels.map((label) => label.firstChild?.textContent));
         assert.equal(new Set(names).size, names.length, 'no node is named twice');
+        const owners = new Set(state.tokenRanges.map(({ preferenceList }) => preferenceList[0]));
+        const ranges = await page.locator('.ring .tokens', { hasText: '–' }).count();
+        assert.equal(ranges, owners.size, 'every owner shows its tokens');
         for (const width of [360, 800]) {
           await page.setViewportSize({ width, height: 740 });
           const cut = await page.evaluate(`
