@@ -25,6 +25,7 @@ export function readPages(): readonly Page[] {
     ...readdirSync(repositoryRoot),
     ...docs.map((name) => `docs/${name}`),
     'examples/README.md',
+    'test/README.md',
   ]
     .filter((path) => path.endsWith('.md'))
     .map((path) => ({ path, text: readFileSync(join(repositoryRoot, path), 'utf8') }));
