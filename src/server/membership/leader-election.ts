@@ -140,7 +140,7 @@ export class LeaderElection {
   #setLeadership(leadership: Leadership): void {
     const { leader, standby } = this.#leadership;
     if (leadership.leader !== leader || leadership.standby !== standby) {
-      this.#logger.info('leader elected', { ...leadership });
+      this.#logger.info('leader elected', { ...leadership, role: 'startup-only' });
     }
     this.#leadership = leadership;
   }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { defaultCapacity } from '../../../src/base/capacity-limits.ts';
+import { type Logger, silentLogger } from '../../../src/runtime/logger.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 const durable = { nodes: 3, isDurable: true };
@@ -27,7 +28,12 @@ describe('a replica that has missed writes', () => {
 
   it('receives its hints promptly when only ZooKeeper announces its return', async () => {
     const options = { ...durable, mode: 'HINTED-HANDOFF', hasZookeeper: true } as const;
-    const cluster = await SimulatedCluster.start(options);
+    const triggers: unknown[] = [];
+    const logger: Logger = {
+      ...silentLogger,
+      info: (event, data) => event === 'replaying hints' && triggers.push(data?.['trigger']),
+    };
+    const cluster = await SimulatedCluster.start({ ...options, logger });
     const { time } = cluster;
     const { fileSystem } = cluster.disk('replica2');
     const { links } = cluster.engine('replica0').parts;
@@ -43,5 +49,22 @@ describe('a replica that has missed writes', () => {
       cluster.zookeeper?.expire('replica2');
       await time.until(() => cluster.held('replica2', key) === 'new', 3_000, 50);
     }
+    assert.ok(triggers.includes('zookeeper'), triggers.join());
+  });
+
+  it('receives its hints when its peer link reconnects, and the log says so', async () => {
+    const replays: unknown[] = [];
+    const logger: Logger = {
+      ...silentLogger,
+      info: (event, data) => event === 'replaying hints' && replays.push(data),
+    };
+    const cluster = await SimulatedCluster.start({ ...durable, mode: 'HINTED-HANDOFF', logger });
+    const { time } = cluster;
+    cluster.host('replica2').pause();
+    await time.advance(6_000);
+    await cluster.put('replica0', 7, 'new');
+    cluster.host('replica2').resume();
+    await time.until(() => cluster.held('replica2', 7) === 'new', 3_000, 50);
+    assert.deepEqual(replays, [{ target: 'replica2', trigger: 'peer' }]);
   });
 });

@@ -138,7 +138,7 @@ describe('RepairScheduler', () => {
 
   it('reassigns the remaining hints if the target is removed during a replay', async () => {
     keep(100);
-    scheduler.wake();
+    scheduler.wake('peer');
     await untilSent();
     keeper.current = ringWithoutB();
     assert.equal(await target.answer(), 16);
@@ -148,7 +148,7 @@ describe('RepairScheduler', () => {
 
   it('sends the original record, and deletes it only when it is acknowledged', async () => {
     keep(1);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1_000);
     const [request] = target.requests;
     assert.ok(request?.operation === 'replicate' && target.requests.length === 1);
@@ -170,7 +170,7 @@ describe('RepairScheduler', () => {
     ] as const) {
       chance = fraction;
       keep(1);
-      scheduler.wake();
+      scheduler.wake('peer');
       await time.advance(atMs - 1);
       assert.equal(target.waiting.length, 0, `before ${atMs} ms`);
       await time.advance(1);
@@ -181,23 +181,23 @@ describe('RepairScheduler', () => {
 
   it('runs one replay at a time per target', async () => {
     keep(1);
-    scheduler.wake();
-    scheduler.wake();
+    scheduler.wake('peer');
+    scheduler.wake('peer');
     await time.advance(1_000);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1_000);
     assert.equal(target.requests.length, 1);
   });
 
   it('does nothing for a target that is down or has no hints', async () => {
-    scheduler.wake();
+    scheduler.wake('peer');
     keep(1);
     target.isLive = false;
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(2_000);
     assert.equal(target.requests.length, 0);
     target.isLive = true;
-    scheduler.wake();
+    scheduler.wake('peer');
     target.isLive = false;
     await time.advance(2_000);
     assert.equal(target.requests.length, 0);
@@ -210,13 +210,13 @@ describe('RepairScheduler', () => {
   ] as const) {
     it(`retries a hint after the reply ${reply.outcome}, ${reply.reason}`, async () => {
       keep(1);
-      scheduler.wake();
+      scheduler.wake('peer');
       await time.advance(1_000);
       await target.answer(reply);
       assert.equal(left(), 1);
       await time.advance(1_000);
       assert.equal(target.waiting.length, 0);
-      scheduler.wake();
+      scheduler.wake('peer');
       await time.advance(1_000);
       await target.answer();
       assert.equal(left(), 0);
@@ -226,7 +226,7 @@ describe('RepairScheduler', () => {
 
   it('drops a hint and marks its token dirty if the target is not a replica', async () => {
     keep(1);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1_000);
     await target.answer({ outcome: 'refused', reason: 'not-a-replica' });
     assert.equal(left(), 0);
@@ -235,7 +235,7 @@ describe('RepairScheduler', () => {
 
   it('deletes only the acknowledged hints of a batch', async () => {
     keep(3);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1_000);
     const [first, second, third] = target.waiting;
     second?.({ outcome: 'unknown', reason: 'timed-out' });
@@ -250,7 +250,7 @@ describe('RepairScheduler', () => {
 
   it('keeps a newer hint stored while the older one was in flight', async () => {
     keep(1);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1_000);
     backlog.hints.keep('b', keyOf(0), textRecord(v2));
     await target.answer();
@@ -280,7 +280,7 @@ describe('RepairScheduler', () => {
 
   it('grows batches by one hint, up to 128, while acknowledgements are fast', async () => {
     keep(8_300);
-    scheduler.wake();
+    scheduler.wake('peer');
     await growBatchesTo(128);
     for (const expected of [128, 128, 36]) assert.equal(await answerBatch(), expected);
     assert.equal(left(), 0);
@@ -288,7 +288,7 @@ describe('RepairScheduler', () => {
 
   it('sends a batch in bursts of 16, without waiting for acknowledgements', async () => {
     keep(1_200);
-    scheduler.wake();
+    scheduler.wake('peer');
     await growBatchesTo(50);
     await untilSent();
     for (const sent of [16, 32, 48, 50, 50]) {
@@ -299,10 +299,10 @@ describe('RepairScheduler', () => {
 
   it('waits for a whole batch before sending the next', async () => {
     keep(20);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1_000);
     for (const onReply of target.waiting.splice(1)) onReply(stored);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1_000);
     assert.equal(target.waiting.length, 1);
     target.waiting.shift()?.(stored);
@@ -312,7 +312,7 @@ describe('RepairScheduler', () => {
 
   it('sends a batch every 100 ms, and pauses 5 ms after a slower one', async () => {
     keep(200);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1);
     for (const [tookMs, restMs, batch] of [
       [0, 100, 16],
@@ -330,7 +330,7 @@ describe('RepairScheduler', () => {
 
   it('continues past a hint that the target rejects', async () => {
     keep(40);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1);
     const [first, ...others] = target.waiting.splice(0);
     first?.({ outcome: 'unknown', reason: 'failed' });
@@ -347,7 +347,7 @@ describe('RepairScheduler', () => {
 
   it('sends smaller batches while acknowledgements are slow, and then recovers', async () => {
     keep(3_200);
-    scheduler.wake();
+    scheduler.wake('peer');
     await growBatchesTo(75);
     for (const expected of [75, 37, 18, 16, 16]) assert.equal(await answerBatch(101), expected);
     for (const expected of [16, 32, 64, 83, 84]) assert.equal(await answerBatch(), expected);
@@ -358,7 +358,7 @@ describe('RepairScheduler', () => {
     for (let index = 0; index < 20; index++) {
       backlog.hints.keep('b', keyOf(index), { version: v1, value });
     }
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1);
     for (let batch = await target.answer(); left() > 0; batch = await target.answer()) {
       assert.ok(batch <= 3, `${batch} at once`);
@@ -369,7 +369,7 @@ describe('RepairScheduler', () => {
   it('limits the bytes in a burst', async () => {
     for (let index = 0; index < 16; index++)
       backlog.hints.keep('b', keyOf(index), textRecord(v1, 'x'.repeat(70_000)));
-    scheduler.wake();
+    scheduler.wake('peer');
     await untilSent();
     for (const sent of [2, 4, 6]) {
       assert.equal(target.waiting.length, sent);
@@ -379,7 +379,7 @@ describe('RepairScheduler', () => {
 
   it('sends no further burst after it was stopped', async () => {
     keep(100);
-    scheduler.wake();
+    scheduler.wake('peer');
     await answerBatch();
     await untilSent();
     void scheduler.stop();
@@ -390,7 +390,7 @@ describe('RepairScheduler', () => {
 
   it('stops between batches when the target goes down', async () => {
     keep(20);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1_000);
     target.isLive = false;
     await target.answer();
@@ -413,26 +413,26 @@ describe('RepairScheduler', () => {
 
   it('sends each batch with a timeout', async () => {
     keep(1);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1);
     assert.deepEqual(target.deadlinesMs, [clock.monotonicMs() + 10_000]);
   });
 
   it('sends nothing after it was stopped', async () => {
     keep(20);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1_000);
     void scheduler.stop();
     await target.answer();
     assert.equal(left(), 4);
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(30_000);
     assert.equal(target.requests.length, 16);
   });
 
   it('cancels a scheduled replay when stopped', async () => {
     keep(1);
-    scheduler.wake();
+    scheduler.wake('peer');
     void scheduler.stop();
     await time.advance(2_000);
     assert.equal(target.requests.length, 0);
@@ -527,7 +527,7 @@ describe('RepairScheduler', () => {
     await time.advance(25_000);
     assert.equal(target.requests.length, 0);
     target.isLive = true;
-    scheduler.wake();
+    scheduler.wake('peer');
     await time.advance(1_001);
     assert.equal(target.requests.length, 1);
   });
