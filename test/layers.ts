@@ -31,6 +31,7 @@ export const layerOrder: readonly string[] = [
   'server/storage/directory',
   'server/membership',
   'server/peers/codecs',
+  'server/peers/identity',
   'server/peers',
   'server/replica',
   'server/coordinator/read-repair',

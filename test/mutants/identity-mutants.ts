@@ -28,7 +28,7 @@ export const identityScenarioMutants: readonly ScenarioMutant[] = [
     name: 'lets a removed node refuse the members that were reinstalled',
     edits: [
       {
-        file: 'src/server/peers/data-history.js',
+        file: 'src/server/peers/identity/data-history.js',
         find: 'store.remember(peer, { ...known, mark: 0n });',
         replace: '',
       },
@@ -50,7 +50,7 @@ export const identityScenarioMutants: readonly ScenarioMutant[] = [
     name: 'forgets the data marks of all peers after missing ring changes',
     edits: [
       {
-        file: 'src/server/peers/data-history.js',
+        file: 'src/server/peers/identity/data-history.js',
         find: 'keptTokenSince(after, peer, before.epoch)',
         replace: 'false',
       },
@@ -71,24 +71,24 @@ export const identityScenarioMutants: readonly ScenarioMutant[] = [
     name: 'accepts a rolled-back disk after enough restarts',
     edits: [
       {
-        file: 'src/server/peers/data-history.js',
+        file: 'src/server/peers/identity/data-history.js',
         find: '!marks.includes(mark)',
         replace: '(marks.at(-1) ?? 0n) < mark',
       },
     ],
-    test: ['test/server/peers/data-history.test.js', 'is stale without the latest mark'],
+    test: ['test/server/peers/identity/data-history.test.js', 'is stale without the latest mark'],
   },
   {
     name: 'generates a cluster id while a node that may have one is down',
     edits: [
       {
-        file: 'src/server/peers/cluster-founding.js',
+        file: 'src/server/peers/identity/cluster-founding.js',
         find: 'missing.length > 0',
         replace: 'false',
       },
     ],
     test: [
-      'test/server/peers/cluster-founding.test.js',
+      'test/server/peers/identity/cluster-founding.test.js',
       'is not regenerated while a node that may',
     ],
   },

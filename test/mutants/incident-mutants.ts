@@ -22,7 +22,7 @@ export const incidentMutants: readonly Mutant[] = [
     'takes the ZooKeeper root of a running cluster',
     { ...three, incident: 'second cluster' },
     {
-      file: 'src/server/peers/cluster-joining.js',
+      file: 'src/server/peers/identity/cluster-joining.js',
       find: 'await this.#isInUse(register)',
       replace: 'false',
     },

@@ -8,7 +8,7 @@ export const membershipMutants: readonly Mutant[] = [
     mode: 'startup',
     edits: [
       {
-        file: 'src/server/peers/cluster-joining.js',
+        file: 'src/server/peers/identity/cluster-joining.js',
         find: 'isPeerMissing && register.isStartupWindowOver ? this.#adopt(stored)',
         replace: 'isPeerMissing ? stored',
       },

@@ -15,12 +15,12 @@ export const procedureMutants: readonly Mutant[] = [
         replace: 'if (true)',
       },
       {
-        file: 'src/server/peers/cluster-founding.js',
+        file: 'src/server/peers/identity/cluster-founding.js',
         find: 'if (view.hasLaterMember)',
         replace: 'if (false)',
       },
       {
-        file: 'src/server/peers/cluster-founding.js',
+        file: 'src/server/peers/identity/cluster-founding.js',
         find: 'if (isAllLost)',
         replace: 'if (false)',
       },

@@ -110,7 +110,7 @@ export const regressionMutants: readonly ScenarioMutant[] = [
     name: 'admits a directory through ZooKeeper although its node never claimed one',
     edits: [
       {
-        file: 'src/server/peers/cluster-joining.js',
+        file: 'src/server/peers/identity/cluster-joining.js',
         find: 'await register?.isLastToClaim()',
         replace: 'false',
       },

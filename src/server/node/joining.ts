@@ -23,7 +23,7 @@ import { drawId, type Random } from '../../runtime/random.ts';
 import type { SecureCredentials } from '../../tls/secure-credentials.ts';
 import { connectionProblem } from '../../wire/transport-failure.ts';
 import { bindAll, isAddressUnavailable, unavailableAdvice } from '../api/listen-addresses.ts';
-import { protocolVersion } from '../peers/handshake.ts';
+import { protocolVersion } from '../peers/identity/handshake.ts';
 import { requestJoin } from '../peers/transport/peer-stream.ts';
 import { parseRing } from '../ring/ring-text.ts';
 import { loopbackRemedy } from './address-advice.ts';

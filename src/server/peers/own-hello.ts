@@ -19,8 +19,8 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import type { RestoreMarker } from '../storage/state/restore-marker.ts';
 import type { SnapshotTime } from '../storage/state/snapshot-time.ts';
 import type { Hello } from './codecs/frames.ts';
-import type { OwnData } from './data-history.ts';
-import { ownRelease, protocolVersion } from './handshake.ts';
+import type { OwnData } from './identity/data-history.ts';
+import { ownRelease, protocolVersion } from './identity/handshake.ts';
 import type { ReplicaService } from './peer-session.ts';
 
 /** The state that a node announces in a handshake. */

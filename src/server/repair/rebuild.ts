@@ -20,7 +20,7 @@ import { noTokens, type TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
 import { readClock } from '../../runtime/clock.ts';
 import type { DirtyTokens } from '../hinted-handoff/dirty-tokens.ts';
-import type { PeerDataStore } from '../peers/data-history.ts';
+import type { PeerDataStore } from '../peers/identity/data-history.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import { BackgroundTask } from '../process/background-task.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';

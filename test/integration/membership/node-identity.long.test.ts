@@ -12,7 +12,7 @@ import {
   encodeRequestFrame,
 } from '../../../src/server/peers/codecs/frame-codec.ts';
 import type { Hello } from '../../../src/server/peers/codecs/frames.ts';
-import { protocolVersion } from '../../../src/server/peers/handshake.ts';
+import { protocolVersion } from '../../../src/server/peers/identity/handshake.ts';
 import { RawRpc } from '../../support/network/raw-rpc.ts';
 import { type ProcessCluster, startCluster, until } from '../../support/processes.ts';
 

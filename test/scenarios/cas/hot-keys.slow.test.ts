@@ -13,7 +13,7 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { type Attempt, parseAttempt } from '../../../src/model/attempt.ts';
 import type { ConditionalRequest } from '../../../src/model/request.ts';
 import { formatVersion, parseExpectedVersion } from '../../../src/model/version.ts';
-import { ownRelease } from '../../../src/server/peers/handshake.ts';
+import { ownRelease } from '../../../src/server/peers/identity/handshake.ts';
 import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';

@@ -7,7 +7,7 @@ import type {
   RequestFrame,
   ResponseFrame,
 } from '../../../src/server/peers/codecs/frames.ts';
-import { protocolVersion } from '../../../src/server/peers/handshake.ts';
+import { protocolVersion } from '../../../src/server/peers/identity/handshake.ts';
 import type { PeerLinkOptions } from '../../../src/server/peers/peer-link-options.ts';
 
 /** Fake peer streams, whose remote end the test controls. */

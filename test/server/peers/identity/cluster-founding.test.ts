@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { clockAtMs } from '../../../src/model/version.ts';
+import { clockAtMs } from '../../../../src/model/version.ts';
 import {
   foundingBaseline,
   medianTime,
   nextFoundingStep,
-} from '../../../src/server/peers/cluster-founding.ts';
+} from '../../../../src/server/peers/identity/cluster-founding.ts';
 
 function peer(clusterId: string, isRebuilding = false) {
   return {

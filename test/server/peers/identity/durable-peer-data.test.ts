@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { DurablePeerData } from '../../../src/server/peers/durable-peer-data.ts';
-import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
-import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
-import type { StateListener, TableChange } from '../../../src/server/storage/tables/tables.ts';
-import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+import { DurablePeerData } from '../../../../src/server/peers/identity/durable-peer-data.ts';
+import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
+import { StorageError } from '../../../../src/server/storage/tables/storage-error.ts';
+import type { StateListener, TableChange } from '../../../../src/server/storage/tables/tables.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 /** Tables on a disk that is full until the test says otherwise. */
 class FullTables extends MemoryTables {

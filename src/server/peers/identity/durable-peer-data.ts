@@ -1,8 +1,8 @@
-import { decodeText, encodeText } from '../../base/bytes.ts';
-import { metaKeys } from '../storage/directory/directory-identity.ts';
-import { metaChanges, readMeta } from '../storage/tables/meta-rows.ts';
-import { StorageError } from '../storage/tables/storage-error.ts';
-import type { Tables } from '../storage/tables/tables.ts';
+import { decodeText, encodeText } from '../../../base/bytes.ts';
+import { metaKeys } from '../../storage/directory/directory-identity.ts';
+import { metaChanges, readMeta } from '../../storage/tables/meta-rows.ts';
+import { StorageError } from '../../storage/tables/storage-error.ts';
+import type { Tables } from '../../storage/tables/tables.ts';
 import type { KnownData, PeerDataStore } from './data-history.ts';
 
 /**

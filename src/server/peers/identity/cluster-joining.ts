@@ -1,13 +1,13 @@
-import { reached } from '../../base/rare-paths.ts';
-import { firstEpoch, type RingKeeper } from '../../model/ring.ts';
-import { laterClock } from '../../model/version.ts';
-import type { Timer } from '../../runtime/clock.ts';
-import { FailureCauses } from '../../runtime/failure-causes.ts';
-import { drawId, shortId } from '../../runtime/random.ts';
-import { foundedBy, lineageOf, withLineage } from '../protocol/cluster-lineage.ts';
-import type { HybridClock } from '../protocol/hybrid-clock.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import type { ClusterIdentity, ClusterRegister } from '../protocol/ports.ts';
+import { reached } from '../../../base/rare-paths.ts';
+import { firstEpoch, type RingKeeper } from '../../../model/ring.ts';
+import { laterClock } from '../../../model/version.ts';
+import type { Timer } from '../../../runtime/clock.ts';
+import { FailureCauses } from '../../../runtime/failure-causes.ts';
+import { drawId, shortId } from '../../../runtime/random.ts';
+import { foundedBy, lineageOf, withLineage } from '../../protocol/cluster-lineage.ts';
+import type { HybridClock } from '../../protocol/hybrid-clock.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
+import type { ClusterIdentity, ClusterRegister } from '../../protocol/ports.ts';
 import {
   type FoundingStep,
   type FoundingView,

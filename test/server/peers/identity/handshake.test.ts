@@ -5,8 +5,8 @@ import {
   refuseData,
   refuseUnrestored,
   validateHello,
-} from '../../../src/server/peers/handshake.ts';
-import { dataOf, helloOf } from './fake-streams.ts';
+} from '../../../../src/server/peers/identity/handshake.ts';
+import { dataOf, helloOf } from '../fake-streams.ts';
 
 const own = helloOf('a', { clusterId: '11111111aaaa' });
 

@@ -1,4 +1,4 @@
-import type { ClusterRegister, DirectoryClaim } from '../protocol/ports.ts';
+import type { ClusterRegister, DirectoryClaim } from '../../protocol/ports.ts';
 import type { FirstDirectoryEvidence, FoundingView } from './cluster-founding.ts';
 import type { OwnData } from './data-history.ts';
 

@@ -13,10 +13,10 @@
  * docs/adr/0009-cluster-identity.md.
  */
 
-import { capabilities, type Release } from '../../model/capabilities.ts';
-import { shortId } from '../../runtime/random.ts';
-import { programVersion } from '../process/program-version.ts';
-import type { Hello, Refusal } from './codecs/frames.ts';
+import { capabilities, type Release } from '../../../model/capabilities.ts';
+import { shortId } from '../../../runtime/random.ts';
+import { programVersion } from '../../process/program-version.ts';
+import type { Hello, Refusal } from '../codecs/frames.ts';
 import type { DataFault } from './data-history.ts';
 import { directoryAdvice } from './founding-advice.ts';
 

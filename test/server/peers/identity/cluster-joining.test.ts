@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ClusterJoining } from '../../../src/server/peers/cluster-joining.ts';
-import type { ClusterIdentity } from '../../../src/server/protocol/ports.ts';
-import { contextOf } from '../../support/cluster/node-context.ts';
-import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
-import { dataOf } from './fake-streams.ts';
+import { ClusterJoining } from '../../../../src/server/peers/identity/cluster-joining.ts';
+import type { ClusterIdentity } from '../../../../src/server/protocol/ports.ts';
+import { contextOf } from '../../../support/cluster/node-context.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
+import { dataOf } from '../fake-streams.ts';
 
 /** The first of three nodes. Its ZooKeeper calls fail after a delay. */
 const joinWithoutZookeeper = (heard: ReadonlyMap<string, string>, answerMs: number) =>

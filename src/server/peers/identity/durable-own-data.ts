@@ -1,10 +1,10 @@
-import type { DurableState } from '../storage/state/durable-state.ts';
+import type { DurableState } from '../../storage/state/durable-state.ts';
 import {
   marksMax,
   type NodeState,
   type Provenance,
   replacedMax,
-} from '../storage/state/node-state.ts';
+} from '../../storage/state/node-state.ts';
 import { nextMark, type OwnData } from './data-history.ts';
 
 /**

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { DataOrigin } from '../../../src/server/peers/codecs/frames.ts';
+import type { DataOrigin } from '../../../../src/server/peers/codecs/frames.ts';
 import {
   formerIds,
   type KnownData,
   learnData,
   nextMark,
   validatePeerData,
-} from '../../../src/server/peers/data-history.ts';
-import { dataOf } from './fake-streams.ts';
+} from '../../../../src/server/peers/identity/data-history.ts';
+import { dataOf } from '../fake-streams.ts';
 
 /** A peer that checks a node's data and remembers the data that it accepts. */
 class Peer {

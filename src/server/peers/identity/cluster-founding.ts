@@ -37,11 +37,11 @@
  * A crash before a new ID is durable is harmless, because the ID has not been announced. This
  * module makes the decisions; `cluster-joining.ts` collects the inputs and acts on them.
  */
-import { firstEpoch } from '../../model/ring.ts';
-import { clockAtMs, laterClock } from '../../model/version.ts';
-import { isFoundedBy } from '../protocol/cluster-lineage.ts';
-import type { DirectoryClaim } from '../protocol/ports.ts';
-import type { Hello } from './codecs/frames.ts';
+import { firstEpoch } from '../../../model/ring.ts';
+import { clockAtMs, laterClock } from '../../../model/version.ts';
+import { isFoundedBy } from '../../protocol/cluster-lineage.ts';
+import type { DirectoryClaim } from '../../protocol/ports.ts';
+import type { Hello } from '../codecs/frames.ts';
 
 /** The part of a reachable peer's handshake that these rules use. */
 interface FoundingPeer
