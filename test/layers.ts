@@ -58,6 +58,7 @@ export const layerOrder: readonly string[] = [
   'server/api',
   'server/peers/transport',
   'server/handlers',
+  'server/node/joining',
   'server/node',
   'server/migration',
   'testing',

@@ -3,17 +3,17 @@ import { formatHostPort } from '../../src/model/node-address.ts';
 import type { Logger } from '../../src/runtime/logger.ts';
 import { clusterHandlers } from '../../src/server/handlers/cluster-handlers.ts';
 import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
-import { AddressPublisher } from '../../src/server/node/address-publisher.ts';
 import { ClusterEntry } from '../../src/server/node/cluster-entry.ts';
 import { engineWarnings } from '../../src/server/node/engine-warnings.ts';
 import { FollowingDialer } from '../../src/server/node/following-dialer.ts';
-import { JoinAdmission } from '../../src/server/node/join-admission.ts';
+import { AddressPublisher } from '../../src/server/node/joining/address-publisher.ts';
+import { JoinAdmission } from '../../src/server/node/joining/join-admission.ts';
 import {
   type JoinedCluster,
   type JoinParams,
   joinedClusterOf,
   joinRequestOf,
-} from '../../src/server/node/joining.ts';
+} from '../../src/server/node/joining/joining.ts';
 import { type NodeResources, openNodeResources } from '../../src/server/node/node-resources.ts';
 import type { FrameDialer } from '../../src/server/peers/codecs/frames.ts';
 import { lineageOf } from '../../src/server/protocol/cluster-lineage.ts';

@@ -16,7 +16,7 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import { nextEpoch } from '../ring/ring-change.ts';
 import type { RestoreMarker } from '../storage/state/restore-marker.ts';
 import type { Engine } from './engine.ts';
-import type { JoinCluster, JoinParams } from './joining.ts';
+import type { JoinCluster, JoinParams } from './joining/joining.ts';
 import type { NodeStorageOptions } from './open-node-storage.ts';
 
 interface RestoreContext extends NodeContext {

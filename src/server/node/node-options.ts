@@ -6,7 +6,7 @@ import type { IdentityFiles } from '../../tls/identity-files.ts';
 import type { ReplicasView } from '../handlers/follow-replicas.ts';
 import type { FileSystem } from '../storage/directory/file-system.ts';
 import type { OpenDirectory } from './disk.ts';
-import type { JoinCluster } from './joining.ts';
+import type { JoinCluster } from './joining/joining.ts';
 import type { NodeStorageOptions } from './open-node-storage.ts';
 
 /** The configuration of a node. Defaults match those of the command line. */

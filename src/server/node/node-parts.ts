@@ -14,14 +14,14 @@ import { PeerServer, servePeersOnClientPort } from '../peers/transport/peer-serv
 import { SocketDialer } from '../peers/transport/socket-dialer.ts';
 import { lineageOf } from '../protocol/cluster-lineage.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import { AddressPublisher } from './address-publisher.ts';
 import { AddressWarnings } from './address-warnings.ts';
 import type { Disk } from './disk.ts';
 import { Engine } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
 import { FollowingDialer } from './following-dialer.ts';
-import { JoinAdmission } from './join-admission.ts';
-import { probeNonce } from './joining.ts';
+import { AddressPublisher } from './joining/address-publisher.ts';
+import { JoinAdmission } from './joining/join-admission.ts';
+import { probeNonce } from './joining/joining.ts';
 import {
   type QuorateNodeOptions,
   startupWindowMsDefault,

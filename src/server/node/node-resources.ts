@@ -12,7 +12,7 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import { ClusterRestore } from './cluster-restore.ts';
 import type { Disk } from './disk.ts';
 import { ignoredSettings } from './ignored-settings.ts';
-import { type JoinCluster, joinCluster } from './joining.ts';
+import { type JoinCluster, joinCluster } from './joining/joining.ts';
 import { followNodeIdentity } from './node-identity.ts';
 import {
   clusterNameDefault,

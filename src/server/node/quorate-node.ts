@@ -6,10 +6,10 @@ import type { NodeEngineService } from '../handlers/engine-service.ts';
 import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import type { PeerServer } from '../peers/transport/peer-server.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { AddressPublisher } from './address-publisher.ts';
 import type { AddressWarnings } from './address-warnings.ts';
 import { ClusterEntry } from './cluster-entry.ts';
 import type { Engine } from './engine.ts';
+import type { AddressPublisher } from './joining/address-publisher.ts';
 import {
   type QuorateNodeComponents,
   type QuorateNodeOptions,

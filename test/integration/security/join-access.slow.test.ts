@@ -8,7 +8,7 @@ import { type LogData, silentLogger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { probeAuthentication } from '../../../src/server/api/probe-authentication.ts';
-import { type JoinParams, joinCluster } from '../../../src/server/node/joining.ts';
+import { type JoinParams, joinCluster } from '../../../src/server/node/joining/joining.ts';
 import type { QuorateNodeOptions } from '../../../src/server/node/node-options.ts';
 import { QuorateNode } from '../../../src/server/node/quorate-node.ts';
 import { PeerIdentity } from '../../../src/server/peers/transport/peer-identity.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
-import type { JoinParams } from '../../../src/server/node/joining.ts';
+import type { JoinParams } from '../../../src/server/node/joining/joining.ts';
 import { openNodeStorage } from '../../../src/server/node/open-node-storage.ts';
 import { contextOf } from '../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';

@@ -4,9 +4,9 @@ import {
   AddressFault,
   type JoinRequest,
   type JoinResponse,
-} from '../../../generated/quorate/internal/v1/peer.ts';
-import { QuorateError } from '../../base/quorate-error.ts';
-import { capabilities } from '../../model/capabilities.ts';
+} from '../../../../generated/quorate/internal/v1/peer.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { capabilities } from '../../../model/capabilities.ts';
 import {
   everyHost,
   formatEndpoint,
@@ -15,17 +15,17 @@ import {
   parseHost,
   parseHostPort,
   peerPortOf,
-} from '../../model/node-address.ts';
-import type { Ring } from '../../model/ring.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { systemResolver } from '../../runtime/host-resolver.ts';
-import { drawId, type Random } from '../../runtime/random.ts';
-import type { SecureCredentials } from '../../tls/secure-credentials.ts';
-import { connectionProblem } from '../../wire/transport-failure.ts';
-import { bindAll, isAddressUnavailable, unavailableAdvice } from '../api/listen-addresses.ts';
-import { protocolVersion } from '../peers/identity/handshake.ts';
-import { requestJoin } from '../peers/transport/peer-stream.ts';
-import { parseRing } from '../ring/ring-text.ts';
+} from '../../../model/node-address.ts';
+import type { Ring } from '../../../model/ring.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { systemResolver } from '../../../runtime/host-resolver.ts';
+import { drawId, type Random } from '../../../runtime/random.ts';
+import type { SecureCredentials } from '../../../tls/secure-credentials.ts';
+import { connectionProblem } from '../../../wire/transport-failure.ts';
+import { bindAll, isAddressUnavailable, unavailableAdvice } from '../../api/listen-addresses.ts';
+import { protocolVersion } from '../../peers/identity/handshake.ts';
+import { requestJoin } from '../../peers/transport/peer-stream.ts';
+import { parseRing } from '../../ring/ring-text.ts';
 import { loopbackRemedy } from './address-advice.ts';
 
 /** Parameters for joining a running cluster through a seed node. */

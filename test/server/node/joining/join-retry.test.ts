@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { QuorateError } from '../../../src/base/quorate-error.ts';
-import { type LogData, silentLogger } from '../../../src/runtime/logger.ts';
-import { retryJoin } from '../../../src/server/node/join-retry.ts';
-import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+import { QuorateError } from '../../../../src/base/quorate-error.ts';
+import { type LogData, silentLogger } from '../../../../src/runtime/logger.ts';
+import { retryJoin } from '../../../../src/server/node/joining/join-retry.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 const unreachable = new QuorateError('CONNECTION_FAILED', {}, 'seed:9090 (unknown host)');
 const refusal = (message: string) => new QuorateError('CONFIGURATION', {}, message);

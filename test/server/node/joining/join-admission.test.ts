@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { NodeAddress } from '../../../src/model/node-address.ts';
-import { silentLogger } from '../../../src/runtime/logger.ts';
-import { AddressBook } from '../../../src/server/handlers/address-book.ts';
-import { AddressPublisher } from '../../../src/server/node/address-publisher.ts';
-import { JoinAdmission } from '../../../src/server/node/join-admission.ts';
-import { joinRequestOf } from '../../../src/server/node/joining.ts';
-import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
-import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+import type { NodeAddress } from '../../../../src/model/node-address.ts';
+import { silentLogger } from '../../../../src/runtime/logger.ts';
+import { AddressBook } from '../../../../src/server/handlers/address-book.ts';
+import { AddressPublisher } from '../../../../src/server/node/joining/address-publisher.ts';
+import { JoinAdmission } from '../../../../src/server/node/joining/join-admission.ts';
+import { joinRequestOf } from '../../../../src/server/node/joining/joining.ts';
+import { nextEpoch } from '../../../../src/server/ring/ring-change.ts';
+import { SimulatedCluster } from '../../../support/simulated-cluster.ts';
 
 const moved: NodeAddress = { name: 'replica1', host: 'elsewhere', port: 1 };
 

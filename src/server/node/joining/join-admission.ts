@@ -2,32 +2,32 @@ import {
   AddressFault,
   type JoinRequest,
   type JoinResponse,
-} from '../../../generated/quorate/internal/v1/peer.ts';
-import { QuorateError } from '../../base/quorate-error.ts';
+} from '../../../../generated/quorate/internal/v1/peer.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
 import {
   formatHostPort,
   isSameAddress,
   type NodeAddress,
   peerPortOf,
-} from '../../model/node-address.ts';
-import { tokenCount } from '../../model/partitioner.ts';
-import { Ring } from '../../model/ring.ts';
-import { parseZoneName } from '../../model/zones.ts';
-import { sleep } from '../../runtime/clock.ts';
-import { FailureCauses } from '../../runtime/failure-causes.ts';
-import { shortId } from '../../runtime/random.ts';
-import { isNodeName } from '../config/replicas-file.ts';
-import type { AddressBook } from '../handlers/address-book.ts';
-import type { OwnData } from '../peers/identity/data-history.ts';
-import { missingUsersMessage, protocolVersion } from '../peers/identity/handshake.ts';
-import type { LinkSet } from '../peers/link-set.ts';
-import { liveSilenceMsMax } from '../peers/peer-link.ts';
-import type { JoinCertificate } from '../peers/transport/peer-server.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import { missingRingSupport, requireRingSupport } from '../ring/ring-capabilities.ts';
-import { withNode } from '../ring/ring-nodes.ts';
-import { formatRing } from '../ring/ring-text.ts';
-import type { RingChanges } from '../topology/ring-changes.ts';
+} from '../../../model/node-address.ts';
+import { tokenCount } from '../../../model/partitioner.ts';
+import { Ring } from '../../../model/ring.ts';
+import { parseZoneName } from '../../../model/zones.ts';
+import { sleep } from '../../../runtime/clock.ts';
+import { FailureCauses } from '../../../runtime/failure-causes.ts';
+import { shortId } from '../../../runtime/random.ts';
+import { isNodeName } from '../../config/replicas-file.ts';
+import type { AddressBook } from '../../handlers/address-book.ts';
+import type { OwnData } from '../../peers/identity/data-history.ts';
+import { missingUsersMessage, protocolVersion } from '../../peers/identity/handshake.ts';
+import type { LinkSet } from '../../peers/link-set.ts';
+import { liveSilenceMsMax } from '../../peers/peer-link.ts';
+import type { JoinCertificate } from '../../peers/transport/peer-server.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
+import { missingRingSupport, requireRingSupport } from '../../ring/ring-capabilities.ts';
+import { withNode } from '../../ring/ring-nodes.ts';
+import { formatRing } from '../../ring/ring-text.ts';
+import type { RingChanges } from '../../topology/ring-changes.ts';
 import type { AddressPublisher } from './address-publisher.ts';
 
 /** Dependencies of {@link JoinAdmission}. */

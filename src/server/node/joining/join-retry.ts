@@ -4,10 +4,10 @@
  */
 
 import { isIP } from 'node:net';
-import { QuorateError } from '../../base/quorate-error.ts';
-import { sleep } from '../../runtime/clock.ts';
-import { FailureCauses } from '../../runtime/failure-causes.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { sleep } from '../../../runtime/clock.ts';
+import { FailureCauses } from '../../../runtime/failure-causes.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
 import type { JoinParams } from './joining.ts';
 
 const waitMsMax = 120_000;

@@ -1,11 +1,11 @@
-import { reached } from '../../base/rare-paths.ts';
-import { isSameAddress, type NodeAddress } from '../../model/node-address.ts';
-import { firstEpoch, type Ring } from '../../model/ring.ts';
-import type { AddressBook } from '../handlers/address-book.ts';
-import { BackgroundTask } from '../process/background-task.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import { withNode } from '../ring/ring-nodes.ts';
-import type { RingChanges } from '../topology/ring-changes.ts';
+import { reached } from '../../../base/rare-paths.ts';
+import { isSameAddress, type NodeAddress } from '../../../model/node-address.ts';
+import { firstEpoch, type Ring } from '../../../model/ring.ts';
+import type { AddressBook } from '../../handlers/address-book.ts';
+import { BackgroundTask } from '../../process/background-task.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
+import { withNode } from '../../ring/ring-nodes.ts';
+import type { RingChanges } from '../../topology/ring-changes.ts';
 
 interface PublisherComponents extends NodeContext {
   readonly addresses: AddressBook;

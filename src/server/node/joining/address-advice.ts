@@ -1,7 +1,7 @@
 /** Tells an operator which address keeps two nodes apart, and what to do about it. */
 import { isIP } from 'node:net';
-import { formatEndpoint, isLoopback, type ResolvedEndpoint } from '../../model/node-address.ts';
-import type { AddressFault } from '../peers/codecs/frames.ts';
+import { formatEndpoint, isLoopback, type ResolvedEndpoint } from '../../../model/node-address.ts';
+import type { AddressFault } from '../../peers/codecs/frames.ts';
 
 /** A peer with which the local node has no link. */
 export interface UnconnectedPeer {
