@@ -59,6 +59,7 @@ export const layerOrder: readonly string[] = [
   'server/peers/transport',
   'server/handlers',
   'server/node/joining',
+  'server/node/warnings',
   'server/node',
   'server/migration',
   'testing',

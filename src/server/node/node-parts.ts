@@ -14,7 +14,6 @@ import { PeerServer, servePeersOnClientPort } from '../peers/transport/peer-serv
 import { SocketDialer } from '../peers/transport/socket-dialer.ts';
 import { lineageOf } from '../protocol/cluster-lineage.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import { AddressWarnings } from './address-warnings.ts';
 import type { Disk } from './disk.ts';
 import { Engine } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
@@ -30,7 +29,8 @@ import {
 import type { NodeResources } from './node-resources.ts';
 import { collectWarnings } from './node-warnings.ts';
 import { registeredHost } from './registered-address.ts';
-import { Warnings } from './warnings.ts';
+import { AddressWarnings } from './warnings/address-warnings.ts';
+import { Warnings } from './warnings/warnings.ts';
 
 interface NodeParts extends NodeServers {
   readonly engine: Engine;

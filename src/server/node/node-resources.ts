@@ -11,7 +11,6 @@ import { PeerIdentity } from '../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { ClusterRestore } from './cluster-restore.ts';
 import type { Disk } from './disk.ts';
-import { ignoredSettings } from './ignored-settings.ts';
 import { type JoinCluster, joinCluster } from './joining/joining.ts';
 import { followNodeIdentity } from './node-identity.ts';
 import {
@@ -21,6 +20,7 @@ import {
   type TlsOptions,
 } from './node-options.ts';
 import { openNodeStorage } from './open-node-storage.ts';
+import { ignoredSettings } from './warnings/ignored-settings.ts';
 
 /** Everything that must be loaded before a node can be constructed. */
 export interface NodeResources {

@@ -5,16 +5,16 @@ import type { ApiServer } from '../api/api-server.ts';
 import { probeAuthentication } from '../api/probe-authentication.ts';
 import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import { warningsOf } from '../status/warning.ts';
-import type { AddressWarnings } from './address-warnings.ts';
-import { ClusterWarnings } from './cluster-warnings.ts';
 import type { Engine } from './engine.ts';
 import { engineWarnings } from './engine-warnings.ts';
 import type { QuorateNodeOptions } from './node-options.ts';
 import type { NodeResources } from './node-resources.ts';
-import { OlderPeerAccess } from './older-peer-access.ts';
 import { registeredHost, registrationWarning } from './registered-address.ts';
-import { UnregisteredPeers } from './unregistered-peers.ts';
-import type { Warnings } from './warnings.ts';
+import type { AddressWarnings } from './warnings/address-warnings.ts';
+import { ClusterWarnings } from './warnings/cluster-warnings.ts';
+import { OlderPeerAccess } from './warnings/older-peer-access.ts';
+import { UnregisteredPeers } from './warnings/unregistered-peers.ts';
+import type { Warnings } from './warnings/warnings.ts';
 
 interface WarningSources {
   readonly addressWarnings: AddressWarnings;

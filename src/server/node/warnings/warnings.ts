@@ -1,14 +1,14 @@
 import { isIP } from 'node:net';
-import { formatHostPort } from '../../model/node-address.ts';
-import type { Timer } from '../../runtime/clock.ts';
-import { parseCertificateTime } from '../../runtime/format-time.ts';
-import { expiryWarning } from '../../tls/expiry.ts';
-import type { TlsIdentity } from '../../tls/tls-identity.ts';
-import type { UsersView } from '../api/auth/users.ts';
-import type { ReplicasView } from '../handlers/follow-replicas.ts';
-import { revokedRemedy } from '../peers/transport/peer-identity.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import { type Warning, warningsOf } from '../status/warning.ts';
+import { formatHostPort } from '../../../model/node-address.ts';
+import type { Timer } from '../../../runtime/clock.ts';
+import { parseCertificateTime } from '../../../runtime/format-time.ts';
+import { expiryWarning } from '../../../tls/expiry.ts';
+import type { TlsIdentity } from '../../../tls/tls-identity.ts';
+import type { UsersView } from '../../api/auth/users.ts';
+import type { ReplicasView } from '../../handlers/follow-replicas.ts';
+import { revokedRemedy } from '../../peers/transport/peer-identity.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
+import { type Warning, warningsOf } from '../../status/warning.ts';
 
 interface WarningSettings {
   /** The client address. */

@@ -1,6 +1,6 @@
-import type { NodeAddress } from '../../model/node-address.ts';
-import type { Ring } from '../../model/ring.ts';
-import { ringOfOrigin } from '../../model/ring-origin.ts';
+import type { NodeAddress } from '../../../model/node-address.ts';
+import type { Ring } from '../../../model/ring.ts';
+import { ringOfOrigin } from '../../../model/ring-origin.ts';
 
 interface Settings {
   readonly node: string;

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { StaticMembership } from '../../../src/server/membership/membership.ts';
-import { UnregisteredPeers } from '../../../src/server/node/unregistered-peers.ts';
-import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
-import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+import { StaticMembership } from '../../../../src/server/membership/membership.ts';
+import { UnregisteredPeers } from '../../../../src/server/node/warnings/unregistered-peers.ts';
+import { contextOf, ringOf } from '../../../support/cluster/node-context.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 it('a node warns of a live peer that stays unregistered in its ZooKeeper', async () => {
   const time = new SimulatedTime();

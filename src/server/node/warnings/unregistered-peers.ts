@@ -1,6 +1,6 @@
-import type { Membership } from '../membership/membership.ts';
-import type { LinkSet } from '../peers/link-set.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
+import type { Membership } from '../../membership/membership.ts';
+import type { LinkSet } from '../../peers/link-set.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
 import { LastingConditions } from './lasting-conditions.ts';
 
 interface Components extends Pick<NodeContext, 'clock' | 'ring'> {

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { silentLogger } from '../../../src/runtime/logger.ts';
-import { Users } from '../../../src/server/api/auth/users.ts';
-import { Revocations } from '../../../src/server/config/revocations.ts';
-import { parseUsers } from '../../../src/server/config/users-file.ts';
-import { ClusterWarnings } from '../../../src/server/node/cluster-warnings.ts';
-import { OlderPeerAccess } from '../../../src/server/node/older-peer-access.ts';
-import type { OperatorReport } from '../../../src/server/protocol/heartbeat-stats.ts';
-import { distinctWarnings } from '../../../src/server/status/warning.ts';
-import { keeperOf, ringOf } from '../../support/cluster/node-context.ts';
-import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+import { silentLogger } from '../../../../src/runtime/logger.ts';
+import { Users } from '../../../../src/server/api/auth/users.ts';
+import { Revocations } from '../../../../src/server/config/revocations.ts';
+import { parseUsers } from '../../../../src/server/config/users-file.ts';
+import { ClusterWarnings } from '../../../../src/server/node/warnings/cluster-warnings.ts';
+import { OlderPeerAccess } from '../../../../src/server/node/warnings/older-peer-access.ts';
+import type { OperatorReport } from '../../../../src/server/protocol/heartbeat-stats.ts';
+import { distinctWarnings } from '../../../../src/server/status/warning.ts';
+import { keeperOf, ringOf } from '../../../support/cluster/node-context.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 const usersOf = (text: string): Users =>
   new Users(

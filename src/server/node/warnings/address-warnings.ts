@@ -1,13 +1,13 @@
-import { type NodeAddress, peerPortOf } from '../../model/node-address.ts';
-import type { Timer } from '../../runtime/clock.ts';
-import { FailureCauses } from '../../runtime/failure-causes.ts';
-import type { HostResolver } from '../../runtime/host-resolver.ts';
-import type { AddressBook } from '../handlers/address-book.ts';
-import type { LinkSet } from '../peers/link-set.ts';
-import type { PeerLink } from '../peers/peer-link.ts';
-import type { PeerIdentity } from '../peers/transport/peer-identity.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import { addressAdvice, type UnconnectedPeer } from './joining/address-advice.ts';
+import { type NodeAddress, peerPortOf } from '../../../model/node-address.ts';
+import type { Timer } from '../../../runtime/clock.ts';
+import { FailureCauses } from '../../../runtime/failure-causes.ts';
+import type { HostResolver } from '../../../runtime/host-resolver.ts';
+import type { AddressBook } from '../../handlers/address-book.ts';
+import type { LinkSet } from '../../peers/link-set.ts';
+import type { PeerLink } from '../../peers/peer-link.ts';
+import type { PeerIdentity } from '../../peers/transport/peer-identity.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
+import { addressAdvice, type UnconnectedPeer } from '../joining/address-advice.ts';
 import { LastingConditions } from './lasting-conditions.ts';
 
 interface AddressComponents extends NodeContext {

@@ -1,4 +1,4 @@
-import type { Clock } from '../../runtime/clock.ts';
+import type { Clock } from '../../../runtime/clock.ts';
 
 /** Nodes that start or restart need a moment to connect and register, which deserves no warning. */
 const graceMs = 5_000;
