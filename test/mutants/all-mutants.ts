@@ -1,64 +1,75 @@
 import { clientMutants, clientScenarioMutants } from './client-mutants.ts';
+import { clockMutants, clockScenarioMutants } from './clock-mutants.ts';
+import { counterMutants } from './counter-mutants.ts';
 import { durabilityMutants, durabilityScenarioMutants } from './durability-mutants.ts';
 import { gcMutants, gcScenarioMutants } from './gc-mutants.ts';
-import { identityScenarioMutants } from './identity-mutants.ts';
-import { incidentMutants } from './incident-mutants.ts';
+import { hintScenarioMutants } from './hint-mutants.ts';
+import { identityMutants, identityScenarioMutants } from './identity-mutants.ts';
 import { listMutants, listScenarioMutants } from './list-mutants.ts';
 import { livenessMutants, livenessScenarioMutants } from './liveness-mutants.ts';
-import { membershipMutants } from './membership-mutants.ts';
+import { lockMutants, lockScenarioMutants } from './lock-mutants.ts';
+import { membershipMutants, membershipScenarioMutants } from './membership-mutants.ts';
 import type { Mutant, ScenarioMutant } from './mutant.ts';
+import { outcomeMutants, outcomeScenarioMutants } from './outcome-mutants.ts';
 import { paxosMutants, paxosScenarioMutants } from './paxos-mutants.ts';
 import { importMutants, procedureMutants } from './procedure-mutants.ts';
-import { proofMutants, proofScenarioMutants } from './proof-mutants.ts';
 import { quorumMutants, quorumScenarioMutants } from './quorum-mutants.ts';
-import { rareMutants } from './rare-mutants.ts';
-import { rebuildMutants } from './rebuild-mutants.ts';
-import { regressionMutants } from './regression-mutants.ts';
+import { rebuildMutants, rebuildScenarioMutants } from './rebuild-mutants.ts';
 import { repairMutants, repairScenarioMutants } from './repair-mutants.ts';
-import { ringMutants } from './ring-mutants.ts';
+import { restoreScenarioMutants } from './restore-mutants.ts';
+import { ringMutants, ringScenarioMutants } from './ring-mutants.ts';
+import { simulatorScenarioMutants } from './simulator-mutants.ts';
 import { storageMutants, storageScenarioMutants } from './storage-mutants.ts';
+import { trafficScenarioMutants } from './traffic-mutants.ts';
 import { watchMutants, watchScenarioMutants } from './watch-mutants.ts';
-import { workloadMutants, workloadScenarioMutants } from './workload-mutants.ts';
 
 /** Mutants that the simulator must detect. */
 export const simulatorMutants: readonly Mutant[] = [
-  ...quorumMutants,
+  ...clientMutants,
+  ...clockMutants,
+  ...counterMutants,
   ...durabilityMutants,
   ...gcMutants,
-  ...repairMutants,
-  ...paxosMutants,
-  ...watchMutants,
+  ...identityMutants,
   ...listMutants,
   ...livenessMutants,
-  ...procedureMutants,
+  ...lockMutants,
   ...membershipMutants,
-  ...incidentMutants,
-  ...proofMutants,
+  ...outcomeMutants,
+  ...paxosMutants,
+  ...procedureMutants,
+  ...quorumMutants,
+  ...rebuildMutants,
+  ...repairMutants,
+  ...ringMutants,
   ...storageMutants,
-  ...workloadMutants,
-  ...clientMutants,
+  ...watchMutants,
 ];
 
 /** Mutants that a named test must detect. */
 export const scenarioMutants: readonly ScenarioMutant[] = [
-  ...quorumScenarioMutants,
+  ...clientScenarioMutants,
+  ...clockScenarioMutants,
   ...durabilityScenarioMutants,
   ...gcScenarioMutants,
-  ...repairScenarioMutants,
-  ...paxosScenarioMutants,
+  ...hintScenarioMutants,
   ...identityScenarioMutants,
-  ...watchScenarioMutants,
-  ...ringMutants,
-  ...importMutants,
-  ...proofScenarioMutants,
   ...listScenarioMutants,
   ...livenessScenarioMutants,
+  ...lockScenarioMutants,
+  ...membershipScenarioMutants,
+  ...outcomeScenarioMutants,
+  ...paxosScenarioMutants,
+  ...importMutants,
+  ...quorumScenarioMutants,
+  ...rebuildScenarioMutants,
+  ...repairScenarioMutants,
+  ...restoreScenarioMutants,
+  ...ringScenarioMutants,
+  ...simulatorScenarioMutants,
   ...storageScenarioMutants,
-  ...workloadScenarioMutants,
-  ...clientScenarioMutants,
-  ...rebuildMutants,
-  ...rareMutants,
-  ...regressionMutants,
+  ...trafficScenarioMutants,
+  ...watchScenarioMutants,
 ];
 
 /** The mutants that the slow suite runs: one or two quick ones for each guarantee. */

@@ -182,4 +182,38 @@ export const clientScenarioMutants: readonly ScenarioMutant[] = [
       'is not denied when the later puts are refused',
     ],
   },
+  {
+    name: 'has a client that deletes the key of a create that failed over',
+    edits: [
+      {
+        file: 'src/client/routing/create-failover.js',
+        find: '!outcome.applied || version === reported',
+        replace: '!outcome.applied || (version === reported && open < 2)',
+      },
+    ],
+    test: ['test/scenarios/locks/lock-retries.test.js', 'after its create has failed over'],
+    isRare: true,
+  },
+  {
+    name: 'has a client that keeps sending gets to a stalled node',
+    edits: [
+      {
+        file: 'src/client/routing/cluster-links.js',
+        find: 'this.stalled.hasOne(nowMs)',
+        replace: 'false',
+      },
+    ],
+    test: ['test/scenarios/faults/degraded-replicas.test.js', 'sends its gets elsewhere'],
+  },
+  {
+    name: 'has a client that keeps sending lists to a stalled node',
+    edits: [
+      {
+        file: 'src/client/routing/cluster-links.js',
+        find: '[healthy, others, responsive]',
+        replace: '[others, responsive]',
+      },
+    ],
+    test: ['test/scenarios/faults/degraded-replicas.test.js', 'sends its lists elsewhere'],
+  },
 ];

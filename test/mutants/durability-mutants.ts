@@ -87,4 +87,55 @@ export const durabilityScenarioMutants: readonly ScenarioMutant[] = [
     ],
     test: ['test/server/storage/records/votes.test.js', 'are acknowledged only once durable'],
   },
+  {
+    name: 'ignores a failed flush',
+    edits: [
+      {
+        file: 'src/server/storage/tables/group-commit.js',
+        find: 'for (const { reject } of group)\n                    reject(error);',
+        replace: 'for (const { resolve } of group)\n                    resolve();',
+      },
+    ],
+    test: ['test/server/storage/tables/group-commit.test.js', 'are rejected on a full disk'],
+    isRare: true,
+  },
+  {
+    name: 'serves reads after a restart that may have lost a visible write',
+    edits: [
+      {
+        file: 'src/server/replica/request-router.js',
+        find: 'if (isCounted && this.#context.storage.proposals.isDoubted(request.key))',
+        replace: 'if (false)',
+      },
+    ],
+    test: ['test/server/replica/key-acceptor.test.js', 'may be stale after a restart'],
+    isRare: true,
+  },
+  {
+    name: 'evaluates conditions after a restart that may have lost a visible write',
+    edits: [
+      {
+        file: 'src/server/replica/key-acceptor.js',
+        find: 'if (condition && storage.proposals.isDoubted(key))',
+        replace: 'if (false)',
+      },
+    ],
+    test: ['test/server/replica/key-acceptor.test.js', 'may be stale after a restart'],
+    isRare: true,
+  },
+  {
+    name: 'trusts its records after a restart without Paxos repair',
+    edits: [
+      {
+        file: 'src/server/repair/paxos-repair.js',
+        find: 'const newest = await finish(key);',
+        replace: 'const newest = undefined;',
+      },
+    ],
+    test: [
+      'test/scenarios/cas/conditional-writes.slow.test.js',
+      'survives a crash of all replicas',
+    ],
+    isRare: true,
+  },
 ];

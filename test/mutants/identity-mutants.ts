@@ -1,5 +1,5 @@
 /** Mutants that trust an unverified peer, message or disk. */
-import type { ScenarioMutant } from './mutant.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
 
 export const identityScenarioMutants: readonly ScenarioMutant[] = [
   {
@@ -91,5 +91,39 @@ export const identityScenarioMutants: readonly ScenarioMutant[] = [
       'test/server/peers/identity/cluster-founding.test.js',
       'is not regenerated while a node that may',
     ],
+  },
+  {
+    name: 'refuses an intact node whose hello was overtaken by a data mark',
+    edits: [
+      { file: 'src/server/peers/link-set.js', find: 'this.#mayBeDelayed(hello)', replace: 'false' },
+    ],
+    test: ['test/scenarios/monitoring/operator-advice.slow.test.js', 'look like an old copy'],
+  },
+];
+
+export const identityMutants: readonly Mutant[] = [
+  {
+    name: 'votes after a peer has refused its data',
+    mode: 'incidents',
+    edits: [
+      {
+        file: 'src/server/peers/link-set.js',
+        find: 'this.stop();',
+        replace: 'this.#joining.stop();',
+      },
+    ],
+    profile: { nodes: 3, replicationFactor: 3, incident: 'old disk' },
+  },
+  {
+    name: 'accepts a machine that was reverted with its memory',
+    mode: 'incidents',
+    edits: [
+      {
+        file: 'src/server/peers/link-set.js',
+        find: 'this.linkTo(other.node)?.welcome?.incarnation',
+        replace: 'this.#accepted.get(other.node)',
+      },
+    ],
+    profile: { nodes: 3, replicationFactor: 3, incident: 'reverted machine' },
   },
 ];

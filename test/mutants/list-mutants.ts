@@ -98,4 +98,20 @@ export const listScenarioMutants: readonly ScenarioMutant[] = [
       'turns to another replica promptly',
     ],
   },
+  {
+    name: 'omits keys that the source replica missed from a list',
+    edits: [
+      {
+        file: 'src/server/coordinator/list/list-core.js',
+        find: 'holdersOf(record.key)?.set(node, record);',
+        replace:
+          'if (node === [...slices.keys()][0] || found.has(record.mapKey)) holdersOf(record.key)?.set(node, record);',
+      },
+    ],
+    test: [
+      'test/scenarios/watches/lists.slow.test.js',
+      'includes keys that one of the queried replicas missed',
+    ],
+    isRare: true,
+  },
 ];

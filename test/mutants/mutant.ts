@@ -29,4 +29,6 @@ export interface ScenarioMutant {
   readonly edits: readonly Edit[];
   /** The compiled test file, and part of the name of the test that must fail. */
   readonly test: readonly [file: string, words: string];
+  /** The simulator detects it too, but in too few seeds, or too slowly, for every release check. */
+  readonly isRare?: true;
 }

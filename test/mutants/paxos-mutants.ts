@@ -9,6 +9,8 @@ const conditionalTest = 'test/server/coordinator/cas/conditional-operation.test.
 const shortcutsTest = 'test/scenarios/cas/paxos-shortcuts.test.js';
 const prepare = 'src/server/coordinator/cas/prepare-core.js';
 const acceptor = 'src/server/replica/key-acceptor.js';
+const sharedCounters = 'test/scenarios/cas/shared-counters.slow.test.js';
+const leaseTable = 'test/server/replica/advisory-lease-table.test.js';
 
 export const paxosMutants: readonly Mutant[] = [
   {
@@ -288,5 +290,79 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
     name: 'treats a vote as decisive long after it was requested',
     edits: [{ file: acceptor, find: '&& !isLate', replace: '' }],
     test: ['test/server/replica/key-acceptor.test.js', 'unless the request is too old'],
+  },
+  {
+    name: 'accepts a proposal older than its stored record',
+    edits: [
+      {
+        file: 'src/server/replica/key-acceptor.js',
+        find: 'if (compareVersions(newest, record.version) >= 0)',
+        replace: 'if (newest === record)',
+      },
+    ],
+    test: [
+      'test/scenarios/quorum/write-acknowledgements.test.js',
+      'accepting another value for its version',
+    ],
+    isRare: true,
+  },
+  {
+    name: 'lets Expire revive an expired key',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/expire.js',
+        find: 'requiresLiveValue: true',
+        replace: 'requiresLiveValue: false',
+      },
+    ],
+    test: [
+      'test/scenarios/clocks/ttl-changes.slow.test.js',
+      'does not revive a key that expires after the read',
+    ],
+    isRare: true,
+  },
+  {
+    name: 'keeps a ballot that it passes to the next coordinator',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/advisory-leases.js',
+        find: 'this.#lastWrites.delete(mapKey);',
+        replace: '',
+      },
+    ],
+    test: [sharedCounters, 'never has two proposers'],
+  },
+  {
+    name: 'passes one ballot to two holders of the advisory lease',
+    edits: [
+      {
+        file: 'src/server/replica/advisory-lease-table.js',
+        find: 'this.#ballots.delete(mapKey);',
+        replace: '',
+      },
+    ],
+    test: [leaseTable, 'to one later holder'],
+  },
+  {
+    name: 'passes a ballot into another ring epoch',
+    edits: [
+      {
+        file: 'src/server/replica/advisory-lease-table.js',
+        find: 'epoch === first.epoch',
+        replace: 'true',
+      },
+    ],
+    test: [leaseTable, 'of another ring epoch'],
+  },
+  {
+    name: 'passes a ballot on while a node runs 0.3.0',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/advisory-leases.js',
+        find: "!this.#context.capabilities?.allSupport('ballot-handoff')",
+        replace: 'false',
+      },
+    ],
+    test: [sharedCounters, 'keeps each ballot at its node'],
   },
 ];

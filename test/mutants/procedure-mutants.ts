@@ -3,7 +3,7 @@ import { clientsOnly } from './profiles.ts';
 
 const bulkImport = 'test/scenarios/backup/bulk-import.long.test.js';
 
-/** Bugs in operator procedures. Seeds of this mode are slow, so `rare-mutants.ts` has the others. */
+/** Bugs in operator procedures. Seeds of this mode are slow, so scenarios detect the others. */
 export const procedureMutants: readonly Mutant[] = [
   {
     mode: 'procedures',

@@ -182,4 +182,59 @@ export const quorumScenarioMutants: readonly ScenarioMutant[] = [
     ],
     test: ['test/server/membership/membership.test.js', 'each new incarnation only once'],
   },
+  {
+    name: 'counts a hint as an acknowledgement',
+    edits: [
+      {
+        file: 'src/server/coordinator/quorum/write-operation.js',
+        find: "this.#phase = 'store';",
+        replace: `this.#phase = 'store';
+          for (const node of this.#core.takeHints('down')) {
+            this.#context.hints.keep(node, this.#plan.key, record);
+            this.#core.addStoreReply(node, { outcome: 'ok', version: record.version });
+          }`,
+      },
+      {
+        file: 'src/server/coordinator/quorum/write-core.js',
+        find: 'new QuorumTally(plan.quorums, plan.writable)',
+        replace: 'new QuorumTally(plan.quorums, plan.replicas)',
+      },
+    ],
+    test: ['test/scenarios/quorum/write-acknowledgements.test.js', 'with one copy and one hint'],
+    isRare: true,
+  },
+  {
+    name: 'counts a refusal as an acknowledgement',
+    edits: [
+      {
+        file: 'src/server/coordinator/quorum/write-operation.js',
+        find: 'this.#core.addStoreReply(node, reply);',
+        replace:
+          "this.#core.addStoreReply(node, reply.outcome === 'refused' ? { outcome: 'ok', version: this.#record.version } : reply);",
+      },
+    ],
+    test: [
+      'test/scenarios/quorum/write-acknowledgements.test.js',
+      'with one copy and two refusals',
+    ],
+    isRare: true,
+  },
+  {
+    name: 'waits for its local replica without a timeout',
+    edits: [
+      { file: 'src/server/protocol/ask-replica.js', find: 'node === own ?', replace: 'false ?' },
+    ],
+    test: ['test/scenarios/faults/degraded-replicas.test.js', 'the local one defers its requests'],
+  },
+  {
+    name: 'waits for a slow replica instead of writing back to a full one',
+    edits: [
+      {
+        file: 'src/server/coordinator/quorum/read-core.js',
+        find: '!this.#sparesFull ||',
+        replace: '',
+      },
+    ],
+    test: ['test/scenarios/faults/degraded-replicas.test.js', 'on a replica whose disk is full'],
+  },
 ];

@@ -1,12 +1,12 @@
-import type { ScenarioMutant } from './mutant.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
 
 const rebuild = 'src/server/repair/rebuild.js';
 const bootstrap = 'src/server/topology/bootstrap.js';
 const afterRingChanges = 'test/scenarios/storage/rebuilds-after-ring-changes.slow.test.js';
 const withStalePeers = 'test/scenarios/storage/rebuilds-with-stale-peers.slow.test.js';
 
-/** Bugs in rebuilds that follow a ring change. */
-export const rebuildMutants: readonly ScenarioMutant[] = [
+/** Bugs in rebuilds, most of which show only after a ring change. */
+export const rebuildScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'rebuilds tokens that bootstrap has yet to clear',
     edits: [{ file: rebuild, find: 'if (bootstrap.hasBlockedTokens)', replace: 'if (false)' }],
@@ -96,5 +96,67 @@ export const rebuildMutants: readonly ScenarioMutant[] = [
       },
     ],
     test: ['test/server/repair/rebuild.test.js', 'copies accepted proposals before records'],
+  },
+  {
+    name: 'serves reads from a node that lost its disk',
+    edits: [
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'replica.setStatus({ servesReads: false });',
+        replace: '',
+      },
+    ],
+    test: ['test/scenarios/storage/lost-disk.long.test.js', 'does not count toward a read quorum'],
+    isRare: true,
+  },
+  {
+    name: 'restarts a rebuild in every epoch',
+    edits: [
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'saved?.lastMove === ring.lastMove',
+        replace: 'false',
+      },
+    ],
+    test: ['test/scenarios/monitoring/operator-advice.slow.test.js', 'keeps a completed stream'],
+  },
+];
+
+export const rebuildMutants: readonly Mutant[] = [
+  {
+    name: 'lets two rebuilds of five replicas wait for each other',
+    mode: 'incidents',
+    edits: [
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'this.#isRedundant(source)',
+        replace: 'false',
+      },
+    ],
+    profile: { nodes: 5, replicationFactor: 5, incident: 'two lost disks' },
+  },
+  {
+    name: 'completes a rebuild without a majority of sources',
+    mode: 'incidents',
+    edits: [
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: "streamed.length >= requiredAcks('QUORUM', replicas.length)",
+        replace: 'streamed.length > 0',
+      },
+    ],
+    profile: { nodes: 3, replicationFactor: 3, incident: 'two lost disks' },
+  },
+  {
+    name: 'advises a rebuild without an intact majority',
+    mode: 'incidents',
+    edits: [
+      {
+        file: 'src/server/status/health-summary.js',
+        find: '!lacksIntactMajority(cluster)',
+        replace: 'true',
+      },
+    ],
+    profile: { nodes: 3, replicationFactor: 3, incident: 'two lost disks' },
   },
 ];

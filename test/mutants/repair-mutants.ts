@@ -105,4 +105,58 @@ export const repairScenarioMutants: readonly ScenarioMutant[] = [
     ],
     test: [conditionalTest, 'if the decisive reply is lost'],
   },
+  {
+    name: 'streams no tombstones',
+    edits: [
+      {
+        file: 'src/server/repair/range-streamer.js',
+        find: 'if (found.record === undefined)',
+        replace: 'if (found.record?.value === undefined)',
+      },
+      {
+        file: 'src/server/repair/range-streamer.js',
+        find: 'if (!this.#isNewerThanLocal(entry))',
+        replace: 'if (entry.record.value === undefined || !this.#isNewerThanLocal(entry))',
+      },
+    ],
+    test: ['test/server/repair/range-streamer.test.js', 'copies the newest values and tombstones'],
+    isRare: true,
+  },
+  {
+    name: 'ignores versions in anti-entropy digests',
+    edits: [
+      {
+        file: 'src/server/storage/records/version-sums.js',
+        find: 'this.#hash(record, clockOffset,',
+        replace: 'this.#hash(record, record.length,',
+      },
+    ],
+    test: ['test/server/storage/records/range-digests.test.js', 'differ where only the'],
+    isRare: true,
+  },
+  {
+    name: 'marks only the compared replica dirty when it drops a comparison',
+    edits: [
+      {
+        file: 'src/server/coordinator/read-repair/read-repair.js',
+        find: 'new Set(items.flatMap(({ readable = [node] }) => readable))',
+        replace: '[node]',
+      },
+    ],
+    test: [
+      'test/scenarios/repair/repair-triggers.test.js',
+      'more reads than read repair can compare',
+    ],
+  },
+  {
+    name: 'leaves a copied proposal in doubt until the next scan',
+    edits: [
+      {
+        file: 'src/server/repair/paxos-repair.js',
+        find: 'if (this.#isWaitingForScan)',
+        replace: 'if (false)',
+      },
+    ],
+    test: ['test/scenarios/faults/degraded-replicas.test.js', 'has copied a proposal'],
+  },
 ];

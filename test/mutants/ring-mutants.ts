@@ -1,10 +1,10 @@
-import type { ScenarioMutant } from './mutant.ts';
+import type { Mutant, ScenarioMutant } from './mutant.ts';
 
 /**
  * Mutants that matter only during a ring change. Each token moves so quickly that random histories
  * rarely trigger them, so each names a specific test.
  */
-export const ringMutants: readonly ScenarioMutant[] = [
+export const ringScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'serves requests planned before the token moved',
     edits: [
@@ -88,5 +88,70 @@ export const ringMutants: readonly ScenarioMutant[] = [
       'test/scenarios/membership/ring-changes.slow.test.js',
       'stays readable below the closed timestamp while another replica is unreachable',
     ],
+  },
+  {
+    name: 'does not publish a new address in the ring',
+    edits: [
+      {
+        file: 'src/server/node/joining/join-admission.js',
+        find: 'publisher.publish(address.name);',
+        replace: ';',
+      },
+    ],
+    test: ['test/server/node/joining/join-admission.test.js', 'updates the ring although'],
+    isRare: true,
+  },
+  {
+    name: 'shrinks a preference list without streaming',
+    edits: [
+      {
+        file: 'src/server/ring/ring-change.js',
+        find: 'next.length < replicas.length ? next :',
+        replace: '',
+      },
+    ],
+    test: [
+      'test/scenarios/watches/shrinking-lists.slow.test.js',
+      'have every write when five replicas become three',
+    ],
+    isRare: true,
+  },
+  {
+    name: 'acknowledges a weak write that only a leaving replica holds',
+    edits: [
+      {
+        file: 'src/server/coordinator/plan/replica-plan.js',
+        find: "access !== 'read'",
+        replace: 'false',
+      },
+    ],
+    test: ['test/scenarios/quorum/weak-levels.slow.test.js', 'leaving replica alone'],
+  },
+];
+
+export const ringMutants: readonly Mutant[] = [
+  {
+    name: 'hides that a rollback waits for a lost node',
+    mode: 'incidents',
+    edits: [
+      {
+        file: 'src/server/handlers/ring-handlers.js',
+        find: 'without.includes(node) && canDoWithout(ring, node)',
+        replace: 'without.includes(node)',
+      },
+    ],
+    profile: { nodes: 3, replicationFactor: 3, incident: 'aborted replacement' },
+  },
+  {
+    name: 'keeps a leaver waiting for a lost node',
+    mode: 'incidents',
+    edits: [
+      {
+        file: 'src/server/topology/decommission.js',
+        find: '.some(isRepairable)',
+        replace: '.length > 0',
+      },
+    ],
+    profile: { nodes: 4, incident: 'leave beside a lost node' },
   },
 ];

@@ -7,15 +7,14 @@ import { modes } from '../simulation/modes.ts';
 import { allModes, type SweepSeed, sweep } from '../simulation/sweep.ts';
 import { firstSimulatorSeed, testSeed } from '../support/seed.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
-import { simulatorMutants } from './all-mutants.ts';
-import { rareMutants } from './rare-mutants.ts';
+import { scenarioMutants, simulatorMutants } from './all-mutants.ts';
 import { runSeeds } from './run-mutant.ts';
 
 const sampleSize = 15;
 const cpuSecondsMax = 180;
 
 /** Leaving out the rare mutants would overstate the result. */
-const candidates = [...simulatorMutants, ...rareMutants];
+const candidates = [...simulatorMutants, ...scenarioMutants.filter(({ isRare }) => isRare)];
 const random = new SeededRandom(testSeed);
 const names = new Set(process.argv.slice(2));
 const size = names.size || sampleSize;

@@ -127,4 +127,56 @@ export const storageScenarioMutants: readonly ScenarioMutant[] = [
     ],
     test: ['test/scenarios/membership/interrupted-starts.slow.test.js', 'a first start'],
   },
+  {
+    name: 'changes a record whose transaction has begun',
+    edits: [
+      {
+        file: 'src/server/storage/records/record-writer.js',
+        find: 'flight.waiting = undefined;',
+        replace: ';',
+      },
+    ],
+    test: ['test/server/storage/records/in-flight.test.js', 'coalesces queued writes of one key'],
+    isRare: true,
+  },
+  {
+    name: 'reports the timestamp of the last write instead of the highest',
+    edits: [
+      {
+        file: 'src/server/storage/records/newest-clock.js',
+        find: 'this.#clock = laterClock(this.#clock, clock);',
+        replace: 'this.#clock = laterClock(clock, 0n);',
+      },
+    ],
+    test: [
+      'test/scenarios/quorum/write-acknowledgements.test.js',
+      'replaces a put from a fast clock',
+    ],
+    isRare: true,
+  },
+  {
+    name: 'treats a corrupt record as absent',
+    edits: [
+      {
+        file: 'src/server/storage/records/corrupt-keys.js',
+        find: "if (this.has(key))\n            throw new QuorateError('RECORD_DAMAGED');",
+        replace: '',
+      },
+      {
+        file: 'src/server/storage/records/durable-storage.js',
+        find: 'return decodeVersion(key, bytes) ?? this.#throwCorrupt(key);',
+        replace: 'return decodeVersion(key, bytes);',
+      },
+      {
+        file: 'src/server/storage/records/durable-storage.js',
+        find: 'return decodeRecord(key, bytes) ?? this.#throwCorrupt(key);',
+        replace: 'return decodeRecord(key, bytes);',
+      },
+    ],
+    test: [
+      'test/scenarios/storage/corruption.long.test.js',
+      'are never served or treated as absent',
+    ],
+    isRare: true,
+  },
 ];

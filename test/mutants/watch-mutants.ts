@@ -239,4 +239,28 @@ export const watchScenarioMutants: readonly ScenarioMutant[] = [
       'stays within the node quota with a thousand stalled clients',
     ],
   },
+  {
+    name: 'lets a fast clock advance a watch position past an undelivered expiry',
+    edits: [
+      {
+        file: 'src/server/watch/expiries.js',
+        find: 'Math.min(liveUntilMs, this.#nowMs() - clockMarginMs)',
+        replace: 'this.#clock.realtimeMs() - clockMarginMs',
+      },
+      { file: 'src/server/watch/expiries.js', find: ' || timeMs > this.#nowMs()', replace: '' },
+    ],
+    test: ['test/scenarios/watches/watch-clock-steps.slow.test.js', 'clock steps by 60000 ms'],
+    isRare: true,
+  },
+  {
+    name: 'serves a repaired record before a resuming watch can find it',
+    edits: [
+      {
+        file: 'src/server/repair/corruption-repair.js',
+        find: 'changes.expect(',
+        replace: 'void (',
+      },
+    ],
+    test: ['test/scenarios/storage/corruption.long.test.js', 'reach a resuming watch'],
+  },
 ];

@@ -4,7 +4,7 @@ const dense = { mode: 'dense', profile: {} } as const;
 const outcomeCache = 'src/server/storage/records/outcome-cache.js';
 
 /** Bugs in the proof that a proposal was never chosen. Release 0.4.0 had the first one. */
-export const proofMutants: readonly Mutant[] = [
+export const outcomeMutants: readonly Mutant[] = [
   {
     ...dense,
     name: 'treats all ballots of a node as those of one request',
@@ -47,7 +47,7 @@ export const proofMutants: readonly Mutant[] = [
   },
 ];
 
-export const proofScenarioMutants: readonly ScenarioMutant[] = [
+export const outcomeScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'takes any ballot of its node for one that it has lost',
     edits: [
@@ -58,5 +58,17 @@ export const proofScenarioMutants: readonly ScenarioMutant[] = [
       },
     ],
     test: ['test/server/coordinator/cas/prepare-core.test.js', 'a ballot of another request'],
+  },
+  {
+    name: 'names the ballot of a proposal that it also accepted before a restart',
+    edits: [
+      {
+        file: 'src/server/storage/records/outcome-cache.js',
+        find: '!isComplete || own',
+        replace: 'own',
+      },
+    ],
+    test: ['test/server/storage/records/votes.test.js', 'accepted again after a restart'],
+    isRare: true,
   },
 ];

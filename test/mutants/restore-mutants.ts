@@ -1,0 +1,82 @@
+import type { ScenarioMutant } from './mutant.ts';
+
+/** Bugs in restores from exports and snapshots. */
+export const restoreScenarioMutants: readonly ScenarioMutant[] = [
+  {
+    name: 'moves the version baseline during an import',
+    edits: [
+      {
+        file: 'src/server/handlers/import-handler.js',
+        find: 'const records = request.entries.map(entryFromWire);',
+        replace: `const records = request.entries.map(entryFromWire);
+          const baseline = batch.hybridClock.next(batch.clock.realtimeMs());
+          await batch.ringChanges.decide((ring) =>
+            ring.versionBaseline >= baseline ? undefined : withBaseline(ring, baseline));`,
+      },
+      {
+        file: 'src/server/handlers/import-handler.js',
+        find: 'import { restoreRecords }',
+        replace:
+          "import { withBaseline } from '../ring/ring-change.js';\nimport { restoreRecords }",
+      },
+    ],
+    test: [
+      'test/scenarios/backup/restored-versions.slow.test.js',
+      'are unaffected by an import into the same cluster',
+    ],
+    isRare: true,
+  },
+  {
+    name: 'rejects the rest of a restore after a GC round',
+    edits: [
+      {
+        file: 'src/server/handlers/import-handler.js',
+        find: 'named === clusterId',
+        replace: 'true',
+      },
+    ],
+    test: [
+      'test/scenarios/backup/restores-during-gc.slow.test.js',
+      'keeps the order of several files',
+    ],
+    isRare: true,
+  },
+  {
+    name: 'serves from an empty directory after a restore',
+    edits: [
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'this.#tokens = new Map(',
+        replace: 'this.#tokens = this.#context.isRestored ? new Map() : new Map(',
+      },
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'replica.setStatus({ servesReads: false });',
+        replace: 'replica.setStatus({ servesReads: context.isRestored });',
+      },
+      {
+        file: 'src/server/node/engine-parts.js',
+        find: 'progress: disk.rebuild,',
+        replace: 'progress: disk.rebuild, isRestored: disk.restoreMarker.isSet,',
+      },
+    ],
+    test: [
+      'test/scenarios/backup/missing-snapshots.test.js',
+      'serves no read from its empty directory',
+    ],
+    isRare: true,
+  },
+  {
+    name: 'has no baseline on a node that is restored without a snapshot',
+    edits: [
+      {
+        file: 'src/server/peers/identity/cluster-joining.js',
+        find: 'await ring.setBaseline(identity.versionBaseline);',
+        replace:
+          'if (!(this.#isRestoring && ownData.origin.isRebuilding)) await ring.setBaseline(identity.versionBaseline);',
+      },
+    ],
+    test: ['test/scenarios/backup/missing-snapshots.test.js', 'issues versions above'],
+    isRare: true,
+  },
+];
