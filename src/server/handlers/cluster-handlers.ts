@@ -1,3 +1,11 @@
+/**
+ * Serves the administrative API: cluster status, key location, hints, export, import and snapshots.
+ *
+ * The repair backlog for a replica has two parts. A hint is a write that is stored for later
+ * delivery to the replica. A dirty token is a token in which the replica may have missed writes
+ * that have no hint.
+ */
+
 import {
   type DescribeClusterResponse,
   DescribeClusterResponse_ClockVerdict,
@@ -173,6 +181,8 @@ function remedyFor(links: LinkSet, peer: string, options: ClusterOptions): strin
   const link = links.linkTo(peer);
   if (link === undefined || link.isLive()) return undefined;
   const { problem, refusal, welcome } = link;
+  // An `unconfirmed` refusal is temporary: one node cannot yet call the other back at its address,
+  // or has an outdated ring. `welcome` is the peer's handshake, if the peer accepted this node.
   const isRefused = refusal?.message === problem && refusal.reason !== 'unconfirmed';
   const isUnjoined = welcome !== undefined && welcome.clusterId === '' && links.isJoined;
   const remedy =
@@ -199,6 +209,8 @@ function ringChangeToWire(components: ClusterComponents): RingChange | undefined
     isPaused: change.isPaused,
     isAborted: isRollback(current),
     ...blockingNodes(components, current),
+    // The node being decommissioned, unless the operator has declared it lost (`without`): the
+    // change then does not wait for that node to hand off its data.
     leaver: change.without.includes(leaver) ? '' : leaver,
   };
 }
@@ -218,6 +230,7 @@ function describeNode(
   const link = links.linkTo(name);
   const entries = name === node ? storage.entryCount() : link?.heartbeatStats?.entries;
   const incarnation = view.incarnations.get(name);
+  // If a peer's key count is unknown or 0, the local count serves as an estimate for `mayLack`.
   const known = knownBacklog({ backlog, links, ring }, name, entries || storage.entryCount());
   return {
     name,
@@ -236,7 +249,9 @@ function describeNode(
     registered: view.registered?.has(name),
     ...links.replicaStatusOf(name),
     entries: entries === undefined ? undefined : BigInt(entries),
+    // The hints for the node, summed over this node and its live peers.
     missedWrites: BigInt(known.missedWrites),
+    // Estimated bound on its stale or missing keys: those hints plus all keys of its dirty tokens.
     mayLack: BigInt(known.mayLack),
     mayLackSince: timestampToWire(known.sinceMs),
     health: healthMonitor.healthOf(name),
@@ -255,6 +270,7 @@ function locate(components: ClusterComponents, request: LocateKeyRequest): Locat
   return { token, preferenceList: [...ring.preferenceList(token)], ringEpoch: ring.epoch };
 }
 
+/** Lists the local backlog for each peer, and for this node itself if it has dirty tokens. */
 function listHints(components: ClusterComponents): ListHintsResponse {
   const { node, backlog, ring } = components;
   const isShown = (name: string) => name !== node || !backlog.dirty.of(name).isEmpty;
@@ -290,7 +306,13 @@ async function dropHints(
   return { dropped: BigInt(dropped) };
 }
 
-/** The time of the latest snapshot that this node has taken, or that its cluster was restored from. */
+/**
+ * The time of the latest snapshot that this node has taken, or that its cluster was restored from.
+ *
+ * An export carries this time as proof that its records still existed then. Without that proof, a
+ * restored cluster skips an imported record that predates its snapshots but is missing from them,
+ * because the record must have been deleted (see `restore-records.ts`).
+ */
 function lastSnapshotMs({
   clock,
   lastSnapshots,
@@ -298,6 +320,7 @@ function lastSnapshotMs({
   snapshotTime,
 }: ClusterComponents): number | undefined {
   const timeMs = Math.max(lastSnapshots.of(node) ?? 0, snapshotTime.ms ?? 0);
-  // A time from a clock that was ahead would vouch for deletes that the export has not seen.
+  // A future time, from a clock that was ahead, would make the export seem newer than a later
+  // snapshot. An import could then resurrect keys that were deleted between the two.
   return Math.floor(Math.min(timeMs, clock.realtimeMs())) || undefined;
 }

@@ -1,11 +1,14 @@
 /**
- * Decides when a lease is free. Its expiry time is not enough: after wall clocks are set forward, a
- * lock would expire while its holder still works.
+ * Decides when a lease is free. A lease is a record with a TTL that holds a lock, a leadership or a
+ * claim. Its expiry time is not enough: after wall clocks are set forward, a lock would expire
+ * while its holder still works.
  *
  * Invariant: the holder gives up before any replica's timer ends, because it counts from before it
  * sent the record. One ended timer therefore proves that the lease is free, whatever the wall
- * clocks do. The exception is a lease without an exact duration, such as one longer than an hour,
- * which also depends on the wall clock. See docs/adr/0025-clock-steps.md.
+ * clocks do. See docs/adr/0025-clock-steps.md.
+ *
+ * That proof needs an exact duration: one that is encoded in the record and is under an hour (see
+ * `model/lease.ts`). Any other lease must also have expired by the wall clock.
  */
 
 import { bytesToMapKey, mapKeyToBytes, ownedBytes } from '../../base/bytes.ts';
@@ -31,21 +34,25 @@ export interface LeaseTimersContext extends Pick<NodeContext, 'clock' | 'ring'> 
 interface LeaseTimer {
   readonly version: Version;
   readonly token: Token;
-  /** A GC threshold above this clock would collect the lease. */
+  /** The expiry time as a hybrid clock value. A GC threshold above it would collect the lease. */
   readonly absentSince: bigint;
-  /** Monotonic. */
+  /** When the timer ends, on the monotonic clock. */
   untilMs: number;
 }
 
 const sweepSizeMin = 1_024;
-/** A timer counts as late if it outlasts its expiry time by this much. Rounding explains less. */
+/**
+ * A timer is late if it ends at least this long after the record's expiry time. A smaller excess
+ * can result from merely rounding up the duration.
+ */
 const lateMsMin = 500;
 
 /**
  * Times each lease on this replica's monotonic clock, from the moment its record arrives.
  *
  * Timers continue across a graceful restart. After a crash they start again, which can only delay a
- * takeover, and LeaseRepair ends them.
+ * takeover. LeaseRepair ends such a late timer once a peer reports that its own timer for the same
+ * version has ended.
  */
 export class LeaseTimers implements Leases {
   readonly #context: LeaseTimersContext;
@@ -66,12 +73,17 @@ export class LeaseTimers implements Leases {
     for (const prefix of leasePrefixes) {
       const walk = { range: rangeOfPrefix(prefix), isReverse: false, keysMax: Infinity };
       context.storage.visit(walk, isLeaseKey, (key, bytes) => {
+        // A lasting record has a value that never expires, so it cannot be a lease.
         if (!isLasting(bytes)) this.#start(key, recordIn(bytes), leftMsOf(key));
         return true;
       });
     }
   }
 
+  /**
+   * Starts the key's timer for a newer lease, or removes it for any other newer record. Call before
+   * storing the record: a version that is already stored or timed is ignored.
+   */
   note(key: Uint8Array, record: VersionedValue): void {
     if (!isLeaseKey(key)) return;
     const isNewer = (than: Version | undefined) => compareVersions(record.version, than) > 0;
@@ -80,6 +92,12 @@ export class LeaseTimers implements Leases {
       this.#start(key, record);
   }
 
+  /**
+   * Whether the key's stored `record` is a lease that may still have a holder.
+   *
+   * @returns `undefined` if the caller must decide by the wall clock: the record is not a lease, or
+   * its timer has ended but its duration is not exact.
+   */
   isRunning(key: Uint8Array, record: VersionedValue | undefined): boolean | undefined {
     const duration = leaseDurationOf(key, record);
     if (duration === undefined) return undefined;
@@ -88,6 +106,7 @@ export class LeaseTimers implements Leases {
     return duration.isExact ? false : undefined;
   }
 
+  /** Whether GC must wait, because `threshold` would collect a running lease in `tokens`. */
   isAnyRunningBelow(tokens: TokenSet, threshold: bigint): boolean {
     this.#sweep();
     for (const { token, absentSince } of this.#timers.values()) {
@@ -102,7 +121,7 @@ export class LeaseTimers implements Leases {
     for (const lease of this.#unreported.splice(0)) listener(lease);
   }
 
-  /** Must be called after the last record was stored. */
+  /** Returns the running timers for the next start. Call after the last record was stored. */
   save(): SavedLeaseTimers {
     const { clock } = this.#context;
     this.#sweep();

@@ -1,3 +1,12 @@
+/**
+ * Follows one replica for a feed. A feed (`feed.ts`) merges the change logs of all replicas of a
+ * watched key range into events for its watchers. A position is an offset in one replica's log.
+ *
+ * The follower passes each logged key and version to FeedCore as a report. A report is not yet an
+ * event, because the write may have reached no other replica. It is settled once the feed has read
+ * that version or a newer one: at QUORUM, or from one replica if a majority reported the version.
+ */
+
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { clockToMs } from '../../model/version.ts';
 import { sleep } from '../../runtime/clock.ts';
@@ -10,7 +19,11 @@ import { pendingKeysMax } from './feed-core.ts';
 
 /** The dependencies of a {@link ReplicaFollower}. */
 export interface FollowerContext extends FeedPartContext {
-  /** See FeedSync.run. */
+  /**
+   * Compares the whole range between this replica, a majority and the feed's known keys, and reads
+   * the keys that differ. Resolves to whether the feed now knows of, or has a report for, every
+   * version that the replica held at the call. See `feed-sync.ts`.
+   */
   readonly synchronize: () => Promise<boolean>;
 }
 
@@ -48,31 +61,35 @@ export class ReplicaFollower {
 
   /**
    * Whether the replica is up and has responded to a poll since the last failure. A live link is not
-   * enough: if this node's ring is outdated, polls are rejected, or their responses are held back.
+   * enough: if this node's ring is outdated, the replica rejects polls, or this node buffers the
+   * responses until it has adopted the newer ring (see `peers/ring-gate.ts`).
    */
   get isReachable(): boolean {
     return this.#context.replicas.servesReads(this.node) && !this.#hasPollFailed;
   }
 
-  /** Settles when the feed has ended. */
+  /** Polls until the feed has ended. */
   async run(): Promise<void> {
     while (!this.#context.hasEnded()) await sleep(this.#context.clock, await this.#poll());
   }
 
   /**
-   * Reports every key that the replica has logged since a watcher's position, or since the feed's if
-   * that is earlier. The feed must know every key that the watcher has received from another node,
-   * or it could overlook the key's deletion.
+   * Passes to `onKey` every key that the replica has logged since a resuming watcher's position, or
+   * since {@link ReplicaFollower.position} if that is earlier. The feed then reads those keys.
+   *
+   * The feed must know every key that the watcher has received from another node, or it could
+   * overlook the key's deletion. Changes before the follower's position are settled, so only the
+   * keys logged after it can be unknown to the feed.
    *
    * @param onKey returns whether to continue.
-   * @returns whether all of them were reported.
+   * @returns `false` if a request failed, the log has a gap, or `onKey` or the feed stopped early.
    */
   async keysSince(position: ChangePosition, onKey: (mapKey: string) => boolean): Promise<boolean> {
     const own = this.position ?? position;
     if (own.runId === position.runId) {
       return this.#readLog(own.number < position.number ? own : position, onKey);
     }
-    // Positions of different runs have no order.
+    // A run is one lifetime of the replica's process. Positions of different runs have no order.
     return (await this.#readLog(position, onKey)) && this.#readLog(own, onKey);
   }
 
@@ -89,7 +106,8 @@ export class ReplicaFollower {
 
   /**
    * Whether every watched record that expired after a time still exists. GC leaves no trace of an
-   * expiry. A replica's closed timestamp bounds the GC thresholds of all replicas of its token.
+   * expiry. A replica's closed timestamp for a token is an upper bound on the GC thresholds of all
+   * replicas of that token.
    */
   async retainsExpiriesSince(timeMs: number): Promise<boolean> {
     const { ring, tokens } = this.#context;
@@ -104,7 +122,9 @@ export class ReplicaFollower {
   async #poll(): Promise<number> {
     const { clock, core, hasEnded, onProgress, synchronize, until } = this.#context;
     const { node } = this;
+    // Each joining watcher starts a generation, and receives no result that was requested earlier.
     const { generation } = core;
+    // Until a report of this poll is settled, `position` does not advance past `since`.
     const since = this.#received;
     // After a failure, only a prompt response shows that the replica is back.
     const reply = await this.#ask(this.#pollRequest(since, !this.#hasPollFailed), pollTimeoutMs);
@@ -115,6 +135,7 @@ export class ReplicaFollower {
         core.hear(bytesToMapKey(key), { node, version, generation, since }, clock.monotonicMs());
       }
     } else {
+      // This is the first poll, or the log no longer reaches back to `since`.
       this.#received = undefined;
       core.dropReports(node);
       if (!(await synchronize())) return retryMs;
@@ -126,7 +147,10 @@ export class ReplicaFollower {
     return reply.hasMore ? 0 : pollIntervalMs - (clock.monotonicMs() % pollIntervalMs);
   }
 
-  /** Gives up if the replica goes down, since it may hold the only copy of a reported version. */
+  /**
+   * Waits until all of the replica's reports are settled. Returns `false` if the replica goes down
+   * first, since it may hold the only copy of a reported version.
+   */
   async #untilSettled(): Promise<boolean> {
     const { core, replicas, until } = this.#context;
     await until(() => core.reportsOf(this.node) === 0 || !replicas.servesReads(this.node));

@@ -1,6 +1,8 @@
 /**
  * Validates a client's single-key requests and encodes them without generated objects. Validation
  * comes first, because an encoding failure would affect the other calls in a batch.
+ *
+ * A view, created by `client.view()`, is a typed interface to the client with its own defaults.
  */
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Duration } from '../../../generated/google/protobuf/duration.ts';
@@ -38,7 +40,10 @@ export interface OutgoingConditional {
   readonly by?: bigint | undefined;
   /** Identifies the request across retries. */
   readonly requestId?: string | undefined;
-  /** The retry token from the previous attempt's error. */
+  /**
+   * The opaque `attempt` from the error of a write whose outcome is unknown. Sending it with the
+   * retry makes the write take effect at most once.
+   */
   readonly attempt?: string | undefined;
 }
 
@@ -89,8 +94,12 @@ export function encodeRequest(request: OutgoingRequest): Buffer {
 }
 
 /**
- * Field numbers by request kind; 0 if the kind has no such field. `state` is `if_absent`,
- * `if_present` or `persist`.
+ * Field numbers in `proto/quorate/v1/key_value.proto` by request kind; 0 if the kind has no such
+ * field. `state` is `if_absent`, `if_present` or `persist`.
+ *
+ * The writers below use literals for the rest: `text_key` (2) and `raw_key` (3) of every kind,
+ * `value` (4) and `expire_time` (14) of a put, `json_as_text` (6) of a get, and `by` (4) of an
+ * increment.
  */
 const fields = {
   get: { level: 4, explain: 5, ttl: 0, state: 0, version: 0, requestId: 0, attempt: 0 },

@@ -1,3 +1,11 @@
+/**
+ * Adapts the API handlers to grpc-js. The pacer spreads bursts of requests over event loop
+ * iterations. The response quota limits the memory of responses that clients have not yet read.
+ *
+ * Despite its name, a call's `cancelled` event fires whenever its HTTP/2 stream closes, including
+ * after normal completion. The adapters rely on that to release the call's share of the quota.
+ */
+
 import type {
   handleUnaryCall,
   Server,
@@ -50,8 +58,8 @@ export function bindMethods(
       continue;
     }
     const handler = handlers[name as keyof Handlers];
-    // Handlers run the codecs themselves: in their turn, with errors as statuses, and with the sizes
-    // that the quotas need.
+    // The adapters below run the codecs instead of grpc-js. A unary request is decoded only once
+    // the pacer admits it, codec errors become statuses, and the quotas see the encoded sizes.
     const asIs = (bytes: Buffer) => bytes;
     service[name] = { ...method, requestDeserialize: asIs, responseSerialize: asIs };
     const codec = { decode: method.requestDeserialize, encode: method.responseSerialize } as Codec;

@@ -1,3 +1,9 @@
+/**
+ * A conditional write runs as a sequence of Paxos phases, such as prepare, accept and commit. Only
+ * one phase is current: starting another, for example to retry, ends the previous one and cancels
+ * its timer (see `acceptor-group.ts`). This file implements the accept phase.
+ */
+
 import type { Proposer } from '../../paxos/proposer.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
 import type { Proposal, VoteRequest } from '../../protocol/paxos-messages.ts';
@@ -21,6 +27,7 @@ export interface AcceptanceOptions {
   /** The local node's name. */
   readonly own: string;
   readonly plan: ReplicaPlan;
+  /** Sends the requests, and tracks the current phase of the write and its single timer. */
   readonly acceptors: AcceptorGroup;
   readonly strategy: AcceptStrategy;
   /** Whether a peer has just responded, which makes it a better choice than a nearer one. */
@@ -28,15 +35,27 @@ export interface AcceptanceOptions {
   /** How long to wait for a single replica before asking all of them. */
   readonly hedgeAfterMs: number;
   readonly proposer: Proposer<Proposal>;
-  /** The earlier ballots under which this record was proposed. */
+  /**
+   * The votes under every ballot of this record; `start` adds the current one. Their `fate()` is
+   * `chosen` once any one ballot has a majority.
+   */
   readonly ballots: OwnBallots;
-  /** Whether the reply aborts this phase because the key's replicas have changed. */
+  /** Whether the reply shows that the key's replicas changed. If so, it has started a new phase. */
   readonly isOver: (reply: ReplicaReply) => boolean;
-  /** Whether the request is still bound to this record, so that a late majority completes it. */
+  /**
+   * Whether the write has neither abandoned this record nor replaced it with another, so that a
+   * majority of late replies still completes the write.
+   */
   readonly isLateMajorityRelevant: () => boolean;
-  /** If given, it ends the phase when the local replica refuses at once, before any peer is asked. */
+  /**
+   * Called if the local replica refuses synchronously, before any peer is asked. The callback must
+   * start a new phase, which ends this one. Given only for a ballot cached from an earlier write.
+   */
   readonly onOutdated: (() => void) | undefined;
-  /** Called with `true` when a decisive request is sent, and with `false` when one is refused. */
+  /**
+   * Called with `true` when a decisive request is sent, and with `false` when one is refused. The
+   * caller thus knows whether a peer may have stored the record even if no commit follows.
+   */
   readonly onDecisive: (mayStore: boolean) => void;
   /**
    * Reports the outcome; `pending` means that all replicas were asked and replies are outstanding.
@@ -107,6 +126,11 @@ export class Acceptance {
     return candidates.find(this.#options.isResponsive) ?? candidates[0];
   }
 
+  /**
+   * Sends the request to `nodes`. A synchronous reply, which the local replica may give, reaches
+   * `#onReply` before `#nextStep` runs. Once another phase has started, `#nextStep` no longer runs
+   * and replies go to `#onLateReply`. After the write has ended, replies are dropped.
+   */
   #ask(nodes: readonly string[]): void {
     this.#unasked = this.#unasked.filter((node) => !nodes.includes(node));
     this.#hasReplySinceAsking = false;
@@ -146,6 +170,7 @@ export class Acceptance {
     else if (this.#isAskingLocally && isRefusal(reply)) onOutdated?.();
   }
 
+  /** Counts a reply that arrives after another phase has started. It may yet choose the record. */
   #onLateReply(node: string, reply: ReplicaReply | undefined): void {
     if (reply === undefined) return;
     const { ballots, isLateMajorityRelevant, onOutcome } = this.#options;
@@ -167,7 +192,10 @@ export class Acceptance {
     this.#hasFailedLocally = reply.outcome !== 'ok';
   }
 
-  /** Runs after each batch of requests and after each reply. */
+  /**
+   * Runs after each batch of requests and each asynchronous reply, while this phase is current.
+   * `wakeIn` replaces the phase's only timer, so the hedging delay counts from the latest batch.
+   */
   #nextStep(): void {
     this.#isAskingLocally = false;
     const { hedgeAfterMs, proposer, acceptors, onOutcome } = this.#options;

@@ -1,13 +1,16 @@
 /**
- * Keeps enough space for deletes, and for the writes that reads and GC need, when a disk fills up.
+ * Keeps enough space for deletes, reads and tombstone GC when a disk fills up.
  *
  * Refusing puts only once the disk is full would be too late: a copy-on-write database needs new
  * pages even to delete. The reserve, an eighth of the file system and at most 64 MiB, is
- * preallocated at the end of the data file, where no other process can take it. At a disk quota,
- * the released {@link Ballast} is the reserve.
+ * preallocated at the end of the data file, where no other process can take it.
  *
- * Invariant: copies of existing values may use only half of the reserve; the rest is for deletes. See
- * docs/adr/0026-disk-reserve.md.
+ * A disk quota may be invisible until a write fails. For that case, {@link Ballast} keeps a
+ * separate filler file and deletes it on such a failure. The freed space is then the reserve.
+ *
+ * A QUORUM read, a Paxos round or a GC round may have to copy a value from another replica to this
+ * one before it can complete. Invariant: such copies may use only half of the reserve; the rest is
+ * for deletes. See docs/adr/0026-disk-reserve.md.
  */
 
 import { reached } from '../../../base/rare-paths.ts';
@@ -43,7 +46,10 @@ const mebibyte = 1024 * 1024;
 const reserveBytesMax = 64 * mebibyte;
 /** With more free space than this, preallocation would only add I/O. */
 const preallocateBelowBytes = 4_096 * mebibyte;
-/** File growth from three checkpoints of 8,192 changes, each of which copies its own 4 KiB page. */
+/**
+ * Headroom for checkpoints, which write journaled changes to the data file. One starts after 8,192
+ * changes, and grows the file by 32 MiB if each change copies a 4 KiB page. This allows for three.
+ */
 const checkpointBytes = 96 * mebibyte;
 const checkIntervalMs = 1_000;
 
@@ -85,11 +91,15 @@ export class DiskReserve implements SpaceAlarm {
     return this.#reusableBytes;
   }
 
+  /**
+   * The space that a nearly exhausted disk quota leaves; otherwise `undefined`. Test writes measure
+   * it when the ballast is deleted and then every ten seconds, until they find ample room.
+   */
   get quota(): QuotaSpace | undefined {
     return this.#ballast?.quota;
   }
 
-  /** Whether the next checkpoint might need the reserve. */
+  /** Whether the next checkpoint might need the reserve. If so, commits bypass the journal. */
   get isNearlyFull(): boolean {
     return this.#isNearlyFull;
   }
@@ -120,6 +130,7 @@ export class DiskReserve implements SpaceAlarm {
     const { sizeBytes, freeBytes, blockBytes } = this.#files.space(this.#path);
     const { allocatedBytes, reusableBytes } = this.#usage();
     this.#reusableBytes = reusableBytes;
+    // Grows the filler file by one step if necessary, or measures a known quota again.
     this.#allocate(() => this.#ballast?.maintain(allocatedBytes, freeBytes));
     const { quota } = this;
     const reserveBytes =
@@ -128,6 +139,7 @@ export class DiskReserve implements SpaceAlarm {
     const preallocatedBytes = Math.max(0, this.#files.size(this.#path) - allocatedBytes);
     const growthBytes = Math.min(freeBytes, quota?.freeBytes ?? freeBytes) + preallocatedBytes;
     // Reusable pages do not count here: they may be too fragmented for large values.
+    // A file system that reports a total size of 0 never counts as nearly full.
     this.#isNearlyFull = sizeBytes > 0 && growthBytes < reserveBytes + checkpointBytes;
     this.#isRaised = growthBytes + reusableBytes < reserveBytes * (this.#isRaised ? 1.5 : 1.25);
     this.#spareBytes = Math.max(0, growthBytes + reusableBytes - reserveBytes / 2);
@@ -138,7 +150,7 @@ export class DiskReserve implements SpaceAlarm {
     }
   }
 
-  /** Running out of space that the file system reports as free reveals a quota. */
+  /** Runs `write`. Running out of supposedly free space reveals a quota, so delete the ballast. */
   #allocate(write: () => void): void {
     try {
       write();
