@@ -39,8 +39,10 @@ interface Call extends WaitingCall, Pick<WaitOptions, 'onAttempt'> {
 /** How long a node without a quorum keeps a waiter, which could be served by another node. */
 const unavailableMsMax = 2_000;
 /**
- * The longest wait after which a grant states its validity, unless the caller has chosen a first TTL.
- * Such a caller may assume that a stated validity covers the full TTL, so later grants need a renewal.
+ * A grant's `validForMs` is how long the holder may work, counted from when it sent its request. If the
+ * caller has chosen a first TTL (the TTL until the first renewal), it includes the wait. Any other caller
+ * may assume that it covers the full TTL, so after a wait longer than this the grant has no `validForMs`,
+ * and the caller must renew before it starts to work.
  */
 export const promptMsMax = 500;
 

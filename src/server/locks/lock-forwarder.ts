@@ -40,9 +40,10 @@ const replyMsMax = 2_000;
  * Sends lock calls to a peer's PeerLockCalls, and gives up as soon as the peer stops responding or
  * proves slow.
  *
- * The peer may fail after it has written a lease and before it replies. It therefore offers each
- * holder ID while it writes it. If no grant follows, this node revokes the offered leases, which is
- * safe because no caller has received them.
+ * The peer may fail after it has written a lease (the lock's key, with a holder ID and a TTL) and before
+ * it replies. While it writes a lease, it therefore sends this node an offer that names the holder ID. If
+ * no grant follows, this node revokes the offered leases, which is safe because no caller has received
+ * them. They would otherwise block the lock until they expire.
  */
 export class LockForwarder {
   readonly #components: ForwarderComponents;
@@ -98,6 +99,7 @@ export class LockForwarder {
         slot.release();
         this.#offers.delete(round);
         if (reply.outcome === 'unknown') {
+          // The abort listener cancels the wait at the peer, and resolves the call with `undefined`.
           ending.abort();
           return this.#revoke(key, offered);
         }
@@ -176,6 +178,7 @@ export class LockForwarder {
     const { keys, openWork } = this.#context;
     const name = textOf(key);
     const tryOnce = async (): Promise<boolean> => {
+      // The peer's write may be accepted but not committed, and a read alone would miss it.
       await this.#components.coordinator.completePaxosRound(key);
       const current = await keys.getEntry(name);
       const holder = holders.find((each) => isHeldBy(each, current));

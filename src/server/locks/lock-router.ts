@@ -28,7 +28,10 @@ const skippedMs = 1_000;
  * Selects the node that serves a lock call. A lock is contended if callers wait for it at another
  * node. New waiters then go to the lock's first live replica, so that soon all wait there.
  *
- * The choice affects only speed. Each method returns `undefined` to select this node.
+ * A lock's queue is a separate key with one ticket per waiter, which names the node that serves it. The
+ * router reads only the local replica of that key, which may be stale or absent.
+ *
+ * The choice affects only speed. The `nodeFor` methods return `undefined` to select this node.
  */
 export class LockRouter {
   /** Also counts the peers that are being avoided as failed. */
@@ -86,7 +89,10 @@ export class LockRouter {
     return this.#peer(firstLiveReplica(this.#components, key));
   }
 
-  /** Records that a local waiter found the lock held. A node without the queue has no other signal. */
+  /**
+   * Call when a local waiter finds the lock held. A node that has no replica of the queue cannot see
+   * other waiters, so it takes this as contention.
+   */
   noteHeld(key: Uint8Array): void {
     const name = textOf(key);
     if (this.#keys.guessEntry?.(name + waitersSuffix) === undefined) this.#markContended(name);

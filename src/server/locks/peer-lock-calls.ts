@@ -33,11 +33,13 @@ const declined = refused('not-now');
 /**
  * Runs the lock calls that peers forward to this node, and never forwards them again.
  *
- * A lease that is sent to a failed peer blocks the lock for its TTL, because the peer may have
- * delivered it. A lease is therefore sent only after the peer has accepted an offer of it. The offer
- * travels while the lease is being written, so it adds no latency.
+ * A lease that is sent to a failed peer blocks the lock for its TTL: the peer may have delivered it to
+ * its caller, so this node must not release it. A lease is therefore sent only after the peer has
+ * accepted an offer, a message that names the holder ID. The offer travels while the lease is being
+ * written, so it adds no latency.
  *
- * A waiter returns to its sender as soon as a request of this node for the lock fails or stalls.
+ * If a request of this node for the lock fails or stalls, the call is declined, and the sender continues
+ * the wait itself.
  */
 export class PeerLockCalls {
   readonly #components: ForwarderComponents;

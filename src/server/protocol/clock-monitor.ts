@@ -25,7 +25,12 @@ const samplingMs = 1_500;
 
 const clocksForMedianMin = 3;
 
-/** `apart` blocks all writes; `uncompared` blocks last-write-wins writes (ONE, TWO, THREE). */
+/**
+ * - `apart`: the local clock is beyond the skew limit from the median of at least three clocks, itself
+ *   included. Blocks all writes.
+ * - `uncompared`: too few peers confirm the clock. Blocks last-write-wins writes (ONE, TWO, THREE).
+ * - `agrees`: blocks no writes. TTLs have their own check, `isTrusted`.
+ */
 export type ClockVerdict = 'agrees' | 'uncompared' | 'apart';
 
 interface Sample {

@@ -1,4 +1,14 @@
-/** Decides what an import does with an exported record, given the record that the cluster holds. */
+/**
+ * Decides what an import does with an exported record, given the record that the cluster holds.
+ *
+ * A plain record comes from a put or a delete, and keeps its version. A conditional record comes from
+ * Paxos: its version has a `number`, which is its position in a chain of writes that share one clock,
+ * and its `origin` holds its write time. It is imported as a plain record.
+ *
+ * An absent key reports the GC threshold as its version, and replicas refuse records below it. A record
+ * from another cluster may therefore have to be raised: stored under a higher version that encodes the
+ * original one.
+ */
 import { compareBytes } from '../../base/bytes.ts';
 import { expireTimeMsMax } from '../../base/limits.ts';
 import { murmur3 } from '../../model/murmur3.ts';

@@ -13,8 +13,11 @@ type LeaseRequest = Extract<ReplicaRequest, AdvisoryLeaseRequest>;
  * preempt each other until some time out.
  *
  * A coordinator that gets no lease proceeds without one, so safety does not depend on it. A lease
- * ends when its holder stops responding, and after a second at the latest. A ballot that
- * arrives with a release is passed to exactly one later holder.
+ * ends when its holder stops responding, and after a second at the latest.
+ *
+ * A release may carry the ballot that chose the key's last record. The next grant passes it on in a
+ * `prepared` reply, so that the new holder can skip the Paxos prepare. At most one holder gets it,
+ * because two coordinators must not propose different records for one version under one ballot.
  */
 export class AdvisoryLeaseTable {
   readonly #clock: Clock;

@@ -70,6 +70,10 @@ const neverAccepted: AttemptHistory = { known: 'never' };
  *
  * Plain puts bypass Paxos. A put stored in the meantime supersedes a proposal, and the acceptor
  * refuses proposals that are not newer than the stored record.
+ *
+ * An accept is decisive if the coordinator knows that this vote completes a majority. The acceptor then
+ * stores the record without waiting for a commit. An attempt is a proposal whose outcome its request has
+ * not learned. A prepare may name one, and the reply states what this replica remembers of it.
  */
 export class KeyAcceptor {
   readonly #context: KeyAcceptorContext;
@@ -91,7 +95,9 @@ export class KeyAcceptor {
   }
 
   /**
-   * Promises a ballot for a key.
+   * Promises a ballot for a key, and reports the key's record and accepted proposal. If the request's
+   * condition fails on the local record, the reply has no promise, so that a failing write does not
+   * preempt one that can succeed.
    *
    * @throws QuorateError RECORD_DAMAGED.
    */
@@ -109,7 +115,8 @@ export class KeyAcceptor {
       proposal: undefined,
       known: undefined,
     } as const;
-    // After a crash the record may be older than one already read, so it must not fail a condition.
+    // A key is in doubt if readers may have seen its proposal as committed, for example before a crash.
+    // The stored record may then be stale, so it must not fail a condition.
     if (condition && storage.proposals.isDoubted(key)) return refused('not-now');
     if (condition && holds(condition, version, record, judgedAtMs, isLeaseRunning) === false)
       return reply;
@@ -145,8 +152,8 @@ export class KeyAcceptor {
     outcomes.noteAccepted(key, record, ballot);
     const durable = Promise.all([
       promises.promise(key, ballot),
-      // After a restart, attempts up to the durable bound count as forgotten. It must cover this
-      // one.
+      // A restart loses the outcome cache, and attempts up to this persisted clock then count as
+      // forgotten. It must cover this proposal, or the replica could deny ever having accepted it.
       promises.cover(newestClock),
       this.#persist(request),
     ]);

@@ -60,7 +60,8 @@ const earlierRunsMax = 64;
  *
  * The log is kept even without watchers, so that a watch can resume through another node. It is
  * bounded, and survives a graceful restart but not a crash. A caller whose position is no longer in
- * the log must compare the whole range.
+ * the log gets `isComplete: false`, and must compare the whole range. A position is an entry number
+ * together with the ID of the run (process lifetime) that issued it.
  */
 export class RecentChanges {
   readonly #context: RecentChangesContext;
@@ -138,15 +139,20 @@ export class RecentChanges {
     for (const { answer } of [...this.#polls.values()].flatMap((held) => [...held])) answer();
   }
 
-  /** Registers a batch of writes, which calls {@link note} before it settles. */
+  /**
+   * Makes catch-up polls wait for a batch of writes in progress.
+   *
+   * @param batch must resolve, never reject, after its records have been passed to {@link note}.
+   */
   expect(batch: Promise<void>): void {
     this.#batches.set(batch, batch);
     void batch.then(() => this.#batches.delete(batch));
   }
 
   /**
-   * A long poll waits until something has changed. A catch-up poll gets every changed key, so it waits
-   * for the running batches: their records can be readable before they are logged.
+   * A long poll waits for a change or a timeout, and gets only versions that the replica still holds.
+   * Any other poll is a catch-up poll and gets every changed key, so it waits for the running batches:
+   * their records can be readable before they are logged.
    */
   handle({ key, end, since, isLongPoll }: WatchPoll): ChangesReply | Promise<ChangesReply> {
     const range = { start: bytesToMapKey(key), end: end && bytesToMapKey(end) };

@@ -40,7 +40,11 @@ type ReadReply = Extract<ReplicaReply, { readonly outcome: 'ok' }>;
 const reportedAheadMsMax = 200;
 
 /**
- * Serves single-key reads. An absent key is reported with its token's GC threshold as the version.
+ * Serves single-key reads.
+ *
+ * A token's GC threshold is the clock below which its tombstones may have been purged. A record that was
+ * deleted or expired below it is collected: reads ignore it, even if it is still stored. An absent key is
+ * reported with the threshold as its version, which stands in for any purged tombstone.
  */
 export class ReplicaReads {
   readonly #clock: Clock;
@@ -81,8 +85,9 @@ export class ReplicaReads {
     }
     if (operation === 'query-version') {
       const newest = this.#storage.newestVersionOf(key);
-      // A conditional version carries the clock of the start of its chain. Snapshot restore
-      // requires a put to be later than every write that it replaces, so the write time counts too.
+      // A conditional write keeps the clock of the version that it replaces, and only adds to `number`.
+      // Snapshot restore requires a put to be later than every write that it replaces, so the write
+      // time counts too.
       const record = newest?.number === undefined ? undefined : this.#storage.get(key);
       const made = record && thresholdVersion(madeAt(record));
       const version = newerVersion(newerVersion(newest, made), threshold);

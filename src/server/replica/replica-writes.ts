@@ -26,12 +26,13 @@ import { isCorruptionError, type ReplicaReads, versionUnlessCorrupt } from './re
 import type { WriteAdmission } from './write-admission.ts';
 
 /**
- * The write path of a replica: validates `store` and `replicate` requests and applies their records.
+ * The write path of a replica: validates requests and applies their records. `store` carries a new
+ * write, and `replicate` an existing version, such as a hint, a write-back or a Paxos commit.
  *
- * A write is acknowledged once it is durable, or if the replica holds a newer version. New writes
- * below the token's closed timestamp are refused; see GcThresholdStore. A version from the future
- * would block writes to its key until the clocks pass it, so it is accepted only if another replica
- * already holds it.
+ * A write is acknowledged once it is durable, or if the replica holds a newer version. Tombstone GC sets
+ * a closed timestamp for each token. Older records that the replica lacks are refused, because they could
+ * resurrect a purged key; see WriteAdmission. A version from the future would block writes to its key
+ * until the clocks pass it, so it is accepted only if another replica already holds it.
  */
 export class ReplicaWrites {
   readonly #context: ReplicaContext;
@@ -65,8 +66,8 @@ export class ReplicaWrites {
   }
 
   /**
-   * Whether the disk has space for a write. Half of the reserve is open to existing versions,
-   * without which a read, a Paxos round or a GC round could not complete.
+   * Whether the disk has space for a write. A full disk keeps a reserve for deletes. Half of it is also
+   * open to existing versions, without which a read, a Paxos round or a GC round could not complete.
    */
   hasSpace(kind: 'new' | 'existing' | 'delete'): boolean {
     const hasSpare = (this.#context.reserve?.spareBytes ?? 0) > 0;
@@ -158,6 +159,8 @@ export class ReplicaWrites {
       this.#context.knowsThresholds()
     );
     if (lacksThresholds) return refused('rebuilding');
+    // `isHeld` means that a majority of a moving token's old replicas holds the record. It is then no
+    // delayed write, so a bootstrapping replica may store it regardless of its age.
     const isTrusted = isHeld && !this.#context.bootstrap.isBootstrapped(token);
     return this.#admission.admits(token, key, record, isTrusted) ? undefined : this.#tooOld(token);
   }
@@ -191,7 +194,10 @@ export class ReplicaWrites {
     return refused('clock-ahead');
   }
 
-  /** Handles a read's write-back of the GC threshold that another replica reported. */
+  /**
+   * Handles a read's write-back of an absent key. Its version is another replica's GC threshold, the
+   * clock below which that replica may have purged tombstones. The local threshold is raised to match.
+   */
   async #adoptThreshold(request: StoreRequest): Promise<ReplicaReply> {
     const { key, record } = request;
     const token = this.#context.ring.current.partitioner.tokenOf(key);

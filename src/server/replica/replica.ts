@@ -104,8 +104,8 @@ export class Replica {
   }
 
   /**
-   * Retries a refused request when the GC round that has closed its token ends, usually within
-   * milliseconds. Returns `undefined` if there is no such round.
+   * A GC round closes a token to old records until the round is decided, usually within milliseconds.
+   * Retries a refused request after that wait. Returns `undefined` if there is no such round.
    */
   #afterGcRound(request: ReplicaRequest): Promise<ReplicaReply> | undefined {
     if (!('key' in request)) return undefined;
@@ -129,8 +129,9 @@ export class Replica {
   }
 
   /**
-   * After a token move, scans wait for the flush barrier, and all requests for new tokens to open.
-   * Returns `undefined` if the request can run now.
+   * Defers a request after a token move. Repair scans wait for the flush barrier. Any request for a newly
+   * gained token waits until bootstrap has learned which records are too old to store, so that a delayed
+   * write cannot resurrect a purged key. Returns `undefined` if the request can run now.
    */
   #afterMove(request: ReplicaRequest): Promise<ReplicaReply> | undefined {
     const { bootstrap, ring } = this.#context;

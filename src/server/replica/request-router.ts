@@ -32,8 +32,9 @@ interface Handlers {
 }
 
 /**
- * Dispatches a request that has passed the ring fence to its handler, provided that the replica's
- * status and token ownership allow it. The compiler checks that every operation has a route.
+ * Dispatches a request to its handler, provided that the replica's status and token ownership allow it.
+ * The caller has already applied the ring fence, which refuses requests that were planned before their
+ * token's replicas changed. The compiler checks that every operation has a route.
  */
 export class RequestRouter {
   readonly #context: ReplicaContext;
@@ -121,8 +122,10 @@ export class RequestRouter {
   #read(request: ReplicaReadRequest): ReplicaReply {
     const token = this.#ownedToken(request.key);
     if (token === undefined) return refused('not-a-replica');
-    // After a crash the record may be stale until Paxos repair completes. Repair cannot wait for
-    // that: it sends no epoch, and copies the proposal as well. Bootstrap sends one, and retries.
+    // A key is in doubt if readers may have seen its Paxos proposal as committed, for example before a
+    // crash. Until Paxos completes, the stored record may be stale and must not count toward a quorum.
+    // Only requests with an epoch are counted. Repair sends none: it cannot wait, and copies the proposal
+    // as well. Bootstrap sends one, and retries.
     const isCounted = request.epoch !== undefined;
     if (isCounted && this.#context.storage.proposals.isDoubted(request.key))
       return refused('not-now');

@@ -23,8 +23,9 @@ export interface WriteTracker {
 
 /**
  * Keeps late writes from resurrecting keys whose tombstones were collected. Below a token's closed
- * timestamp, a replica refuses records that it does not already hold, unless their source is
- * trusted. During a GC round it also tracks writes below the round's target.
+ * timestamp, a replica refuses records that it does not already hold, unless their source is trusted:
+ * it cannot have missed a collected delete. A GC round raises the closed timestamp to a target. Keys that
+ * are written below that target meanwhile are tracked, and the other replicas copy ("settle") them.
  *
  * The GC threshold is the clock below which tombstones may have been purged. It never exceeds the
  * closed timestamp, so late writes are refused before the tombstones that would hide them are gone.
@@ -33,6 +34,8 @@ export interface WriteTracker {
  * A conditional version carries the clock of the write that started its chain, which may be years
  * old. Such a record is frozen at a clock only if its write time is below that clock, or if the
  * replica holds no record of its chain that was live then, and so cannot tell it from a collected one.
+ * A frozen record counts as below that clock. If a conditional write replaces an absent key or a value
+ * with a TTL, `keyAbsentSince` is the clock from which the key would be absent without it.
  */
 export class WriteAdmission {
   readonly #context: AdmissionContext;
@@ -69,7 +72,7 @@ export class WriteAdmission {
   }
 
   /**
-   * Whether a full replica must store a record before the token's GC threshold rises to `threshold`.
+   * Whether a replica with a full disk must store a record before the GC threshold rises to `threshold`.
    * A collectable record matters only if it shadows a local value that would otherwise survive.
    *
    * A newer record matters only if this replica holds a proposal for its key. The record may hide that

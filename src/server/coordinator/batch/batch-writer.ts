@@ -119,7 +119,10 @@ export class BatchWriter {
     return { isStored: await this.#replicate(chosen), mayHaveApplied: true, proposed };
   }
 
-  /** The records that `if_absent` writes would propose, given the GC thresholds as their bases. */
+  /**
+   * The records that single `if_absent` writes would propose, so that both compete for the same version.
+   * An absent key has its token's GC threshold as its version, and a create takes the version after it.
+   */
   #proposalsOf(
     items: readonly (Item & NewValue)[],
     thresholds: GcThresholds,
@@ -179,7 +182,11 @@ export class BatchWriter {
     return { passed: items.filter((item) => !failed.has(item)), replies };
   }
 
-  /** See `WriteGuard`. */
+  /**
+   * Persists, for crash recovery, that `clock` is used and that the items' tokens are being written.
+   *
+   * @returns `false` on failure, in which case no record may be sent.
+   */
   async #cover(items: readonly Item[], clock: bigint): Promise<boolean> {
     const { writeGuard } = this.#context;
     const tokens = [...new Set(items.map(({ token }) => token))];

@@ -67,7 +67,12 @@ const forgotten: Phase = {
 
 /**
  * Selects the phases and the outcome of one conditional write. Pure: ConditionalOperation does the
- * I/O, and PrepareCore evaluates the replies to each prepare.
+ * I/O, and PrepareCore evaluates the replies to each prepare. `start` and the `after` methods return
+ * the next phase; `conditional-phase.ts` lists the usual sequences.
+ *
+ * An attempt is a record that the request has proposed without learning the outcome. The error carries
+ * it to the client, whose retry passes it back, so the request stays bound to it on any coordinator.
+ * A cached ballot is the ballot of the key's last write, which a majority has already promised.
  */
 export class ConditionalCore {
   readonly #request: IdentifiedRequest;
@@ -257,8 +262,11 @@ export class ConditionalCore {
     const own = this.#own;
     if (own?.origin === undefined) return prepare;
     const isExpired = isPresent(base.record, this.#clocks.trustedMs) === false;
+    // A TTL change must not revive an expired key. A tombstone takes its version, so that no other
+    // proposer can complete it.
     if (isExpired && requiresLiveValue(change)) return this.#accept(withdrawalOf(own));
-    // A client that got no response assumes an attempt, with the version's clock as its write time.
+    // A client that got no response derives the attempt from the version that it expected, with that
+    // version's clock as the write time. Such an attempt may never have been proposed.
     if (own.origin.madeAt <= own.version.clock) {
       // The condition may never have held, or a replica that has not replied may hold the proposal.
       if (this.#outcomeOn(base).kind === 'unmet') return forgotten;
@@ -285,7 +293,11 @@ export class ConditionalCore {
     return { kind: 'read', applied: record };
   }
 
-  /** Retries a takeover briefly. A failure reports the key as absent, and never its expired value. */
+  /**
+   * Handles a create that is blocked by a lease, such as a lock, that has expired by the wall clock while
+   * the replicas' monotonic timers for it still run. Retries briefly. A failure reports the key as
+   * absent, and never its expired value.
+   */
   #awaitLease(lease: Base, current: ReadResult): Phase {
     const hasTime = this.#clocks.leftMs > this.#request.timeoutMs / 2;
     if (hasTime && endsSoon(lease, this.#clocks.realtimeMs))

@@ -7,9 +7,10 @@
  * versions, which sort correctly but never match a condition, exactly as if the next increment had
  * replaced them.
  *
- * Invariant: each member applies at most once. If the outcome is uncertain, each member receives
- * the batch's attempt plus its own share. A retry resolves the whole batch: the member gets its sum
- * if the batch took effect, and runs alone once the batch can no longer take effect. See
+ * Invariant: each member applies at most once. If the outcome is uncertain, each member's error carries
+ * the batch's attempt, which identifies the proposed record, and the member's share: the number and the
+ * total of the increments after it. A retry passes both back and resolves the whole batch: the member
+ * gets its sum if the batch took effect, and runs alone once the batch can no longer take effect. See
  * docs/adr/0023-increment-batching.md.
  */
 
@@ -97,8 +98,9 @@ export class IncrementBatch {
   }
 
   /**
-   * Called when the batch would preempt the holder of the advisory lease for the sake of its oldest
-   * member. If that member is shed anyway, the batch can wait while half of the others have ample time.
+   * Called when the batch's wait for the key's advisory lease times out, so that it would start anyway
+   * and preempt the coordinator that holds the lease. That timeout follows from the oldest member's
+   * deadline. If that member is shed, the batch can wait while half of the others have ample time.
    *
    * @returns the end of that wait, or `undefined` to proceed now.
    */

@@ -60,8 +60,9 @@ type Prepared = Extract<ReplicaReply, { readonly outcome: 'prepared' }>;
  *
  * - An accepted proposal may already be chosen, and must be completed first.
  * - A replica at which the condition failed has not promised the ballot.
- * - A retried request is bound to the version of its earlier attempt until that attempt can no
- *   longer take effect. Otherwise the write could apply twice.
+ * - The request has an earlier attempt: a record that it proposed without learning the outcome. It is
+ *   bound to that version until the attempt can no longer take effect, or the write could apply twice.
+ *   Each promise states what its replica remembers of the attempt (`known`).
  */
 export class PrepareCore {
   readonly proposer: Proposer<Proposal>;
@@ -136,7 +137,8 @@ export class PrepareCore {
 
   /**
    * @param own the version of the earlier attempt, if any.
-   * @param fate that attempt's outcome under this request's ballots.
+   * @param fate what this coordinator's own accept requests for that attempt have shown: a majority
+   * (`chosen`), outstanding replies (`open`), or neither.
    * @param lost the ballots under which that attempt was certainly not chosen.
    */
   step(
@@ -187,7 +189,8 @@ export class PrepareCore {
   #resolve(own: Version, fate: Fate, lost: readonly Version[]): PrepareStep | undefined {
     const answers = this.answers().map(([, reply]) => reply);
     // A GC threshold that passes an uncommitted record discards it, even if it was chosen. A later
-    // write can hide that threshold, so only the record's own chain proves that it took effect.
+    // write can hide that threshold, so only the record's own chain proves that it took effect: the
+    // record itself, or a conditional write that descends from it.
     const isInChain = ({ version }: Prepared) =>
       version !== undefined && haveSameRoot(version, own) && compareVersions(version, own) >= 0;
     const isChosen = fate === 'chosen' && answers.some(isInChain);

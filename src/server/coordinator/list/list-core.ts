@@ -13,7 +13,12 @@ import type { ListGroup, ListLane } from './list-plan.ts';
 
 /**
  * Collects the slices for one page of a list, narrowing the page until all replies cover the same
- * key range. Pure: ListOperation sends the requests.
+ * key range. Pure: PageReader sends the requests of `toAsk` and passes the replies to `add`, until
+ * `toAsk` is empty.
+ *
+ * A slice is one node's reply: records and digests from the start of the range, cut off by a size limit.
+ * Digests are comparable only if they end at the same key. A lane is a set of tokens that are read from
+ * the same replicas: its source sends the records, and its witnesses send only digests.
  */
 export class ListCore {
   readonly #isReverse: boolean;

@@ -39,13 +39,17 @@ export type ReadStep =
  * Decides the outcome of a get from the replicas' replies. Pure: ReadOperation performs each
  * `step()` and reports the replies.
  *
+ * An ordered write (QUORUM or ALL) queried a quorum before it chose its version; a weak write did not.
  * If the newest version v comes from an ordered write, newer versions count toward its quorum, so
  * the read ends however often the key is written. A weak write may be older than an operation that
  * completed before it began, and must then never be returned. For a weak write the quorum must hold
  * exactly v, or the read moves on to the newer version.
  *
- * For a joint token this applies to both the old and the next replicas. A bootstrapping replica may
- * report no record; the quorum of old replicas compensates.
+ * A token is joint while it moves to new replicas. The read then needs quorums of both the old and the
+ * next replicas. A bootstrapping replica may report no record; the quorum of old replicas compensates.
+ *
+ * For an absent key, a replica reports its GC threshold (the clock below which it may have purged
+ * tombstones) as the version. The read treats such a threshold version as a tombstone.
  *
  * A failed replica no longer counts. The other replies stay valid, because all were given during
  * this read.
@@ -212,6 +216,10 @@ export class ReadCore {
     );
   }
 
+  /**
+   * The next action. Record an `ask`, `fetch` or `write-back` with its `mark` method, or the same step
+   * is returned again. `answer` and `unreachable` end the read.
+   */
   step(): ReadStep {
     if (!isMet(this.#plan.quorums, (node) => this.#held.has(node))) return this.#gather();
     const newest = this.newest();
