@@ -17,7 +17,9 @@ const pastBytes = 100;
 /**
  * The expiries of a feed's keys, which do not appear in the replicas' change logs: a queue of the
  * live keys with a TTL, and a history in which a resuming watch looks up the time in its position.
- * Times are Unix milliseconds. A step of the wall clock takes effect only once the clock is trusted.
+ *
+ * Times are Unix milliseconds. The wall clock is **trusted** while enough peers agree with it. Otherwise
+ * time advances by the monotonic clock, so a step takes effect only once the clock is trusted again.
  */
 export class Expiries {
   readonly #clock: Clock;

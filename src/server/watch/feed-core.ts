@@ -24,10 +24,12 @@ import type { KnownKeys } from './known-keys.ts';
  * replicas' reports, performs the reads and returns their results.
  *
  * The known version of each key suppresses duplicate and out-of-order events, and reveals what
- * changed during a gap in a replica's change log.
+ * changed during a gap in a replica's change log: a **synchronization** then compares the whole range
+ * on the replicas with the known versions.
  *
- * Each joining watcher starts a **generation**. It receives no result that was requested in an
- * earlier generation, because it may have seen a newer version through another node.
+ * Each joining watcher starts a **generation**, whose number also identifies the watcher. It receives
+ * no result that was requested in an earlier generation, because it may have seen a newer version
+ * through another node.
  */
 export class FeedCore {
   /** The watchers that receive the results of their reads even if they were notified before. */
@@ -189,7 +191,11 @@ export class FeedCore {
     return false;
   }
 
-  /** Claims the next keys to read. */
+  /**
+   * Claims the next keys to read: first those that were requested or that a majority has reported, then
+   * those that have waited for `agreeMs`. A key is not claimed again until the caller has passed its
+   * reading to {@link settle} or {@link retry}.
+   */
   take(limit: number, nowMs: number): readonly Reading[] {
     const taken: Reading[] = [];
     const take = (mapKey: string, open: PendingKey | undefined) => {
@@ -240,6 +246,7 @@ export class FeedCore {
       return { after: generation, upTo: generation, others: [] };
     }
     const isChanged = this.#isEvent(mapKey, found, known);
+    // The watchers up to this generation already have the state that was found.
     const notified = isChanged ? 0 : (known?.generation ?? 0);
     // A watcher that joined after an earlier deletion may have seen the key alive on another node.
     const isSent = isChanged || wantedBy.includes('newcomers') || (known && order > 0);

@@ -47,7 +47,12 @@ export class FeedSync {
     return this.#error;
   }
 
-  /** @returns whether the feed has heard of every version that the replica held at the call. */
+  /**
+   * Includes a replica in the next pass.
+   *
+   * @returns whether the feed has heard of every version that the replica held at the call; `false` if
+   * the pass failed, the replica dropped out of it, or a later call replaced this one.
+   */
   run(node: string): Promise<boolean> {
     return new Promise((resolve) => {
       this.#waiting.get(node)?.(false);
@@ -70,6 +75,10 @@ export class FeedSync {
     this.#isRunning = false;
   }
 
+  /**
+   * Waits until the waiting and the synchronized replicas together form a majority for every key, and
+   * then for up to `gatherMs` for the rest.
+   */
   async #gather(): Promise<void> {
     const { clock, followed, hasMajorities, isSynchronized, onProgress, replicas, until } =
       this.#context;
@@ -100,6 +109,7 @@ export class FeedSync {
       isCounted = true;
       await this.#context.expectKeys(remaining);
     }
+    // A key that the feed knows as live but the pass has not found may have been deleted in the gap.
     for (const mapKey of isFirst ? [] : core.unconfirmed()) {
       core.want('sync', mapKey, clock.monotonicMs());
       if (core.wantsOf('sync') >= pendingKeysMax) await this.#untilRoom();
@@ -128,6 +138,10 @@ export class FeedSync {
     return page;
   }
 
+  /**
+   * Handles a record on which the replicas agree. If the feed does not know this version, the key is
+   * read so that watchers get an event. Before the first watcher joins, the version is only recorded.
+   */
   #onAgreed(packed: PackedRecord, askedAtMs: number): void {
     const { clock, core, expiries } = this.#context;
     const { mapKey, version, expireTimeMs } = packed;

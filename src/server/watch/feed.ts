@@ -34,6 +34,14 @@ const batchBytesMax = 4 * 1024 * 1024;
  *
  * The feed's position combines those of all followers. Every write before it has been emitted, or
  * was overwritten by a write that has.
+ *
+ * A replica is **synchronized** once FeedSync has compared the range with it, which is needed at the
+ * start and after each gap in its change log.
+ *
+ * A watcher awaits {@link following} and then calls {@link join}, which returns its **generation**.
+ * That number identifies the watcher in the other methods. A watcher receives only the results of reads
+ * that started after it joined, so a change that was already being read is read again for such
+ * **newcomers**. The results of all reads, even those for a single watcher, go to `onChange`.
  */
 export class Feed {
   readonly #context: FeedPartContext;
@@ -203,7 +211,7 @@ export class Feed {
     this.#context.expiries.trim();
   }
 
-  /** Resolves when enough replicas are synchronized to observe every future change. */
+  /** Resolves when enough replicas are synchronized to observe every future change, or the feed ends. */
   following(): Promise<void> {
     if (this.#isFollowing) return Promise.resolve();
     this.#following ??= this.#until(() => this.#isFollowing).then(() => {
@@ -275,7 +283,10 @@ export class Feed {
     this.#core.rereaders.delete(watcher);
   }
 
-  /** Resolves when all reads for the watcher have completed, or the feed has ended. */
+  /**
+   * Resolves when all reads for the watcher have completed, or the feed has ended. Failed reads are
+   * retried until then. Only one caller per watcher may wait at a time.
+   */
   settled(watcher: number): Promise<void> {
     if (this.#isEnded || this.#core.wantsOf(watcher) === 0) return Promise.resolve();
     this.#scheduleDispatch();

@@ -12,11 +12,15 @@ import type { WatchPosition } from './watch-position.ts';
 const keyBytes = 80;
 
 /**
- * Finds the keys that changed or expired since a watcher's position.
+ * Finds the keys that changed or expired since a watcher's position, which holds an offset in each
+ * replica's change log and a time for expiries.
  *
  * Every completed write is in the change log of some replica of each majority, so the logs of a
- * majority suffice. One log per key also does, at the cost of a comparison: a write that this
- * replica has not logged is a key on which it differs from a majority.
+ * majority suffice. If fewer logs reach back to the position, one replica's log per key is enough, at
+ * the cost of comparing the range: a write that this replica has not logged leaves it behind a majority
+ * on that key.
+ *
+ * Call {@link find} once, and {@link release} afterwards whatever its outcome.
  */
 export class MissedKeys {
   readonly keys = new Set<string>();

@@ -10,11 +10,15 @@ import type { WatchBufferQuota } from './watch-buffer-quota.ts';
 /**
  * Buffers the undelivered events of one client. A fast client receives the same batch objects as
  * the other watchers. For a slow client, events are coalesced to the newest per key. If even those
- * exceed the limit, the buffer is dropped and the whole range is sent again. During a snapshot,
- * the buffer becomes a {@link WatchBacklog} instead.
+ * exceed the limit, the buffer is dropped and the whole range is sent again, as a **snapshot**. An
+ * overflow during a snapshot would only recur, so the buffer then becomes a {@link WatchBacklog}: the
+ * changed keys without their values, which are read again later.
+ *
+ * WatchedRange passes changes through {@link admit} and then to {@link tell}. The client's stream takes
+ * them with {@link next}.
  */
 export class Watcher {
-  /** See FeedCore; 0 until it has joined. */
+  /** Identifies the watcher in its feed, and changes with each restart; 0 until it has joined. */
   generation = 0;
   /** Whether the watcher has caught up with the feed. */
   isCurrent = false;
@@ -78,6 +82,10 @@ export class Watcher {
     this.#backlog = undefined;
   }
 
+  /**
+   * Buffers events. They are ignored if the watch has ended, or has overflowed and not yet restarted.
+   * Ends the watch with OVERLOADED if the node's buffer quota is full.
+   */
   tell(events: WatchEvents): void {
     if (this.#isOver || this.isOverrun) return;
     if (events.isRestart) this.#drop();
@@ -130,7 +138,8 @@ export class Watcher {
   }
 
   /**
-   * The next batch; `undefined` once the watch has ended or overflowed.
+   * The next batch; `undefined` once the watch has ended or overflowed. A batch counts against the
+   * quotas until the following call or {@link close}.
    *
    * @throws QuorateError the error passed to {@link end}.
    */

@@ -135,6 +135,8 @@ export class Watches {
   #check(): void {
     this.#timer = undefined;
     for (const range of this.#ranges.values()) {
+      // A key has returned to an earlier state, which events cannot express. The watches end with a
+      // position that makes their clients start over.
       if (range.feed.isRolledBack) this.#end(range);
       else range.check();
     }
