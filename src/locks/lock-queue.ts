@@ -37,6 +37,9 @@ const empty: QueueState = { tickets: [], stalledMs: 0 };
  * that ignore the queue are still excluded, and a queue that is lost or unavailable costs only
  * fairness. Waiters send no heartbeats: those that leave a free lock unclaimed are skipped, and a
  * skipped waiter that is alive reinserts its ticket under the same number.
+ *
+ * A **client** here is one instance of this class, with a random ID. It belongs to a LockContender in a
+ * TypeScript client or in a node. The tickets of other clients are **foreign**.
  */
 export class LockQueue {
   readonly #context: RecipeContext;
@@ -113,7 +116,11 @@ export class LockQueue {
     this.#abandonedTurns = 0;
   }
 
-  /** Records that the lock stayed free. Writes pass the total on, so that short waits add up. */
+  /**
+   * Adds to the **stall**: how long the lock has stayed free while the same ticket was first. The stall
+   * uses up the grace period. Each write stores it with the queue, so that the waits of short-lived
+   * clients add up.
+   */
   addStall(ms: number): void {
     this.#state = { ...this.#state, stalledMs: this.#state.stalledMs + Math.ceil(ms) };
   }
@@ -127,9 +134,11 @@ export class LockQueue {
   }
 
   /**
-   * Stores the tickets of this client's waiters and renews the key's TTL, if either is needed.
+   * Stores the tickets of this client's waiters and renews the key's TTL, if either is needed. Sets
+   * `ticket` on each waiter whose ticket is stored, and removes this client's other tickets.
    *
-   * @returns false if the caller should try again soon.
+   * @returns false if the caller should try again soon. After a permanent error it returns true, and the
+   * waiters compete without tickets.
    */
   async publish(waiters: Iterable<TicketOwner>): Promise<boolean> {
     const owners = (): readonly TicketOwner[] => {

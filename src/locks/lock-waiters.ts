@@ -33,7 +33,13 @@ export interface LockWaiter extends WaitOptions, TicketOwner {
   readonly reject: (error: QuorateError) => void;
 }
 
-/** The local waiters of one lock, in the order of their tickets and then of their arrival. */
+/**
+ * The local waiters of one lock, in the order of their tickets and then of their arrival. A **ticket**
+ * is a numbered place in the queue that all clients share; see LockQueue.
+ *
+ * A cancelled waiter with a `waiterId` can be **suspended**: it is never granted the lock, but keeps
+ * its ticket for a retry of the call with the same ID.
+ */
 export class LockWaiters {
   #all = new Set<LockWaiter>();
   /** Cancelled waiters that only keep a ticket for their retry. */
@@ -73,7 +79,10 @@ export class LockWaiters {
     this.sort();
   }
 
-  /** @returns false if the waiter has no ticket to keep for a later retry. */
+  /**
+   * @returns whether the waiter was suspended. It is not if it has no ID or no ticket, or if its retry
+   * has already arrived, which then inherits the ticket.
+   */
   suspend(waiter: LockWaiter): boolean {
     const hasPlace = this.#all.has(waiter) && placeOf(waiter) !== undefined;
     if (!hasPlace || waiter.waiterId === undefined) return false;
