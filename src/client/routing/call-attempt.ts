@@ -38,7 +38,10 @@ export interface CallAttempt {
   /** The response is valid only during this callback. */
   onResponse(response: CallResponse): void;
   onFailure(failure: Failure): void;
-  /** The attempt was sent to a node that is now frozen, and another node is responsive. */
+  /**
+   * The attempt was sent to a node that is now frozen: it responds neither to calls nor to a probe.
+   * Called repeatedly while another node is responsive. The attempt stays open unless it is abandoned.
+   */
   onFrozen(): void;
 }
 

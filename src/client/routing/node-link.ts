@@ -44,8 +44,12 @@ const revalidateMsMax = 500;
 
 /**
  * The link to one node. It connects, verifies the node's identity and readiness, and reconnects
- * with backoff until it is closed. Each attempt uses a new connection, so no stale state carries
+ * with backoff until it is closed. Each reconnect uses a new connection, so no stale state carries
  * over.
+ *
+ * A call first passes the NodeGate, which holds it back during a burst, and then the connection's
+ * Sender. Calls that are still held or queued when the connection ends fail as `unsent`, so that they
+ * can move to another node. The same happens when the node is frozen and another link can take them.
  */
 export class NodeLink {
   readonly address: string;
@@ -145,7 +149,11 @@ export class NodeLink {
     this.#gate.noteWait(1, this.#components.clock.monotonicMs() - attempt.queuedAtMs);
   }
 
-  /** Reports a failure that another node behind the same address might not have. */
+  /**
+   * Reports a failure that another node behind the same address might not have. If the address is not a
+   * node's own, as with a load balancer, and the connection is at least `rebalanceMs` old, this asks
+   * for a new connection through `onStale`.
+   */
   suspect(): void {
     if (this.#components.clock.monotonicMs() >= this.#rebalanceAtMs) this.#init.onStale(this);
   }

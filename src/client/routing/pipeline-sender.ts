@@ -126,6 +126,7 @@ export class PipelineSender implements Sender {
       // A call that fills a message goes alone, because it may come close to the node's limit.
       if (writer.bytes > 0 && callBytes(attempt.outgoing) >= messageBytes) return;
       this.#queue.shift();
+      // An expired attempt is dropped without a callback: the deadline timer of its call fails it.
       if (attempt.state === 'queued' && attempt.deadlineMs > nowMs) this.#write(attempt, nowMs);
     }
   }

@@ -65,7 +65,12 @@ export class StreamPool {
     this.#init = init;
   }
 
-  /** @param mayLeave whether a stream should fail, rather than wait, if its node is frozen. */
+  /**
+   * A stream whose node is **frozen**, responding neither to streams nor to a probe, fails with
+   * CONNECTION_FAILED if reopening it could reach another node.
+   *
+   * @param mayLeave asked at that moment; if it returns false, the stream keeps waiting.
+   */
   streams(mayLeave: () => boolean): Streams {
     return {
       list: (request, signal) =>

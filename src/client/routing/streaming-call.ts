@@ -171,7 +171,11 @@ class RetryState {
     this.#refusedMsMax = refusedMsMax.running;
   }
 
-  /** A call that returns to a node waits for it, because the others were no faster. */
+  /**
+   * Whether the stream should fail over if its node is frozen, that is, responds not even to probes.
+   * Between two responses, a call leaves each address only once. If it comes back, the other nodes were
+   * no faster, so it waits.
+   */
   mayLeave({ address }: NodeLink): boolean {
     return !this.#left.has(address);
   }
