@@ -67,6 +67,11 @@ export function pendingOf(
   return pending;
 }
 
+/**
+ * Writes records in parts, for up to a third of the remaining time, and marks those that were stored in
+ * `progress`. The others keep no outcome, although some replicas may have them, so the caller must
+ * follow with {@link writeRemaining}.
+ */
 export async function writeInBulk(
   batch: Batch,
   pending: readonly Pending[],

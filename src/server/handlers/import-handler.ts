@@ -65,6 +65,10 @@ async function importBatch(batch: Batch, clusterId: string): Promise<ImportEntri
   return restoreRecords({ raisedPrefix: raisedPrefixOf(clusterId), ...batch }, sourced, hasRepeats);
 }
 
+/**
+ * Writes the values under new versions: only to absent keys, unless the request has `overwrite`.
+ * Tombstones and expired values are skipped.
+ */
 async function importAsNew(
   batch: Batch,
   records: readonly KeyedRecord[],
@@ -120,6 +124,8 @@ async function writeAsNew(batch: Batch, { key, value }: NewValue): Promise<Outco
 /**
  * Creates a key for which a bulk write has sent a proposal. A client may already have read and
  * deleted that value, so the write requires that the key still has no record, not even a tombstone.
+ * Such a key reports its GC threshold as its version, which is what the condition tests. If the key has
+ * a record, its request ID tells whether the proposal created it.
  */
 async function completeCreate(
   batch: Batch,

@@ -75,7 +75,11 @@ function firstKeyFrom(storage: Storage, start: Uint8Array): Uint8Array | undefin
   return storage.range({ start, limit: 1, bytesMax: 0 })[0]?.key;
 }
 
-/** Each batch has its own coverage, because GC, rebuilds and ring changes continue during a listing. */
+/**
+ * A batch's **coverage** tells `quorate salvage` whether a key that is missing from it was deleted: the
+ * node has every live record of these tokens from before their GC thresholds, except the corrupt keys.
+ * Each batch has its own, because GC, rebuilds and ring changes continue during a listing.
+ */
 function coverageOf(
   { bootstrap, gcThresholds, node, rebuild, ring, storage }: ListEntriesComponents,
   range: KeyRange,

@@ -3,9 +3,13 @@
  * written, so an edited record cannot attach a second value to an existing version.
  *
  * Replicas refuse versions below the GC threshold. Such a record is skipped if it may be from this
- * cluster, whose purged tombstones may have deleted it. Another cluster's record is stored at the
- * threshold instead, so that GC cannot make a restore incomplete. After a snapshot restore, which
- * discards the thresholds, the time of the snapshots protects this cluster's deletes; see SnapshotTime.
+ * cluster, whose purged tombstones may have deleted it. Another cluster's record is **raised** instead:
+ * stored under a version at the threshold, so that GC cannot make a restore incomplete.
+ *
+ * A snapshot restore discards the thresholds, and the time of the snapshots stands in for them. The
+ * cluster has every write that was acknowledged before then, so if one of its older records belongs to a
+ * key that now has none, the key was deleted. The record is then skipped, unless its `afterSnapshotMs`
+ * shows that it still existed at that time.
  */
 
 import {
@@ -171,6 +175,7 @@ function decideBySource(
   }
   // A write that began just before the snapshots may be missing from them. GC purges nothing so recent.
   const completeUntilMs = (snapshotTime?.ms ?? 0) - requestLifeMsMax;
+  // A key without a record may report its GC threshold as its version.
   const isAbsent = current === undefined || isThresholdVersion(current.version);
   // An import can add an old record after the snapshots. A later export proves that it was not deleted.
   const existedAtMs = Math.max(clockToMs(madeAt(record)), afterSnapshotMs);
@@ -178,7 +183,11 @@ function decideBySource(
   return isPurged ? 'collected' : decideImport(record, current);
 }
 
-/** An export is sorted, so each batch of a restore usually covers a range that is still empty. */
+/**
+ * Returns the GC thresholds if no replica has a record in the batch's key range, which saves reading
+ * each key; otherwise, or if that is unknown, `undefined`. An export is sorted, so each batch of a
+ * restore usually covers a range that is still empty.
+ */
 async function thresholdsIfEmpty(
   batch: Batch,
   records: readonly KeyedRecord[],

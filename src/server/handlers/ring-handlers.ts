@@ -50,7 +50,16 @@ interface RingCall extends RingComponents {
 
 const actions = enumWords(ChangeRingRequest_Action).words;
 
-/** ChangeRing: previews, starts, pauses, resumes and aborts ring changes. */
+/**
+ * ChangeRing: previews, starts, pauses, resumes and aborts ring changes.
+ *
+ * Starting takes two calls. Without a plan ID, a request only returns the plan and its ID. With that
+ * ID, the plan is computed again and starts only if the IDs match. The call returns once the change is
+ * decided by consensus; RingChanges then moves the tokens in the background.
+ *
+ * `without` lists the nodes that the operator declares permanently lost, so that the change does not
+ * wait for them.
+ */
 export function ringHandlers(
   components: RingComponents,
   { storageKind }: { readonly storageKind: string },
@@ -130,6 +139,7 @@ async function change(
   if (obstacle !== undefined) throw obstacle;
   for (const gone of without) requireDispensable(components, begun, gone);
   requireAllReachable(components, begun);
+  // The callback runs again if a competing ring is decided first. `undefined` proposes nothing.
   await ringChanges.decide((now) => {
     if (now.change?.id === id) return undefined;
     requireNoChange(now);
