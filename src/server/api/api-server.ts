@@ -36,8 +36,13 @@ interface ApiServerComponents extends Omit<GrpcServerComponents, 'responseQuota'
 }
 
 /**
- * A node's client API: gRPC and HTTP on one port. Every protocol calls the same chain of handlers
- * (metrics, sampling, authorization, engine) and shares the same request and response memory quotas.
+ * A node's client API: gRPC and HTTP on one port. Every protocol calls the same chain of handlers and
+ * shares the same request and response memory quotas.
+ *
+ * The constructor builds the chain from the inside out. A call passes, in order: metrics, traffic
+ * sampling, authorization, the check that the node has joined its cluster, the count of lock waiters,
+ * preemption of stalled streams, pacing of results, and the tracking of whether a write may have been
+ * applied. It then reaches the **engine**, the part of the node that executes requests.
  */
 export class ApiServer {
   readonly #metrics: Metrics;

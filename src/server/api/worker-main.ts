@@ -1,6 +1,10 @@
 /**
  * Entry point of a worker process, started by `WorkerProcess`. A worker exits with the main
  * process. It ignores stop signals, because the main process coordinates graceful shutdown.
+ *
+ * A worker terminates TLS and HTTP/2, but the main process, called the **engine** here, executes every
+ * request. Three channels connect them: Node's IPC channel for control messages and client sockets, a
+ * FrameSocket for simple unary calls and connection events, and loopback **tunnels** for other requests.
  */
 
 import { Socket } from 'node:net';

@@ -46,6 +46,11 @@ const sweepEveryMs = 500;
 /**
  * Authenticates and authorizes calls. Every server stream repeats the check that opened it; see
  * {@link GuardedStreams}.
+ *
+ * A client presents its certificate (`proof`) only in the TLS handshake. If the certificate expires or
+ * is revoked while in use, it has **lapsed**, and the connection is **drained**: the client is asked to
+ * reconnect, so that it can present a renewed one. A periodic **sweep** starts those drains, and
+ * rechecks open streams when their connection drains or the users file changes.
  */
 export class Authorizer {
   readonly #components: AuthorizerComponents;

@@ -2,7 +2,9 @@
  * Retires connections whose client certificate expires or is revoked. A client presents its
  * certificate only in the handshake, so it cannot use a renewed one until it reconnects.
  *
- * Draining starts shortly before expiry, so that no call fails if the client has a renewed file.
+ * To **drain** a connection is to ask its client to reconnect. Draining starts shortly before expiry, so
+ * that no call fails if the client has a renewed file. A certificate has **lapsed** if it became invalid
+ * while in use. The owner must call `sweep` periodically, because nothing else starts a drain.
  *
  * A typed client of 0.3.0 or earlier learns that its certificate is rejected only if a watch reopens
  * while the client's connection for calls is still up; otherwise the watch retries forever. If a lapsed

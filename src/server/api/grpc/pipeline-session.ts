@@ -60,9 +60,12 @@ interface WaitingMessage {
  * Serves one pipeline stream: starts the calls in each message and batches the responses of one
  * event-loop turn into one message.
  *
- * When the pipeline's window or the node's response quota is full, the session stops reading, so
- * HTTP/2 flow control applies backpressure. Unread responses count toward both limits. The stream
- * ends with OK only after every started call has a response, which tells the client that the
+ * The pipeline's **window** limits the calls and bytes that it holds. A call reserves an estimate of its
+ * bytes (`reserved`), which the size of its response later replaces. When the window or the node's
+ * response quota is full, the session stops reading, so HTTP/2 flow control applies backpressure. Unread
+ * responses count toward both limits.
+ *
+ * The stream ends with OK only after every started call has a response, which tells the client that the
  * remaining calls were never executed.
  */
 export class PipelineSession {
@@ -202,6 +205,7 @@ export class PipelineSession {
     this.#complete(reserved, { id, kind: 'error', error }, execution);
   }
 
+  /** Queues a response. A large one that exceeds the quota becomes OVERLOADED, unless the call wrote. */
   #complete(reserved: number, response: CallResponse, execution: Execution | undefined): void {
     if (this.#isClosed) return;
     const { id } = response;

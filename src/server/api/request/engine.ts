@@ -7,9 +7,9 @@ import type { DiskStats } from '../../protocol/disk-stats.ts';
 import type { Retained } from './response-quota.ts';
 
 /**
- * The API server's interface to the engine: one handler per public method, shared by all protocols,
- * plus health and statistics. Requests and responses are plain data with codecs in `wire/`, so
- * connections can be served by other processes.
+ * The API server's interface to the **engine**, the part of a node that executes requests and has no
+ * sockets: one handler per public method, shared by all protocols, plus health and statistics. Requests
+ * and responses are plain data with codecs in `wire/`, so connections can be served by other processes.
  */
 export interface EngineService {
   /** The name of the node. */

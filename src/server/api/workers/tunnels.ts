@@ -17,8 +17,10 @@ import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 const pausedBytesMax = (64 + 16) * 1024;
 
 /**
- * Proxies to the engine the traffic that a worker does not handle itself. Client connections
- * never share a tunnel, so the engine applies limits and certificates per client.
+ * Runs in a worker process, and proxies the traffic that the worker does not handle itself to the
+ * engine, the node's main process. A **tunnel** is a loopback connection whose first line identifies
+ * the client connection for which it stands. Client connections never share a tunnel, so the engine
+ * applies limits and certificates per client.
  */
 export class Tunnels {
   readonly #address: TunnelAddress;
@@ -59,7 +61,10 @@ export class Tunnels {
     }
   }
 
-  /** The engine considers a response sent once the tunnel has taken it, and may have ended the call. */
+  /**
+   * Charges the bytes that the client has not read to the worker's quota. The engine cannot: it
+   * considers a response sent once the tunnel has taken it, and may have ended the call.
+   */
   #chargeUnread(stream: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
     const quota = this.#responseQuota;
     const delivery = new Delivery({ connection: connectionOfStream(stream), http2Stream: stream });

@@ -1,10 +1,10 @@
 /**
  * Lets a node use several cores: HTTP/2 dominates the cost of a unary call.
  *
- * With `node:cluster`, the port would close when the last worker exits. Here the engine accepts
- * each connection and passes the socket to the worker with the fewest, and serves clients itself
- * while none is running. Workers forward simple unary calls in batched frames, and everything else
- * through a {@link TunnelPort}.
+ * With `node:cluster`, the port would close when the last worker exits. Here the **engine**, the node's
+ * main process, accepts each connection and passes the socket to the worker with the fewest, and serves
+ * clients itself while none is running. Workers forward simple unary calls in batched frames, and
+ * everything else through **tunnels**: loopback connections to a {@link TunnelPort}.
  *
  * Invariant: both paths reach the same handlers, which keeps authorization, limits and metrics in
  * one process. See docs/adr/0020-worker-processes.md.

@@ -30,8 +30,12 @@ export interface WorkerProcessComponents {
 }
 
 /**
- * The engine's handle on one worker: the child process, its connections and its forwarded calls. If
- * the worker exits, its calls are cancelled as if their clients had disconnected.
+ * The main process's handle on one worker: the child process, its connections and its forwarded calls.
+ * If the worker exits, its calls are cancelled as if their clients had disconnected.
+ *
+ * Control messages and client sockets use Node's IPC channel. Unary calls and connection events use a
+ * FrameSocket. Other requests arrive through **tunnels**, loopback connections that WorkerPool accepts.
+ * These channels are not ordered with respect to each other.
  */
 export class WorkerProcess {
   readonly #child: ChildProcess;
