@@ -3,6 +3,7 @@
  * thresholds then lie in the future, and waiting for them would block writes for the length of the
  * step.
  *
+ * The version clock is the time from which new versions and ballots are made, normally the wall clock.
  * Once the peers confirm the new wall time, the version clock continues from the highest version,
  * ballot or GC threshold on monotonic time, slightly slowed, until the wall clock catches up.
  * Heartbeats spread the highest version clock to all nodes. It needs no storage of its own, because a
@@ -25,7 +26,7 @@ type Links = Pick<LinkSet, 'linkTo'>;
 const checkEveryMs = 500;
 const comparisonWaitMsMax = 2_000;
 const comparisonPollMs = 20;
-/** Durable marks are normally up to a second ahead. A lead this small is waited out. */
+/** Persisted bounds on versions and ballots normally lead by up to a second. Such a lead is waited out. */
 const versionLeadMsMin = 1_500;
 /** A larger lead comes from corruption rather than from a clock, and could overflow versions. */
 const versionLeadMsMax = 100 * 365 * 24 * 60 * 60 * 1_000;
@@ -69,6 +70,7 @@ export class ClockSupervisor {
     this.#timer?.cancel();
   }
 
+  /** Whether the wall clock `agrees` with the peers' clocks, is `apart` from them, or is `uncompared`. */
   get verdict(): ClockVerdict {
     return this.monitor.verdict(readClock(this.#context.clock));
   }

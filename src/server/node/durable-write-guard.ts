@@ -29,7 +29,10 @@ export class DurableWriteGuard implements WriteGuard {
   readonly #clock: Clock;
   readonly #state: DurableState<NodeState>;
   readonly #renewals: LingeringTimer;
-  /** Tokens written in the current and the previous generation. */
+  /**
+   * Tokens written in the current and the previous generation. A generation lasts at least as long as a
+   * request can, so a token in neither has no write in flight.
+   */
   #currentTokens = noTokens;
   #previousTokens = noTokens;
   #rotatesAtMs: number;
@@ -45,6 +48,10 @@ export class DurableWriteGuard implements WriteGuard {
     this.#rotatesAtMs = clock.monotonicMs() + requestLifeMsMax;
   }
 
+  /**
+   * Calls back with `true` once the token and a ceiling of at least `clock` are durable, synchronously if
+   * they already are. `false` means that the state file has failed, and the write must not be sent.
+   */
   cover(token: Token, clock: bigint, onCovered: (isCovered: boolean) => void): void {
     this.#renewals.noteUse();
     this.#newest = laterClock(this.#newest, clock);

@@ -124,7 +124,8 @@ export class QuorateNode {
   }
 
   /**
-   * Listens and connects to the peers. Resolves when the node accepts requests.
+   * Listens, connects to the peers, obtains a cluster ID and completes any restore. Resolves when the
+   * node accepts requests, or without opening it if the node begins to stop or to leave the ring first.
    *
    * @throws QuorateError CONFIGURATION if a port is in use, if every responding peer refuses this
    * node, or if any peer rejects its data.
@@ -213,6 +214,7 @@ export class QuorateNode {
     await this.#peerServer?.stop();
   }
 
+  /** A peer has found this node's data lost or outdated. During startup, `start` throws instead. */
   #onDataRefused(message: string, onOutdated: (message: string) => void): void {
     if (this.#status !== 'ready') return;
     this.#status = 'draining';

@@ -62,7 +62,9 @@ export interface PeerLinkContext extends NodeContext {
 /**
  * The outbound stream to one peer, across reconnections.
  *
- * See LinkState for its states. Only a new node stays in `met`, until it has a cluster ID.
+ * The link dials and sends a hello (`connecting`). The peer's welcome leads to `met`, and to `up` once both
+ * nodes have the same cluster ID; a peer that obtains its ID later sends a second welcome. Only `up` carries
+ * requests. Any failure or refusal leads to `waiting`, and to a new stream after a backoff.
  * Timeouts cover every connected state, because a peer can accept a connection and then hang.
  */
 export class PeerLink {
@@ -72,7 +74,7 @@ export class PeerLink {
   readonly #warnings: RepeatedWarnings;
   readonly #connectFailures: ConnectFailureLog;
   readonly #refusalCauses: FailureCauses;
-  /** The streams that the peer has yet to confirm. */
+  /** The inbound streams that claim to come from the peer, and that it has yet to confirm. */
   readonly #toConfirm = new Map<bigint, (isOwn: boolean) => void>();
   #state: LinkState = { name: 'idle', problem: 'not connected yet' };
   // The remaining fields outlive a stream.
@@ -108,7 +110,7 @@ export class PeerLink {
     return this.#state.name === 'up' && this.#silenceMs() <= liveSilenceMsMax;
   }
 
-  /** Whether the peer is responding; see FailureDetector. */
+  /** A faster, less reliable `isLive`: pings a quiet peer, and returns false once that ping is overdue. */
   probe(): boolean {
     if (!this.isLive()) return false;
     const silenceMs = this.#silenceMs();
@@ -128,7 +130,10 @@ export class PeerLink {
     return isWelcomed(this.#state) ? this.#state.welcome : undefined;
   }
 
-  /** Asks the peer whether it opened `stream`. The request is repeated after a reconnect. */
+  /**
+   * Asks the process at the peer's address whether it opened the inbound `stream`, which exposes an
+   * impostor. The request is repeated after a reconnect and has no timeout: the caller must `forget` it.
+   */
   confirm(stream: bigint, onConfirmed: (isOwn: boolean) => void): void {
     this.#toConfirm.set(stream, onConfirmed);
     // The peer has just connected, so a silent stream must belong to its previous run.
@@ -216,7 +221,10 @@ export class PeerLink {
     return this.#requests.hasCapacity(bytes);
   }
 
-  /** See ReplicaClient. Calls `onReply` exactly once, even while the link is down. */
+  /**
+   * Queues a request. Calls `onReply` exactly once: synchronously, with `not-sent`, if the link is not
+   * up or is full. `deadlineMs` is monotonic, and may be noticed as late as the next heartbeat.
+   */
   send(
     request: ReplicaRequest,
     deadlineMs: number,
@@ -400,7 +408,8 @@ export class PeerLink {
 
   #onRefusal(refusal: Refusal): void {
     this.#isPeerAtFault = false;
-    // The listener comes first, because the end of this attempt releases paused peer requests.
+    // The listener comes first, so that it can stop a node whose data was refused. `#refuse` reports
+    // the end of this attempt, which may release the inbound requests that were paused during startup.
     this.#options.listener.onRefused(refusal);
     this.#refuse(refusal);
   }

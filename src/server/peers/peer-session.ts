@@ -45,7 +45,7 @@ export interface PeerSessionOptions {
   readonly onClone?: (stream: bigint) => void;
   /** While this holds, requests wait for {@link PeerSession.resume}. */
   readonly isPaused?: () => boolean;
-  /** The latest mark of this node's data. */
+  /** The latest marker added to this node's data. Peers keep it, to detect an old copy that lacks it. */
   readonly mark: () => bigint;
   readonly heartbeatStats: () => HeartbeatStats;
   readonly maySendRing: () => boolean;
@@ -54,8 +54,12 @@ export interface PeerSessionOptions {
 
 /**
  * The server side of a stream that a peer opened. The first frame must be a hello. Until it is
- * welcomed, the peer may send only `confirm` frames. Replies that complete in the same event loop
- * iteration are batched.
+ * welcomed, the peer may send only `confirm` frames, which ask whether this node opened a given stream
+ * to the peer. Both nodes verify their callers in this way, so waiting for the welcome would deadlock.
+ *
+ * A node without a cluster ID stops at `welcomed` and answers pings. `welcome` must be called again once it
+ * has one, which leads to `serving`. A request that expires while it waits is dropped without a reply.
+ * Replies that complete in the same event loop iteration are batched.
  */
 export class PeerSession implements FrameHandlers<RequestFrame> {
   readonly #clock: Clock;

@@ -27,12 +27,16 @@ export function beginChange(ring: Ring, change: RingChange): Ring {
 }
 
 /**
- * Advances the current change by one epoch. If a node is leaving, the caller finishes with {@link
- * endChange} after that node has handed off its repair backlog.
+ * Advances the current change by one epoch: gives the copied joint tokens to their next replicas, and
+ * makes further tokens joint. `ring.owners` keeps the former owners meanwhile, as the target of an abort.
+ *
+ * Once all tokens have moved, the change ends, unless a node is leaving. In that case one more epoch
+ * adopts the new owners, which makes the placement final ({@link areTokensSettled}). The caller finishes
+ * with {@link endChange} after the leaving node has handed off its data and its repair backlog.
  *
  * @param jointMax how many tokens may be joint at the same time.
  * @param isCopied whether all {@link copiersOf} a joint token have streamed it.
- * @returns `undefined` if no step is possible until more data is streamed.
+ * @returns `undefined` if there is no change, or it waits for streams, a resume or the leaving node.
  */
 export function advanceChange(
   ring: Ring,

@@ -245,7 +245,10 @@ function storageAdvice({ name, health }: ObservedNode): string | undefined {
   return problem ? `Check the disk of ${name}.` : undefined;
 }
 
-/** A node keeps reading its deleted files until it stops. */
+/**
+ * For nodes whose data files were deleted or replaced on disk, and that the others could not rebuild. Such
+ * a node still reads the files that it has open, so stopping it could destroy the last copy.
+ */
 function lastCopyAdvice(replaced: readonly ObservedNode[], down: readonly ObservedNode[]): string {
   const start = down.length === 0 ? '' : `, bring back ${listAll(down)} without a rebuild`;
   return [

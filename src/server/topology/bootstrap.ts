@@ -53,7 +53,10 @@ interface FinishedStream {
 const retryEveryMs = 500;
 
 /**
- * Makes this node a replica of newly assigned tokens, in three steps:
+ * Makes this node a replica of newly assigned tokens. While a token moves it is "joint": a quorum needs
+ * majorities of both its old and its new replicas. Tombstones below a token's GC threshold count as
+ * collected. Its closed timestamp, which is at least as high, is the clock below which replicas refuse
+ * records that they do not already hold. There are three steps:
  *
  * 1. **Delete** any local data for them. The node may have been a replica before and missed any
  *    number of writes and deletes since.
@@ -79,7 +82,7 @@ export class Bootstrap {
   #blocked = noTokens;
   /** The requests that wait for blocked tokens, oldest first. */
   readonly #waiters: { readonly sinceMs: number; resolve(shouldRetry: boolean): void }[] = [];
-  /** By token, the `changedAt` of the last placement under which this node streamed it. */
+  /** By token, the epoch (`changedAt`) of the replica lists under which this node last streamed it. */
   readonly #streamedAt = new Map<Token, number>();
   /** The sources that have been streamed under one ring, so that a retry skips them. */
   #streams: { readonly ring: Ring; readonly finished: Map<string, FinishedStream> } | undefined;
@@ -212,6 +215,7 @@ export class Bootstrap {
     });
   }
 
+  /** Steps 1 and 2. The tokens stay blocked for a retry if too few replicas respond or the ring changes. */
   async #prepare(dependencies: LateDependencies, tokens: TokenSet): Promise<void> {
     const { gcThresholds, node, bootstrapStates } = this.#context;
     const ring = this.#context.ring.current;
@@ -307,6 +311,10 @@ export class Bootstrap {
     return sources;
   }
 
+  /**
+   * Step 3. Completes no token until every source that is not declared lost (`without`) has been streamed;
+   * the background task retries. A token whose replicas changed during the streams stays incomplete.
+   */
   async #copy(dependencies: LateDependencies, tokens: readonly Token[]): Promise<void> {
     const { gcThresholds, backlog, logger, node, outcomes, promises, bootstrapStates } =
       this.#context;

@@ -41,10 +41,13 @@ const backoffMsMax = 200;
  * Drives a ring change to completion. The change is stored in the ring, so every node knows it and
  * the operator's command need not keep running.
  *
+ * Tokens move in batches. A moving token is "joint": requests need majorities of both its old and its new
+ * replicas, while the new ones stream its data. Each step is a new ring epoch, which the owners (the
+ * nodes that own tokens) decide by Paxos, so concurrent drivers are safe.
+ *
  * The first reachable owner polls twice a second. Once the new replicas have bootstrapped all joint
  * tokens, one epoch finalizes those tokens and makes the next batch joint. If progress stalls, the
- * other owners step in one by one, since the first may be unable to vote. Concurrent drivers are
- * safe.
+ * other owners step in one by one, since the first may be unable to vote.
  *
  * A node that lost its disk must not vote on the next ring, because it may already have voted. If a
  * majority lost their disks over time, no ring could ever be decided again. Such a node therefore
@@ -164,7 +167,8 @@ export class RingChanges {
     for (const token of joint) {
       const place = ring.placeOf(token);
       for (const node of copiersOf(place)) {
-        // A lost replica that stays is in the minority; see canDoWithout.
+        // Skip a remaining replica that the operator declared lost (`without`). That is allowed only if
+        // the other replicas form a majority; see canDoWithout.
         if (place.replicas.includes(node) && ring.change?.without.includes(node)) continue;
         bootstrapping.set(node, [...(bootstrapping.get(node) ?? []), token]);
       }

@@ -91,9 +91,12 @@ export class RingProposer {
   }
 
   /**
-   * Returns a ballot that has never been used. The local acceptor persists this node's ballots,
-   * although its vote counts only if it owns tokens. A node that lost its disk and cannot vote yet
-   * uses a random id instead of its name.
+   * Returns a ballot that has never been used, even before a restart. The local acceptor reserves a clock by
+   * durably promising it, whether or not this node owns tokens. The ballot has the next clock, because
+   * that acceptor would refuse to promise the same ballot again in the prepare phase. A node that lost
+   * its disk and cannot vote yet (`not-now`) uses a random id instead of its name.
+   *
+   * @returns `undefined` if the local acceptor fails otherwise, for example because the epoch has passed.
    */
   async #freshBallot(epoch: number): Promise<RingVote['ballot'] | undefined> {
     const { node, random } = this.#context;

@@ -54,7 +54,10 @@ const moveCheckMs = 100;
  * Admits nodes that are not in the replicas file to the ring. A joining node needs a unique name
  * and a reachable address. It proves the address by serving a nonce (`sign` on the wire) on its
  * peer port, which is checked before the ring changes. A member announces a new address in the same
- * way, and is refused while a node is in contact with a process of that name. The `#check` methods return a refusal
+ * way, and is refused while a node is in contact with a process of that name.
+ *
+ * A request with a cluster ID comes from a node that has its data. `isRebuilding` marks a member that has
+ * lost its data or is being restored. Any other caller counts as new. The `#check` methods return a refusal
  * message, or `undefined` on success.
  */
 export class JoinAdmission {
@@ -149,6 +152,7 @@ export class JoinAdmission {
       if (refusal !== undefined) return undefined;
       addresses.useListed(address);
       if (hasData && isInEveryMajority(now, address.name)) addresses.relocate(moved);
+      // If the address book already has this address, the publisher commits it in the background.
       return isSameAddress(addresses.find(address.name), address) ? undefined : next;
     });
     if (refusal === undefined) publisher.publish(address.name);
@@ -187,6 +191,10 @@ export class JoinAdmission {
     return undefined;
   }
 
+  /**
+   * Whether a member announces its address during this node's restore. The cluster may have no ID or
+   * quorum yet, so the address is kept in memory, and ClusterRestore commits it later.
+   */
   #isRestoredPeer({ node, isRebuilding }: JoinRequest): boolean {
     const { addresses, isRestoring } = this.#components;
     return isRebuilding && isRestoring() && addresses.find(node) !== undefined;
@@ -254,7 +262,10 @@ export class JoinAdmission {
   }
 }
 
-/** Such a node must run at its new address before the ring can record that address. */
+/**
+ * Whether no ring can be decided without the node's vote. The seed must then dial the node's new address
+ * before the ring can record that address.
+ */
 function isInEveryMajority({ owners }: Ring, node: string): boolean {
   const acceptors = new Set(owners);
   return acceptors.has(node) && acceptors.size <= 2;

@@ -24,7 +24,13 @@ const checkEveryMs = 1_000;
 /** A peer that was refused calls again within this time. */
 const recallMsMax = 4_000;
 
-/** Logs the advice of `address-advice.ts` for peers that stay unconnected, and keeps it for status. */
+/**
+ * Logs the advice of `address-advice.ts` for peers that stay unconnected, and keeps it for status.
+ *
+ * A handshake needs both directions, because the callee verifies the caller by calling it back. A peer is
+ * therefore running, and an address is at fault, if the peer is "calling" (it reaches this node, which
+ * cannot call it back) or refuses this node with `no-callback` (the reverse).
+ */
 export class AddressWarnings {
   readonly #components: AddressComponents;
   readonly #unconnected: LastingConditions;

@@ -20,8 +20,9 @@ export interface Hello {
   /** Empty until the sender has joined a cluster. */
   readonly clusterId: string;
   readonly node: string;
+  /** A random ID of this run of the sender's process. */
   readonly incarnation: bigint;
-  /** The cluster's initial ring; see `Ring.origin`. */
+  /** The digest of the cluster's initial ring, which never changes. */
   readonly ringOrigin: string;
   /** The epoch of the sender's current ring. */
   readonly epoch: number;
@@ -30,7 +31,7 @@ export interface Hello {
   readonly status: ReplicaStatus;
   /** Absent from the handshake of version 0.1.0. */
   readonly release?: Release;
-  /** The baseline of the sender's current ring. Absent from version 0.2.0 and earlier. */
+  /** The clock at which the cluster was created or restored. Absent from version 0.2.0 and earlier. */
   readonly versionBaseline?: bigint;
   /** Set if the sender's data comes from a snapshot, or it is taking part in a restore. */
   readonly isRestored?: true;
@@ -48,7 +49,7 @@ export interface DataOrigin {
   readonly isRebuilding: boolean;
   /** The IDs of the directories that this one replaced. */
   readonly replaced: readonly string[];
-  /** The most recent marks, oldest first. */
+  /** The latest marks, oldest first. A node adds one at startup and hourly, so an old copy lacks some. */
   readonly marks: readonly bigint[];
 }
 

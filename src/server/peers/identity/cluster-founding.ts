@@ -3,6 +3,11 @@
  * is stored on every disk and sent in every handshake. Without it, one wrong address could merge
  * two clusters. See docs/adr/0009-cluster-identity.md.
  *
+ * A peer "welcomes" a node by accepting its handshake. The "root" is the ZooKeeper path that holds one
+ * cluster's ID. A node's "claim" asks ZooKeeper to record its data directory as its first, and is denied
+ * if another is recorded. The "version baseline" is the hybrid clock at which the cluster was created or
+ * restored. New versions start at or above it, so that a restored cluster reissues none.
+ *
  * 1. A node never changes its cluster ID.
  * 2. A node without an ID (new, in-memory, rebuilding or restored) serves no requests. It adopts
  *    the ID of the first peer that welcomes it, and serves once the ID is durable. A peer welcomes

@@ -52,7 +52,16 @@ const redialMsMax = 1_500;
 /** How long a call from a later member prevents founding. */
 const laterMemberMs = 60_000;
 
-/** Obtains a node's cluster ID, following the rules in `cluster-founding.ts`. */
+/**
+ * Obtains a node's cluster ID, without which it serves no requests. The node takes the ID of a peer, or
+ * generates ("draws") one if it is first in the ring, has met every other node, and none has an ID.
+ * `nextFoundingStep` decides that, by the numbered rules in `cluster-founding.ts`. The ID comes with the
+ * version baseline, the clock at which the cluster was created or restored, which is persisted first.
+ *
+ * The optional register is the cluster's root in ZooKeeper. It lets a new cluster agree on an ID while
+ * nodes are missing. It also holds each node's claim, the ID of its first data directory, which exposes
+ * an empty directory that stands in for a lost one. Polling continues until the register answers the claim.
+ */
 export class ClusterJoining {
   readonly #context: ClusterJoiningContext;
   readonly #firstDirectory: FirstDirectory;
@@ -138,7 +147,8 @@ export class ClusterJoining {
   async #step(): Promise<void> {
     const { logger, ownData, random, ring, onJoined } = this.#context;
     if (ownData.clusterId !== '') {
-      // The node may have joined without ZooKeeper, and an empty directory must not claim first.
+      // The node may have joined while the register was unreachable. Claim now, or an empty directory
+      // could later pass as the node's first.
       await this.#firstDirectory.claim(ownData.clusterId);
       return;
     }
@@ -155,7 +165,8 @@ export class ClusterJoining {
     if (identity === undefined || this.#isStopped) return;
     await ring.setBaseline(identity.versionBaseline);
     if (this.#isStopped) return;
-    // Rule 5 of `data-history.ts` needs a mark on every directory that has joined.
+    // Add a data mark, the marker by which peers detect old copies. They let another directory replace
+    // one that they have never seen with a mark (rule 5 of `data-history.ts`).
     ownData.mark(random.uint64());
     await ownData.joinCluster(identity.clusterId);
     if (this.#isStopped) return;
@@ -192,7 +203,8 @@ export class ClusterJoining {
   #usesRegister({ kind }: FoundingStep): boolean {
     // A peer that has not been contacted yet may already have an ID.
     if (this.#startedAtMs === undefined || this.#isRefused) return false;
-    // The register may have lost the ID of a rebuilding node, and has the baseline from before a restore.
+    // Only a new node may skip the wait for its peers. The register may have lost the ID that a
+    // rebuilding node needs, and in a restore it still holds the former baseline.
     const isNew = !this.#context.ownData.origin.isRebuilding && !this.#isRestoring;
     return kind === 'draw' || (kind === 'wait' && isNew);
   }
@@ -220,7 +232,10 @@ export class ClusterJoining {
     return isPeerMissing && register.isStartupWindowOver ? this.#adopt(stored) : undefined;
   }
 
-  /** Rule 10. */
+  /**
+   * Whether the stored ID must be neither replaced nor adopted (rule 10), because processes that this node
+   * has not met may be registered. If they prove to be running, records that another cluster has the root.
+   */
   async #isInUse(register: ClusterRegister): Promise<boolean> {
     const presence = await register.foreignPresence(this.#absentPeers());
     this.#hasForeignMembers = presence === 'undecided' || presence === 'alive';
@@ -257,7 +272,11 @@ export class ClusterJoining {
     return identity;
   }
 
-  /** Rule 9. */
+  /**
+   * Joins with the stored ID although peers are missing after the startup window (rule 9). A durable node
+   * needs a granted claim, and must not be the last to claim: all the others may have admitted an earlier
+   * directory of it without the register.
+   */
   async #adopt(stored: ClusterIdentity): Promise<ClusterIdentity | undefined> {
     const { logger, ownData, register, ring } = this.#context;
     const isInMemory = ownData.origin.id === '';
@@ -296,7 +315,12 @@ export class ClusterJoining {
     return undefined;
   }
 
-  /** An identity under rule 3. Each restore of a snapshot has the same data ID, and must not use it. */
+  /**
+   * The identity that this node generates after meeting every node (rule 3). The ID starts with its data
+   * ID, so that peers recognize the founder, except in a restore: each restore would get the same ID.
+   *
+   * @param lineage the half of an earlier cluster ID to keep, by which clients recognize the cluster.
+   */
   #ownIdentity(lineage?: string, formerBaseline?: bigint): ClusterIdentity {
     const identity = this.#newIdentity(lineage, formerBaseline);
     const dataId = this.#isRestoring ? '' : this.#context.ownData.origin.id;

@@ -28,7 +28,11 @@ export const ownRelease: Release = { version: programVersion(), capabilities };
 
 /**
  * Checks a peer's hello or welcome. Quorums from unrelated rings might not intersect, so any
- * mismatch is refused, with a message that shows both sides.
+ * mismatch is refused, with a message that shows both sides. Rings are related if they have the same
+ * `ringOrigin`, the digest of the cluster's initial ring.
+ *
+ * @param nodes the members of the local ring.
+ * @returns `undefined` if the hello is acceptable. Its address and data directory are checked separately.
  */
 export function validateHello(
   other: Hello,
