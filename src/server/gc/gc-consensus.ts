@@ -1,9 +1,10 @@
 /**
  * Paxos on whether a tombstone GC round commits or aborts.
  *
- * Between closing a timestamp and raising the GC threshold, a replica cannot create keys. With a
- * plain two-phase commit, a crash in that window blocks creates until every replica is back. Here
- * any majority of the replicas can decide.
+ * In a round, each replica first closes a timestamp: it refuses new records below it. "Commit" raises the
+ * GC threshold, below which tombstones may be purged, to that timestamp; "abort" reopens it. In between, a
+ * replica cannot create keys. With a plain two-phase commit, a crash in that window blocks creates until
+ * every replica is back. Here any majority of the replicas can decide.
  *
  * Only the round's leader introduces "commit", under the first ballot, once all replicas hold the
  * same records below the closed timestamp. A recovering replica proposes the outcome accepted under

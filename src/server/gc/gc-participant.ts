@@ -78,14 +78,20 @@ const leaderTimeoutMs = 3_000;
 const leaderWaitsMax = 10;
 
 /**
- * A node's side of a tombstone GC round; TombstoneGc leads rounds and documents the protocol. Round
- * state is held in memory, so a restart takes the node out of the round.
+ * A replica's side of a tombstone GC round. A round makes the replicas of some tokens identical below a
+ * target (`Round.clock`), and then raises their GC threshold, below which tombstones may be purged, to that
+ * target. Round state is in memory, so a restart takes the node out of the round. The leader's requests are:
  *
- * From closing its timestamp until the round ends, a replica must reject writes that it
- * would accept before and after. This normally lasts milliseconds, and those writes may wait. If
- * the leader times out in this window, the replica forgets the round and GcRecovery resolves it. A
- * round that includes a 0.1.0 node has no vote: the replica commits if another follower has
- * committed, and aborts once all followers have left.
+ * - join, open: report the thresholds, adopt the highest, and track the keys written below the target.
+ * - settle: copy the keys that the other replicas have tracked. It runs both before and after the close.
+ * - close (`gc-prepare` if a vote follows): stop tracking, and make the target the closed timestamp, below
+ *   which the replica refuses records that it does not already hold.
+ * - raise: make the target the GC threshold. `gc-end` aborts instead, and resets the closed timestamp.
+ *
+ * From the close until the round ends, the replica refuses creates, whose versions derive from the old
+ * threshold. This normally lasts milliseconds, and those writes may wait. If the leader times out in this
+ * window, the replica forgets the round and GcRecovery resolves it. A round that includes a 0.1.0 node has no
+ * vote: the replica commits if another follower has, and aborts once all followers have left (`gc-leave`).
  */
 export class GcParticipant {
   readonly recovery: GcRecovery;

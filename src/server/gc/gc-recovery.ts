@@ -25,8 +25,12 @@ const retryMs = 500;
 const futileBallotsMax = 20;
 
 /**
- * Resolves tokens that an interrupted GC round left in doubt: their closed timestamp is above their
- * GC threshold, which blocks creates.
+ * Resolves tokens that an interrupted tombstone GC round left in doubt.
+ *
+ * A token has a GC threshold, below which tombstones may be purged, and a closed timestamp, below which the
+ * replica refuses new records. They are equal between rounds. A round first raises ("closes") the timestamp.
+ * A commit then raises the threshold to match, and an abort lowers the timestamp again. Until then the token
+ * is in doubt and creates fail, because their versions derive from the threshold.
  *
  * Another replica may show the outcome. If it has raised its threshold, the round committed. If its
  * timestamp is not closed, the round aborted or can no longer commit, because this node has left it.
@@ -156,6 +160,7 @@ export class GcRecovery {
     logger.info('interrupted tombstone GC round resolved', { outcome, tokens: tokens.length });
   }
 
+  /** The vote's tokens that are still closed at its round's target. */
   #undecided({ tokens, threshold }: GcVote): readonly Token[] {
     const { gcThresholds } = this.#context;
     return tokens.filter(

@@ -48,7 +48,18 @@ const stepMsMax = 700;
 const raiseAttemptsMax = 4;
 const raiseEveryMs = 500;
 
-/** The leader's side of one tombstone GC round. TombstoneGc documents the protocol. */
+/**
+ * The leader's side of one tombstone GC round, which raises the GC threshold of some tokens to a target.
+ * Tombstones below the threshold may be purged, so all replicas must first hold the same records below it.
+ *
+ * 1. Join, open: the replicas adopt their highest thresholds, and track the keys written below the target.
+ * 2. Copy: each streams the tokens from the others, and "settles", that is, copies their tracked keys.
+ * 3. Close: each starts to refuse new records below the target, so a last settle makes them identical.
+ * 4. Commit: a majority votes, and the replicas raise their thresholds.
+ *
+ * Steps 1 to 3 need every replica. A create takes its version from the old threshold, so creates wait from
+ * the close until the round ends. TombstoneGc has the safety argument.
+ */
 export class GcRound {
   readonly #context: GcRoundContext;
   readonly #pause: Pause;

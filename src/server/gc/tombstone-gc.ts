@@ -55,8 +55,11 @@ const attemptsMax = 3;
  *
  * The first node in a token's preference list leads the rounds that raise its threshold to F. A
  * round needs all of the token's replicas, and a clock that a majority of the nodes confirms.
- * Other nodes take no part: their hints and requests below F are refused like any late write. No
+ * Other nodes take no part: their hints and requests below F are refused if they arrive after step 4. No
  * acknowledged write is lost that way, because step 3 copies it from the replica that acknowledged it.
+ *
+ * Besides its threshold, a replica keeps a **closed timestamp** per token, below which it accepts no record
+ * that it does not already hold. The two are equal between rounds.
  *
  * 1. **Join**: each replica ends other rounds for these tokens, confirms that it has no hint below F
  *    and no dirty mark for them, and reports its thresholds. Let G be a token's highest threshold.
@@ -65,15 +68,16 @@ const attemptsMax = 3;
  *    keys written below F. All earlier writes are durable before it responds.
  * 3. **Copy**: each replica streams the tokens from all others, and their tracked keys
  *    meanwhile, so that few remain however long the stream takes.
- * 4. **Close**: each replica durably promises to accept no record below F that it does not hold.
+ * 4. **Close**: each replica durably raises its closed timestamp to F.
  * 5. **Settle**: each replica copies the keys that the others have tracked since step 3. Each has
  *    then seen everything that the others held below F at a time when that could no longer change.
  *    Below F the replicas are now identical, and remain so.
  * 6. **Raise**: a majority votes to commit (gc-consensus.ts), and each replica adopts F.
  *
  * No step relies on clocks for safety; the minimum ages only keep GC from disturbing clients.
- * Creates of absent keys routinely get versions below F. They are tracked rather than rejected, and
- * wait only during the milliseconds from step 4 to step 6. If a round is interrupted:
+ * A create takes the version directly after the current threshold, so it is routinely below F. Creates are
+ * tracked rather than rejected, and wait only during the milliseconds from step 4 to step 6. If a round is
+ * interrupted:
  *
  * - Some replicas have closed F and none was told to raise: the leader tells them to reopen, or
  *   they resolve the round themselves when it times out (see GcParticipant). After a restart,
