@@ -35,6 +35,9 @@ const pollIntervalMs = 10 * 60 * 1_000;
  *
  * Peers are compared one at a time, when available, at a 10% duty cycle. Comparison times are
  * persisted, so a restart resumes with the peers that are due.
+ *
+ * The same task runs a daily scan for splits: keys for which two replicas hold different values under one
+ * version. The comparison covers only versions and cannot see them. Splits are reported, not repaired.
  */
 export class AntiEntropy {
   /** When the last value scan with each node completed. A restart forgets splits, so it scans again. */

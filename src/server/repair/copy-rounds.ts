@@ -105,7 +105,10 @@ export class CopyRounds {
     this.#scan = undefined;
   }
 
-  /** Starts a new comparison if rounds join the scan here or the ring has changed. */
+  /**
+   * Starts a new comparison if rounds join the scan here or the ring has changed. A comparison may reuse
+   * any digest computed since it began, so an older one could hide a write that a joining round must copy.
+   */
   #comparisonFor(
     rounds: readonly (readonly [bigint, Round])[],
     start: Uint8Array,

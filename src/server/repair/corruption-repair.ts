@@ -36,9 +36,10 @@ const concurrency = 8;
 
 /**
  * Repairs records that fail their checksum, treating each as a lost disk for one key. The record is
- * replaced by the newest record and accepted Paxos proposal of ALL other replicas. Repair waits 31
- * s (the maximum request lifetime) after detection, because until then in-flight requests may count
- * an acknowledgement from this replica.
+ * replaced by the newest record and accepted Paxos proposal of ALL other replicas, because a write that
+ * this replica acknowledged may survive on only one of them. Repair waits 31 s (the maximum request
+ * lifetime) after detection, because until then in-flight requests may count an acknowledgement from this
+ * replica.
  *
  * If no other replica has the key, or this node does not replicate its token, the key bytes
  * themselves may be corrupt. Some unknown key is then missing locally, so the node marks all of its

@@ -42,7 +42,11 @@ export class GroupComparison {
   /** The peer that chooses slice boundaries; `undefined` if this node does. */
   readonly #leader: Source | undefined;
   readonly #round: bigint;
-  /** The sequence number of each node's first digest in this comparison. Earlier ones are stale. */
+  /**
+   * The sequence number of each node's first digest in this comparison, which bypasses its cache. Later
+   * requests accept no cached digest with a lower number, because it could hide a write made before the
+   * comparison began.
+   */
   readonly #firstNumbers = new Map<string, number>();
 
   /** @param sources the other replicas, each with the tokens that it shares with this node. */

@@ -18,7 +18,10 @@ export interface PaxosRepairContext extends NodeContext {
   readonly backlog: { readonly dirty: DirtyTokenSink };
   /** Notifies watches. */
   readonly changes: { note(key: Uint8Array, version: Version): void };
-  /** Completes any unfinished Paxos round for a key. @returns the resulting version. */
+  /**
+   * Completes any unfinished Paxos round for a key, by running a conditional write whose condition cannot
+   * hold. Rejects if that write fails, as without a quorum. @returns the resulting version.
+   */
   readonly finish: (key: Uint8Array) => Promise<Version | undefined>;
 }
 
@@ -39,8 +42,9 @@ const smallBytesMax = 16 * 1024;
  * A proposal is left to its coordinator for the maximum request lifetime. After that, any node that
  * holds it commits it if it may have been chosen.
  *
- * Proposals found at startup or copied from a peer are in doubt and are resolved immediately:
- * readers may already have seen them, so the replica serves no reads of their keys until then.
+ * Proposals found at startup or copied from a peer are in doubt and are resolved immediately. A replica
+ * serves a committed record from memory while its disk still holds only the proposal, so readers may already
+ * have seen such a proposal. The replica serves no reads of its key until it is resolved.
  */
 export class PaxosRepair {
   readonly #context: PaxosRepairContext;
@@ -152,7 +156,8 @@ export class PaxosRepair {
     try {
       const newest = await finish(key);
       const held = visibleVersion(storage, key, gcThresholds.gcThresholdOf(token));
-      // No coordinator stores a hint for a write that this replica acknowledged before it crashed.
+      // If this replica acknowledged the write before it crashed, no coordinator has a hint for it. A dirty
+      // mark makes this node stream the token from the other replicas instead.
       const isBehind = storage.proposals.isDoubted(key) && compareVersions(held, newest) < 0;
       if (isBehind) await backlog.dirty.mark(node, TokenSet.of([token]));
       // A majority holds the outcome now, so a stale local record is safe to serve, as on any replica.

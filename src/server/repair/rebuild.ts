@@ -129,7 +129,8 @@ export class Rebuild {
     const ring = this.#context.ring.current;
     const saved = progress.read();
     const isSameRing = saved?.ringDigest === ring.digest();
-    // Under another placement the sources share different tokens, so the saved cursors are invalid.
+    // Once a token has moved (`lastMove` differs), the sources share different tokens, so the saved cursors
+    // are invalid. After any other ring change, a cursor is kept if its source still has the same data ID.
     const known = isSameRing || saved?.lastMove === ring.lastMove ? saved : undefined;
     const progressOf = (source: string): SourceProgress => {
       const found = known?.sources.get(source) ?? notStarted;
@@ -202,7 +203,8 @@ export class Rebuild {
     const countSynced = (peers: readonly string[]) =>
       peers.filter((peer) => links.hasSyncedRing(peer)).length;
     const acceptors = [...new Set(owners)];
-    // A sole acceptor decides rings alone, so any one member may be the only one that knows the last.
+    // The token owners are the Paxos acceptors for ring changes. If this node was the only one, it decided
+    // rings alone, and the newest ring may be known to any single member, so all of them must report.
     const witnesses = acceptors.some(isPeer) ? [] : members.filter(isPeer);
     const lists = places.flatMap(({ replicas, next = [] }) => [replicas, next]);
     const isKnown =
@@ -274,8 +276,10 @@ export class Rebuild {
   }
 
   /**
-   * Whether to copy a token from an old replica regardless of that replica's GC threshold. Bootstrap
-   * may have inherited a closed timestamp that no source's threshold has reached.
+   * Whether to copy a token from an old replica regardless of that replica's GC threshold. A stream
+   * normally skips records below the local closed timestamp (the clock below which tombstone GC admits
+   * nothing new) unless the source's threshold has reached it. A token that is still bootstrapping may have
+   * inherited a closed timestamp that no source's threshold has reached, and would miss those records.
    *
    * @param ring the ring in which the stream started. In a later one, the source may miss deletes.
    */

@@ -11,8 +11,9 @@ import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 export interface ThresholdExchangeContext extends NodeContext {
   readonly gcThresholds: GcThresholdStore;
   readonly replicas: ReplicaDirectory;
+  /** Takes the node out of service. Called for every response that proves the local disk outdated. */
   readonly onOutdated: () => void;
-  /** Whether this node lost its GC thresholds and adopts those of its peers. */
+  /** Whether this node lost its GC thresholds (it is rebuilding or in-memory) and adopts its peers'. */
   readonly isAdopting: () => boolean;
   /** Whether a token is fully bootstrapped. Its GC threshold is adopted only at the end. */
   readonly bootstrap: { isBootstrapped(token: Token): boolean };
@@ -22,6 +23,9 @@ const logIntervalMs = 60_000;
 
 /**
  * Compares GC thresholds with reachable peers to detect an outdated disk.
+ *
+ * Each token has a GC threshold, below which tombstones may be purged, and a closed timestamp, below which
+ * the replica refuses new records.
  *
  * No replica raises a threshold until all replicas have durably closed that timestamp. A peer's
  * threshold above the local closed timestamp therefore proves that the local disk is an old copy,
