@@ -80,7 +80,8 @@ export class DirtyTokens {
     const { ceiling, isClean, writing } = state.latest;
     if (isClean || writing.isEmpty) return;
     const nowMs = this.#context.clock.realtimeMs();
-    // The snapshot of a node that never coordinated a write has no ceiling.
+    // The ceiling is a persisted bound just above the last version that this node issued, so it estimates
+    // when the previous run ended. It is 0 in the snapshot of a node that never coordinated a write.
     const endedMs = ceiling === 0n ? nowMs : Math.min(clockToMs(ceiling), nowMs);
     for (const node of ring.nodes) {
       if (ring.tokensHeld(node).common(writing).isEmpty) continue;

@@ -3,6 +3,9 @@
  * replay is idempotent and order-independent. Only the newest hint per target and key is retained.
  * Hints are rows of the `hints` table, indexed in memory in insertion order.
  *
+ * The fallback for a hint is a dirty token: a durable mark that makes the target stream the key's whole ring
+ * token from the other replicas.
+ *
  * Invariant: a missed write is always covered by a hint or a dirty token. A hint that is dropped
  * because of a limit, its age, corruption or a disk error marks its token dirty, and its row is
  * deleted only after that mark is durable. A crash before a new hint is flushed is covered by
