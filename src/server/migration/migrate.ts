@@ -1,5 +1,6 @@
 /**
- * Migrates a stopped cluster from data format 1. Some keys change tokens, so no node can do it alone.
+ * Migrates a stopped cluster from data format 1, which stored a number key as a single byte instead of its
+ * decimal text. A renamed key may belong to other replicas, so no node can migrate alone.
  *
  * 1. Merge the records and hints of all nodes into a staging folder in each directory, and verify it.
  * 2. Install the staged files in every directory.

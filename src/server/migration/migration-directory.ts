@@ -110,7 +110,11 @@ export class MigrationDirectory {
     flushFolder(this.path);
   }
 
-  /** Moves the originals aside and the staged files into their place. */
+  /**
+   * Moves the originals aside and the staged files into their place. This is not atomic: the staging folder
+   * stays and keeps nodes from starting, and an interrupted migration stages again from the originals. Call
+   * {@link endStaging} only once every directory of the cluster is installed.
+   */
   install(report: string): void {
     const { mode } = statSync(this.sourceFile);
     makeFolder(this.#originalsPath);

@@ -48,7 +48,10 @@ export class StagedCluster {
     this.#ring = ring;
   }
 
-  /** Stores each record on all replicas of its new keys. */
+  /**
+   * Stores each record on all replicas of its new keys. Each node's clock ceiling is set to the newest
+   * migrated clock, so that the node issues only higher versions.
+   */
   write(records: Iterable<MigratedRecord>): Promise<void> {
     return this.#withNodes(async (nodes) => {
       let ceiling = 0n;
@@ -73,7 +76,11 @@ export class StagedCluster {
     });
   }
 
-  /** Reopens the directories, compares every copy with its source, and marks snapshots as such. */
+  /**
+   * Reopens the directories and compares every copy with its source. Call it once, after {@link write} and
+   * with the same records. A directory that was migrated from a snapshot is marked as a snapshot only now,
+   * because DataDirectory would refuse to reopen it.
+   */
   verify(records: Iterable<MigratedRecord>): Promise<void> {
     return this.#withNodes(async (nodes) => {
       for (const expected of records) {
