@@ -91,7 +91,7 @@ export async function openOrCreate(
 
 /**
  * Returns the open files if an unfinished rebuild can be resumed. Otherwise the data is to be
- * replaced, and the result is its ring origin, if readable.
+ * replaced, and the result is its ring origin (the identifier of the cluster's initial ring), if readable.
  */
 async function openToRebuild(
   components: DiskComponents,
@@ -231,7 +231,12 @@ async function createFiles(
   return { identity, database, tables, stateFile, ringFile };
 }
 
-/** Collects the state that survives a rebuild. For `origin`, see `metaKeys.ring`. */
+/**
+ * Collects the state that survives a rebuild, from those of the old files that are readable: the node state,
+ * and the last ring with the ID of its cluster. Votes on the next ring are dropped.
+ *
+ * @param origin identifies the cluster's initial ring, to which the new data stays bound.
+ */
 function inherit(
   files: FileSystem,
   path: string,
@@ -256,7 +261,11 @@ function decodeHexState<State>(format: StateFormat<State>, digits: string): Stat
   return format.decode(parseHex(digits) ?? new Uint8Array())?.state;
 }
 
-/** The clock ceiling and the peers' dirty tokens belong to the node, so they outlive its data. */
+/**
+ * Keeps the ceiling (the bound on the versions that this node has issued) and the tokens in which peers may
+ * have missed writes: both belong to the node, not to its data. A rebuild also records the old data ID, so
+ * that peers can tell replaced data from lost data.
+ */
 function inheritedState(
   { dataId, state }: { readonly dataId: string; readonly state: NodeState },
   isRebuilding: boolean,

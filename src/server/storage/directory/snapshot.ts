@@ -174,7 +174,10 @@ function replaceFile<State>(
   files.rename(draft, path);
 }
 
-/** Durably replaces a database's identity and clears its knowledge of the cluster. */
+/**
+ * Durably replaces a database's identity and clears its knowledge of the cluster. It runs when a snapshot is
+ * written, with `identity.snapshotMs` set, and again when it is restored, without.
+ */
 async function writeIdentity(
   components: DiskComponents,
   path: string,
@@ -209,9 +212,9 @@ async function writeIdentity(
 }
 
 /**
- * Gives conditional writes plain timestamp versions and deletes all proposals. One snapshot may
- * contain a write that the others miss, and the next conditional write could otherwise reuse its
- * version.
+ * Gives conditional writes (the records with an `origin`) plain timestamp versions and deletes all proposals.
+ * A conditional write derives its version by incrementing a counter in its predecessor's. One snapshot may
+ * contain a write that the others miss, so the next conditional write could otherwise reuse its version.
  */
 function resetPaxosState(tables: Tables): void {
   const rewrite = (table: TableName, rewritten: (entry: Entry) => Uint8Array | undefined) => {

@@ -183,7 +183,8 @@ export class DurableStorage implements Storage {
   }
 
   async propose(proposals: readonly KeyedProposal[]): Promise<void> {
-    // Cover the clock now: once chosen, a proposal is served before it is applied.
+    // Raise the bound that `newestClock` reports now, because a chosen proposal is served before its record
+    // is written. `mark` persists that bound; if the write fails, the next write must carry it again.
     const newest = proposals.reduce((clock, { record }) => laterClock(clock, madeAt(record)), 0n);
     const mark = this.#newestClock.cover(newest);
     try {

@@ -14,6 +14,10 @@ import type { AttemptHistory, EarlierAttempt } from '../../protocol/paxos-messag
  * Remembers the outcomes of recent conditional writes, so that a retry can learn whether an earlier
  * attempt took effect. The cache is in memory and bounded. An attempt that may have been evicted is
  * reported as `forgotten`, not as `never` seen.
+ *
+ * An attempt is a proposal whose outcome its coordinator does not know. Competing requests can propose the
+ * same version of a key, so an entry lists one outcome per request ID. That ID and the write time (`madeAt`)
+ * come from the record's `origin`, which only conditional writes have.
  */
 export class OutcomeCache {
   readonly #recent: RecentMap<Outcome[]>;
@@ -74,7 +78,10 @@ export class OutcomeCache {
     this.#recent.set(cacheKey, outcomes);
   }
 
-  /** Reports this replica's knowledge of an earlier attempt. */
+  /**
+   * Reports this replica's knowledge of an earlier attempt. `other` means that a different request was
+   * chosen for its version. `soleBallot` is set only if the replica certainly accepted it under no other.
+   */
   historyOf(key: Uint8Array, { version, requestId, madeAt: at }: EarlierAttempt): AttemptHistory {
     const outcomes = this.#recent.get(cacheKeyOf(key, { version })) ?? [];
     const own = outcomes.find((outcome) => outcome.requestId === requestId);

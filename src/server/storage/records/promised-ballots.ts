@@ -83,11 +83,15 @@ export class PromisedBallots {
     const mapKey = bytesToMapKey(key);
     assert(compareVersions(ballot, this.#recent.get(mapKey)) >= 0, 'a promise never decreases');
     this.#recent.set(mapKey, ballot);
-    // An early renewal would delay the accept that follows, which instead renews in its own flush.
+    // If the mark already covers the ballot, do not raise it ahead of time here: that flush would delay the
+    // accept that follows. The accept calls `cover`, and raises the mark in its own flush.
     return ballot.clock < this.#durable ? this.#note(ballot.clock) : this.cover(ballot.clock);
   }
 
-  /** Advances the mark past a clock. The result is the same as for {@link promise}. */
+  /**
+   * Makes the durable mark exceed ("cover") a clock. It starts a write early, once less than half of the
+   * mark's lead remains. @returns the flush to wait for; `undefined` if the clock is already covered.
+   */
   cover(clock: bigint): Promise<void> | undefined {
     this.#note(clock);
     const writing = this.#renew(clock);

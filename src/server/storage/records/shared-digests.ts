@@ -58,7 +58,9 @@ export class SharedDigests {
   /**
    * Digests the leading keys of a range, with one sum per token set.
    *
-   * @param firstNumber the lowest acceptable digest number; see {@link freshDigestOnly}.
+   * @param round the hash seed. Only digests with the same seed can be compared or reused.
+   * @param firstNumber the lowest acceptable digest number. A session passes {@link freshDigestOnly} at
+   * first, and afterwards the number of the digest that it got.
    */
   make(
     range: KeyRange,

@@ -10,6 +10,10 @@ import { noStoredRing, type StoredRing } from './stored-ring.ts';
 /**
  * Persists the current ring and this node's votes on the next. They have a preallocated file of
  * their own, so that a node with a full disk can still follow ring changes.
+ *
+ * Each ring epoch is one Paxos decision among the token owners. A ring becomes `current`, and listeners run,
+ * only once it is durable. A node that lost its disk has forgotten its promises, so it abstains on epochs
+ * below `votesFrom`, which is `Number.MAX_SAFE_INTEGER` until {@link confirm}.
  */
 export class DurableRing implements RingKeeper {
   readonly #first: Ring;

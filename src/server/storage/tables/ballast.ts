@@ -1,9 +1,10 @@
 /**
  * Keeps a node recoverable at a disk quota, which `statfs` may not show.
  *
- * A file of filler holds back part of the quota. When a write fails for lack of space, the file is
- * deleted, which makes room for deletes even on a copy-on-write file system. The remaining quota is
- * then measured by test writes, until it has room for the file and for more data.
+ * The ballast is a file of filler that holds back part of the quota. When a write fails for lack of space,
+ * the file is deleted, which makes room for deletes even on a copy-on-write file system. The remaining quota
+ * is then measured by test writes every 10 s. Once it has room for the ballast and for more data, the
+ * ballast is written again.
  */
 import { dirname, join } from 'node:path';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -63,7 +64,12 @@ export class Ballast {
     return { sizeBytes, freeBytes, reserveBytes: this.#reserveBytes };
   }
 
-  /** Moves the file one step toward its target size, or measures a known quota again. */
+  /**
+   * Grows the ballast by one mebibyte toward its target size, or measures a known quota again. Call it
+   * periodically. If it throws for lack of space, the caller must {@link release}.
+   *
+   * @param freeBytes the free space that the file system reports.
+   */
   maintain(dataBytes: number, freeBytes: number): void {
     const { appendFiller, clock, files } = this.#components;
     const eighthBytes = Math.floor(dataBytes / 8 / mebibyte) * mebibyte;

@@ -22,8 +22,8 @@ export interface JournalFile {
  * the data id. The header of a torn frame is erased before the next append, because a second torn
  * write could supply the missing sectors and revive a frame that recovery has discarded.
  *
- * The last checkpointed frame is always retained. If recovery cannot read it, the journal is
- * corrupt or does not match the database.
+ * A frame is identified by the number of its first page. The last checkpointed frame (`oldest`) is always
+ * retained. If recovery cannot read it, the journal is corrupt or does not match the database.
  */
 export class Journal {
   readonly #file: JournalFile;
@@ -62,7 +62,7 @@ export class Journal {
   /**
    * Recovers a journal from its file.
    *
-   * @param owner the data id.
+   * @param owner the random ID of the data directory. Frames written under another ID fail their checksum.
    * @param oldest the last checkpointed frame (see {@link release}), or 0.
    * @returns the journal and the changes after that frame; `undefined` if any may have been lost.
    */

@@ -35,6 +35,10 @@ import {
  *
  * `noSync`, `mapAsync` and `useWritemap` stay off, because they could lose acknowledged writes.
  * LMDB has no checksums, so stored values carry their own.
+ *
+ * Even a delete needs new pages, so {@link keepReserve} holds back space in two ways. The reserve is space
+ * preallocated in the data file, with an alarm that tells callers to stop storing new values. The ballast is
+ * a filler file that is deleted when a write runs out of space, as at a quota that `statfs` does not show.
  */
 export class LmdbTables implements Tables {
   readonly #root: RootDatabase<Uint8Array, Buffer>;

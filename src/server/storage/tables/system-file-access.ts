@@ -105,7 +105,8 @@ class SystemFile implements OpenFile {
         fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
           if (error === null && written === bytes.length) return resolve();
           const failure = error ?? new Error(`short write to ${this.#path}`);
-          // A copy-on-write file system needs space even to overwrite.
+          // A copy-on-write file system needs space even to overwrite. Free some by deleting the ballast, a
+          // filler file kept for this purpose, and retry.
           const needsSpace = error === null || isOutOfSpace(error);
           if (!needsSpace || retriesLeft === 0) return reject(failure);
           fs.rm(join(dirname(this.#path), ballastFileName), () =>

@@ -48,8 +48,8 @@ export interface Tables {
    * Commits changes atomically and durably. Writes made in one event loop turn, or during a flush,
    * share a transaction in call order. The buffers may be retained and must never be modified.
    *
-   * @param onBegin called when the transaction begins. Until then the caller may replace a change's
-   * value.
+   * @param onBegin called when the transaction begins, never synchronously, and not at all if the write is
+   * rejected at once. Until then the caller may replace a change's value.
    * @param mayLinger lets the write wait up to 100 ms to share another write's transaction.
    * @throws StorageError if the changes are not durable.
    */
