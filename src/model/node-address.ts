@@ -7,7 +7,7 @@ export interface NodeAddress {
   readonly host: string;
   /** The client port. */
   readonly port: number;
-  /** Defaults to the client port plus {@link peerPortOffset}. */
+  /** By default derived from the client port; see {@link peerPortOf}. */
   readonly peerPort?: number | undefined;
   /** The zone with which the node enters the ring. From then on `Ring.zones` is authoritative. */
   readonly zone?: string | undefined;
@@ -35,7 +35,8 @@ export function formatHostPort(address: { readonly host: string; readonly port: 
 }
 
 /**
- * Parses `host:port`, an IPv6 address in brackets, and returns it in its canonical form.
+ * Parses `host:port`, with an IPv6 address in brackets, and formats it again. A host name is converted
+ * to lower case; an IPv6 address keeps its spelling.
  *
  * @throws QuorateError CONFIGURATION for any other text.
  */

@@ -6,6 +6,9 @@ const avoidMs = 30_000;
  * Nodes that recently held a call for a long time and then failed it. A node with congested peer
  * links answers clients promptly, so it never looks frozen, yet some of its calls time out. Nodes are
  * tracked by name because their connections are replaced after a failure.
+ *
+ * Conditional writes and streams prefer a node that is not stalled, however many are. Other calls do so
+ * only while {@link hasOne} holds.
  */
 export class StalledNodes {
   readonly #untilMs = new Map<string | undefined, number>();

@@ -18,9 +18,12 @@ const storedBytesPerByte = 2;
  * The copy step of a GC round on a replica whose disk is full.
  *
  * An ordinary repair would need the space that only this round can free. The replica therefore
- * copies just the records that the new threshold affects, into its reserve. A dry run first checks
- * that they fit: a partial copy would use up the reserve, and block a later round that needs fewer
- * records because the others have expired.
+ * copies just the records that the new GC threshold affects, into the disk space that it keeps in reserve.
+ * These are mainly the missed values below the threshold that are still live at it. A collectable tombstone
+ * or expired value is copied only if it shadows such a value locally; see `WriteAdmission.isNeededByGc`.
+ *
+ * For each source, a dry run first checks that its records fit: a partial copy would use up the reserve,
+ * and block a later round that needs fewer records because the others have expired.
  *
  * @returns whether the replica now holds all of those records.
  */

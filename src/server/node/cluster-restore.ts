@@ -1,10 +1,13 @@
 /**
  * The steps of a snapshot restore that involve other nodes.
  *
- * The restored ring has the old addresses. The replicas file overrides those of the founding nodes.
- * A node that joined later announces its new address to the first node of the ring, which must reach
- * every node to found the cluster. Before a node serves clients, the new addresses that it knows
- * are committed to the ring.
+ * The restored ring has the old addresses. The replicas file, the static list of the founding nodes,
+ * overrides theirs. A node that joined later announces its new address to the first node of the ring,
+ * which must reach every node before it generates the restored cluster's ID.
+ *
+ * An announced address is a relocation: the address book keeps it in memory until the ring's address of
+ * that node changes. Before a node serves clients, it commits the relocations that it knows to the ring.
+ * The durable restore marker stays set until then, so that a restart resumes the restore.
  */
 
 import { QuorateError } from '../../base/quorate-error.ts';
@@ -49,7 +52,7 @@ export class ClusterRestore {
     if (first === node) {
       if (!everyHost.includes(host)) addresses.relocate({ name: node, host, port });
     } else if (through !== undefined) {
-      // Like a node that rebuilds, this one claims an existing name without a cluster id.
+      // `isRebuilding` lets this node claim an existing name without a cluster ID. It starts no rebuild.
       const params = { node, host, port, clusterName, clusterId: '', isRebuilding: true };
       await this.#announceTo({ ...params, through });
       const founder = formatHostPort(addresses.of(first));
@@ -66,6 +69,7 @@ export class ClusterRestore {
         await engine.parts.ringChanges.decide((ring) =>
           addresses.hasRelocations ? nextEpoch(ring, { addresses: addresses.all }) : undefined,
         );
+        // Adopting the new ring ends its relocations, but another node may have announced one meanwhile.
         if (addresses.hasRelocations || isStopping()) continue;
         return await marker.clear();
       } catch (error: unknown) {
@@ -86,6 +90,7 @@ export class ClusterRestore {
       const old = addresses.of(params.node);
       const isAtOldAddress = old.host === params.host && old.port === params.port;
       const isPeerAtOldAddress = addresses.all.map(formatHostPort).includes(params.through);
+      // No address is known to have changed, so there is nothing to announce and no need to wait.
       if (isAtOldAddress && isPeerAtOldAddress && !addresses.hasRelocations) return;
       if (attempt === announceAttemptsMax) throw error;
       if (attempt === 1) logger.info('waiting for a restored node', { address: params.through });

@@ -75,13 +75,20 @@ export interface ClusterIdentity {
   readonly versionBaseline: bigint;
 }
 
-/** A register in which a new cluster agrees on its identity without waiting for all nodes. */
+/**
+ * A register in ZooKeeper, in which a new cluster agrees on its identity without waiting for all nodes.
+ * It also records each node's first data directory by its random data ID, so that a node that has lost
+ * its disk cannot pass as new. `cluster-founding.ts` has the rules for using it.
+ */
 export interface ClusterRegister {
   /** Whether this node has waited long enough for the other nodes of a new cluster. */
   readonly isStartupWindowOver: boolean;
   /** Whether {@link recordRefusal} was called for this register and this data directory. */
   readonly isRefused: boolean;
-  /** Durably records that the register belongs to another cluster. */
+  /**
+   * Durably records that the register belongs to another cluster, so that this node does not take it
+   * over when that cluster stops.
+   */
   recordRefusal(): Promise<void>;
   /**
    * @param absent the peers that are not connected. A process with such a name may be that peer, so it
@@ -90,19 +97,21 @@ export interface ClusterRegister {
    */
   foreignPresence(absent: readonly string[]): Promise<ForeignPresence | undefined>;
   /**
-   * Stores `proposed` if the register is empty. A restore replaces the contents, except for the lineage.
-   * While another cluster is registered, a restore returns the new contents without storing them.
+   * Stores `proposed` if the register is empty. A restore replaces the contents but keeps their lineage:
+   * the half of the cluster ID by which clients recognize a restored cluster. While processes other than
+   * this node's peers are registered, the original cluster may still be running, so a restore returns the
+   * new contents without storing them.
    *
-   * @returns the contents, or `undefined` if the register is unreachable or belongs to a cluster
-   * other than the restored one.
+   * @returns the contents; `undefined` if the register is unreachable, or if its lineage differs from
+   * that of the snapshot.
    */
   agree(proposed: ClusterIdentity, restore?: RestoredCluster): Promise<ClusterIdentity | undefined>;
   /**
    * Replaces the identity of a cluster whose nodes have all lost their data.
    *
    * @param dataIds the present data ID of every node.
-   * @returns `identity`, or the contents if a node is still founding that cluster; `undefined` if
-   * the register is unreachable.
+   * @returns `identity`, or the unchanged contents if directories are recorded and all are among
+   * `dataIds`, since that cluster is then still being founded; `undefined` if the register is unreachable.
    */
   replace(
     identity: ClusterIdentity,
@@ -115,7 +124,11 @@ export interface ClusterRegister {
    * @returns `undefined` if the register is unreachable.
    */
   claim(clusterId: string, dataId: string): Promise<DirectoryClaim | undefined>;
-  /** Whether this is the only node without a recorded directory; `undefined` if unreachable. */
+  /**
+   * Whether this is the only node without a recorded directory; `undefined` if unreachable. Such a node
+   * must not join on its claim alone: all the others may have admitted an earlier directory of it
+   * without the register.
+   */
   isLastToClaim(): Promise<boolean | undefined>;
 }
 
@@ -140,11 +153,13 @@ export interface RestoredCluster {
 /** Tells the local replica which records of a stream to store. */
 export interface StreamAdmission {
   /**
-   * Whether the source may supply a record of this key from below the local closed timestamp: its
-   * GC threshold is at least that high, so such a record must be one that this node has lost.
+   * Whether the source may supply a record of this key from below the local closed timestamp. A replica
+   * normally refuses such old records, because they could undo a delete whose tombstone was collected.
+   * A source is trusted if it cannot have missed such a delete, as when its GC threshold is at least
+   * that timestamp.
    */
   readonly isTrusted: (key: Uint8Array) => boolean;
-  /** Set if the stream serves only a GC round. A full replica then stores just what the round needs. */
+  /** Set if the stream serves only a GC round. On a full disk, only the records that it needs are stored. */
   readonly gc?: GcStream | undefined;
 }
 
@@ -167,7 +182,10 @@ export interface StorageHealth {
 export interface Leases {
   /** Must be called before any record is stored. A copy of a known record changes nothing. */
   note(key: Uint8Array, record: VersionedValue): void;
-  /** Whether a stored lease may still have a holder; `undefined` if the wall clock must decide. */
+  /**
+   * Whether a stored lease may still have a holder. `undefined` means that the wall clock must decide:
+   * the record has no lease duration, or its timer has ended but the duration is not exact.
+   */
   isRunning(key: Uint8Array, record: VersionedValue | undefined): boolean | undefined;
   /** Whether a GC threshold would collect a lease that may still have a holder. */
   isAnyRunningBelow(tokens: TokenSet, threshold: bigint): boolean;

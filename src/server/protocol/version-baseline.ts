@@ -4,7 +4,9 @@
  * A conditional write normally takes the version directly after its base, so a restored cluster
  * would reissue every conditional version that was issued after the backup. To prevent that, the
  * ring holds a baseline: the clock at which the cluster was created or its snapshots were restored.
- * A chain of conditional writes that would start below the baseline starts at the baseline instead.
+ *
+ * Consecutive conditional writes of a key form a chain: their versions share a clock and a node, and
+ * count `number` up from 1. A chain that would start below the baseline starts at the baseline instead.
  * Restores turn conditional records into plain ones, so every restored or absent key starts a chain.
  *
  * Paxos requires every coordinator to give a version the same successor. The baseline is therefore
@@ -22,13 +24,21 @@ export function raiseRecord(record: VersionedValue, baseline: bigint): Versioned
   const { version, value, origin } = record;
   if (origin === undefined || !startsBelow(version, baseline)) return record;
   reached('cas: chain starts at the baseline');
-  // A GC threshold below the baseline does not supersede the record, so it must not reject it.
+  // A GC threshold above `keyAbsentSince` makes replicas reject the write. A threshold below the
+  // baseline must not do so, because the raised version is newer than that threshold.
   const keyAbsentSince =
     origin.keyAbsentSince === undefined ? undefined : laterClock(origin.keyAbsentSince, baseline);
   return { version: firstVersion(baseline), value, origin: { ...origin, keyAbsentSince } };
 }
 
-/** Corrects the attempt that a client derives from `if_version` after losing a response. */
+/**
+ * Corrects an attempt: the proposal of unknown outcome that a client names when it retries a write.
+ *
+ * A client that lost the response assumes the successor of `if_version`, without knowing that the
+ * coordinator would have raised it. Such an attempt is recognized by a write time (`madeAt`) equal to
+ * its version's clock, and the corrected one keeps that property. An attempt that a coordinator created
+ * has a later write time and names the version that was really proposed, so it stays unchanged.
+ */
 export function raiseAttempt(attempt: Attempt | undefined, baseline: bigint): Attempt | undefined {
   if (attempt === undefined || !startsBelow(attempt.version, baseline)) return attempt;
   const isFromCoordinator = attempt.madeAt > attempt.version.clock;
@@ -37,8 +47,9 @@ export function raiseAttempt(attempt: Attempt | undefined, baseline: bigint): At
 }
 
 /**
- * Whether a CAS expects a version that was replaced, or that a restore discarded. A retry that
- * finds its own version unused must still check this.
+ * Whether a CAS expects a version that was replaced, or that a restore discarded. A retry must check
+ * this even if its attempt's version is still free: all plain versions below the baseline have the
+ * same successor, so a free successor does not prove that the expected version is current.
  */
 export function expectsStaleVersion(
   change: ConditionalChange,

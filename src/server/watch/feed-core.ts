@@ -29,10 +29,14 @@ import type { KnownKeys } from './known-keys.ts';
  *
  * Each joining watcher starts a **generation**, whose number also identifies the watcher. It receives
  * no result that was requested in an earlier generation, because it may have seen a newer version
- * through another node.
+ * through another node. Each known key records the `generation` up to which watchers have been sent its
+ * state, so that a later read of the same state goes only to newer watchers.
  */
 export class FeedCore {
-  /** The watchers that receive the results of their reads even if they were notified before. */
+  /**
+   * The watchers that receive the results of their reads even if they were notified before. Their
+   * buffers overflowed during the initial listing, so the earlier events may have been discarded.
+   */
   readonly rereaders = new Set<number>();
   readonly #quorumsOf: (mapKey: string) => readonly Quorum[];
   readonly #known: KnownKeys;
@@ -182,7 +186,7 @@ export class FeedCore {
    * Checks a live version from a watcher's initial listing. If the feed knows another version, the
    * key is read for the watcher instead.
    *
-   * @returns whether to send the listed version.
+   * @returns whether to send the listed version; `false` also if an event has already delivered it.
    */
   checkListed(watcher: number, mapKey: string, version: Version, nowMs: number): boolean {
     const known = this.#known.live.get(mapKey);
@@ -233,7 +237,17 @@ export class FeedCore {
     open.notBeforeMs = nowMs + retryMs;
   }
 
-  /** Records the result of a read. @returns the watchers to notify. */
+  /**
+   * Records the result of a read.
+   *
+   * @returns the watchers to notify, never including one that joined after the read started:
+   * - For a change, all watchers. If any joined during the read, the key is read again for `newcomers`.
+   * - For a `newcomers` read, or a newer tombstone of a deleted key, those not yet sent the known state.
+   * - Otherwise, only the watchers that requested the read and have not been sent the known state.
+   *
+   * A requester in {@link rereaders} is notified in each case. A result older than the known state goes
+   * to no watcher.
+   */
   settle(reading: Reading, found: Found, nowMs: number): Audience {
     const { mapKey, generation, wantedBy } = reading;
     const known = this.#known.get(mapKey);
@@ -266,7 +280,8 @@ export class FeedCore {
     // An expiry is an event, although the version is unchanged. A repeated deletion is not.
     if (known !== undefined) return this.#known.live.has(mapKey);
     // An unknown key was created and deleted between two polls, unless one replica is only now
-    // receiving an old deletion.
+    // receiving an old deletion. The feed remembers deletions back to `deletedSinceMs`, so it cannot have
+    // sent a later one. An earlier one counts only if a majority has just reported it in their change logs.
     const logged = this.#pending.get(mapKey)?.reports.filter(({ since }) => since) ?? [];
     const isRecent = found.absentSinceMs >= this.#known.deletedSinceMs - clockDriftMsMax;
     return isRecent || this.#isMajority(mapKey, logged);

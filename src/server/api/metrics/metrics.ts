@@ -69,6 +69,7 @@ export class Metrics {
     writeCalls(text, this.#calls);
     writeApiStats(text, this.#apiStats());
     await writeEngine(text, this.#uncounted);
+    // Imported on the first scrape, because the import starts collectors that cannot be stopped.
     const { writeProcess } = await import('./process-metrics.ts');
     await writeProcess(text);
     return text.toString();
