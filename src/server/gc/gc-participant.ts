@@ -80,7 +80,8 @@ const leaderWaitsMax = 10;
 /**
  * A replica's side of a tombstone GC round. A round makes the replicas of some tokens identical below a
  * target (`Round.clock`), and then raises their GC threshold, below which tombstones may be purged, to that
- * target. Round state is in memory, so a restart takes the node out of the round. The leader's requests are:
+ * target. Round state is in memory, so a restart takes the node out of the round. TombstoneGc documents the
+ * protocol. Besides the bulk copy (`repair-tokens`) and the vote, the leader's requests are:
  *
  * - join, open: report the thresholds, adopt the highest, and track the keys written below the target.
  * - settle: copy the keys that the other replicas have tracked. It runs both before and after the close.

@@ -57,8 +57,8 @@ const raiseEveryMs = 500;
  * 3. Close: each starts to refuse new records below the target, so a last settle makes them identical.
  * 4. Commit: a majority votes, and the replicas raise their thresholds.
  *
- * Steps 1 to 3 need every replica. A create takes its version from the old threshold, so creates wait from
- * the close until the round ends. TombstoneGc has the safety argument.
+ * Steps 1 to 3 need every replica. A create takes its version from the old threshold, so from the close until
+ * the round ends, creates wait briefly and are then refused. TombstoneGc has the safety argument.
  */
 export class GcRound {
   readonly #context: GcRoundContext;

@@ -29,9 +29,9 @@ const cacheMs = 1_000;
  * does this for its own tokens, because their leader may be the node that is down. It also reports
  * a scan that cannot keep up with the writes, whether or not thresholds rise.
  *
- * A token is due once a local scan finds records that only a higher GC threshold would let it remove. It is
- * overdue if the threshold is still unchanged after a grace period. A GC round, led by the token's first
- * replica, raises the threshold.
+ * A token is due once a local scan finds records that are old enough to collect. It is overdue if its GC
+ * threshold, which must rise before they can be removed, is still unchanged after a grace period. A GC round,
+ * led by the token's first replica, raises the threshold.
  */
 export class OverdueGc {
   readonly #context: GcScanContext;

@@ -59,7 +59,7 @@ const attemptsMax = 3;
  * acknowledged write is lost that way, because step 3 copies it from the replica that acknowledged it.
  *
  * Besides its threshold, a replica keeps a **closed timestamp** per token, below which it accepts no record
- * that it does not already hold. The two are equal between rounds.
+ * that it does not already hold. The two are equal between rounds, unless one was interrupted.
  *
  * 1. **Join**: each replica ends other rounds for these tokens, confirms that it has no hint below F
  *    and no dirty mark for them, and reports its thresholds. Let G be a token's highest threshold.
@@ -75,9 +75,9 @@ const attemptsMax = 3;
  * 6. **Raise**: a majority votes to commit (gc-consensus.ts), and each replica adopts F.
  *
  * No step relies on clocks for safety; the minimum ages only keep GC from disturbing clients.
- * A create takes the version directly after the current threshold, so it is routinely below F. Creates are
- * tracked rather than rejected, and wait only during the milliseconds from step 4 to step 6. If a round is
- * interrupted:
+ * A create of a key without a record derives its version from the current threshold, so it is routinely
+ * below F. Creates are tracked rather than rejected, and wait only during the milliseconds from step 4 to
+ * step 6. If a round is interrupted:
  *
  * - Some replicas have closed F and none was told to raise: the leader tells them to reopen, or
  *   they resolve the round themselves when it times out (see GcParticipant). After a restart,

@@ -270,7 +270,6 @@ function locate(components: ClusterComponents, request: LocateKeyRequest): Locat
   return { token, preferenceList: [...ring.preferenceList(token)], ringEpoch: ring.epoch };
 }
 
-/** Lists the local backlog for each peer, and for this node itself if it has dirty tokens. */
 function listHints(components: ClusterComponents): ListHintsResponse {
   const { node, backlog, ring } = components;
   const isShown = (name: string) => name !== node || !backlog.dirty.of(name).isEmpty;
@@ -310,8 +309,8 @@ async function dropHints(
  * The time of the latest snapshot that this node has taken, or that its cluster was restored from.
  *
  * An export carries this time as proof that its records still existed then. Without that proof, a
- * restored cluster skips an imported record that predates its snapshots but is missing from them,
- * because the record must have been deleted (see `restore-records.ts`).
+ * restored cluster skips an imported record of its own that predates its snapshots but is missing from
+ * them, because it takes the record as deleted (see `restore-records.ts`).
  */
 function lastSnapshotMs({
   clock,

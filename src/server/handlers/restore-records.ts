@@ -9,7 +9,7 @@
  * A snapshot restore discards the thresholds, and the time of the snapshots stands in for them. The
  * cluster has every write that was acknowledged before then, so if one of its older records belongs to a
  * key that now has none, the key was deleted. The record is then skipped, unless its `afterSnapshotMs`
- * shows that it still existed at that time.
+ * shows that it still existed at that time. See SnapshotTime.
  */
 
 import {

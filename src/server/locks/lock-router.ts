@@ -28,8 +28,8 @@ const skippedMs = 1_000;
  * Selects the node that serves a lock call. A lock is contended if callers wait for it at another
  * node. New waiters then go to the lock's first live replica, so that soon all wait there.
  *
- * A lock's queue is a separate key with one ticket per waiter, which names the node that serves it. The
- * router reads only the local replica of that key, which may be stale or absent.
+ * A lock's queue is a separate key with the tickets of fair waiters. The ticket of a waiter that a node
+ * serves names that node. The router reads only the local replica of that key, which may be stale or absent.
  *
  * The choice affects only speed. The `nodeFor` methods return `undefined` to select this node.
  */

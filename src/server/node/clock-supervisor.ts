@@ -70,7 +70,6 @@ export class ClockSupervisor {
     this.#timer?.cancel();
   }
 
-  /** Whether the wall clock `agrees` with the peers' clocks, is `apart` from them, or is `uncompared`. */
   get verdict(): ClockVerdict {
     return this.monitor.verdict(readClock(this.#context.clock));
   }

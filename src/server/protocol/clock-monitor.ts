@@ -29,7 +29,8 @@ const clocksForMedianMin = 3;
  * - `apart`: the local clock is beyond the skew limit from the median of at least three clocks, itself
  *   included. Blocks all writes.
  * - `uncompared`: too few peers confirm the clock. Blocks last-write-wins writes (ONE, TWO, THREE).
- * - `agrees`: blocks no writes. TTLs have their own check, `isTrusted`.
+ * - `agrees`: does not itself block writes. Quorum writes still fail if `isAheadOfAll`, and TTLs need
+ *   `isTrusted`.
  */
 export type ClockVerdict = 'agrees' | 'uncompared' | 'apart';
 

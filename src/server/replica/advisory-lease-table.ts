@@ -15,9 +15,9 @@ type LeaseRequest = Extract<ReplicaRequest, AdvisoryLeaseRequest>;
  * A coordinator that gets no lease proceeds without one, so safety does not depend on it. A lease
  * ends when its holder stops responding, and after a second at the latest.
  *
- * A release may carry the ballot that chose the key's last record. The next grant passes it on in a
- * `prepared` reply, so that the new holder can skip the Paxos prepare. At most one holder gets it,
- * because two coordinators must not propose different records for one version under one ballot.
+ * A release may carry the ballot that chose the key's last record. If the next holder has the same ring
+ * epoch, it gets that ballot in a `prepared` reply and can skip the Paxos prepare. At most one holder gets
+ * it, because two coordinators must not propose different records for one version under one ballot.
  */
 export class AdvisoryLeaseTable {
   readonly #clock: Clock;

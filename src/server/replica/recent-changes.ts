@@ -61,7 +61,7 @@ const earlierRunsMax = 64;
  * The log is kept even without watchers, so that a watch can resume through another node. It is
  * bounded, and survives a graceful restart but not a crash. A caller whose position is no longer in
  * the log gets `isComplete: false`, and must compare the whole range. A position is an entry number
- * together with the ID of the run (process lifetime) that issued it.
+ * together with the ID of the run that issued it. Each process start and each {@link forget} begins a run.
  */
 export class RecentChanges {
   readonly #context: RecentChangesContext;

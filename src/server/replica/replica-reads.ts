@@ -85,9 +85,9 @@ export class ReplicaReads {
     }
     if (operation === 'query-version') {
       const newest = this.#storage.newestVersionOf(key);
-      // A conditional write keeps the clock of the version that it replaces, and only adds to `number`.
-      // Snapshot restore requires a put to be later than every write that it replaces, so the write
-      // time counts too.
+      // A conditional write normally keeps the clock of the version that it replaces, and increments
+      // `number`. Snapshot restore requires a put to be later than every write that it replaces, so the
+      // write time counts too.
       const record = newest?.number === undefined ? undefined : this.#storage.get(key);
       const made = record && thresholdVersion(madeAt(record));
       const version = newerVersion(newerVersion(newest, made), threshold);

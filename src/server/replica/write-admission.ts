@@ -34,8 +34,8 @@ export interface WriteTracker {
  * A conditional version carries the clock of the write that started its chain, which may be years
  * old. Such a record is frozen at a clock only if its write time is below that clock, or if the
  * replica holds no record of its chain that was live then, and so cannot tell it from a collected one.
- * A frozen record counts as below that clock. If a conditional write replaces an absent key or a value
- * with a TTL, `keyAbsentSince` is the clock from which the key would be absent without it.
+ * A frozen record counts as below that clock. If a conditional write replaces an absent key, or a value
+ * whose TTL it does not keep, `keyAbsentSince` is the clock from which the key would be absent without it.
  */
 export class WriteAdmission {
   readonly #context: AdmissionContext;

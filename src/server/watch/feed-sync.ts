@@ -75,10 +75,6 @@ export class FeedSync {
     this.#isRunning = false;
   }
 
-  /**
-   * Waits until the waiting and the synchronized replicas together form a majority for every key, and
-   * then for up to `gatherMs` for the rest.
-   */
   async #gather(): Promise<void> {
     const { clock, followed, hasMajorities, isSynchronized, onProgress, replicas, until } =
       this.#context;
@@ -139,8 +135,8 @@ export class FeedSync {
   }
 
   /**
-   * Handles a record on which the replicas agree. If the feed does not know this version, the key is
-   * read so that watchers get an event. Before the first watcher joins, the version is only recorded.
+   * Handles a record on which the replicas agree. If it is live and the feed does not know its version, the
+   * key is read so that watchers get an event. Before the first watcher joins, a new key is only recorded.
    */
   #onAgreed(packed: PackedRecord, askedAtMs: number): void {
     const { clock, core, expiries } = this.#context;

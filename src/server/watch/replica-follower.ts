@@ -89,7 +89,7 @@ export class ReplicaFollower {
     if (own.runId === position.runId) {
       return this.#readLog(own.number < position.number ? own : position, onKey);
     }
-    // A run is one lifetime of the replica's process. Positions of different runs have no order.
+    // A run ends when the replica restarts or discards its log. Positions of different runs have no order.
     return (await this.#readLog(position, onKey)) && this.#readLog(own, onKey);
   }
 
@@ -124,7 +124,7 @@ export class ReplicaFollower {
     const { node } = this;
     // Each joining watcher starts a generation, and receives no result that was requested earlier.
     const { generation } = core;
-    // Until a report of this poll is settled, `position` does not advance past `since`.
+    // While any report of this poll is pending, `position` does not advance past `since`.
     const since = this.#received;
     // After a failure, only a prompt response shows that the replica is back.
     const reply = await this.#ask(this.#pollRequest(since, !this.#hasPollFailed), pollTimeoutMs);
@@ -135,7 +135,7 @@ export class ReplicaFollower {
         core.hear(bytesToMapKey(key), { node, version, generation, since }, clock.monotonicMs());
       }
     } else {
-      // This is the first poll, or the log no longer reaches back to `since`.
+      // The feed is not synchronized with the replica yet, or the log no longer contains `since`.
       this.#received = undefined;
       core.dropReports(node);
       if (!(await synchronize())) return retryMs;

@@ -1,8 +1,6 @@
 /**
  * Validates a client's single-key requests and encodes them without generated objects. Validation
  * comes first, because an encoding failure would affect the other calls in a batch.
- *
- * A view, created by `client.view()`, is a typed interface to the client with its own defaults.
  */
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Duration } from '../../../generated/google/protobuf/duration.ts';

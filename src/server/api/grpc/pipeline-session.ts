@@ -205,7 +205,7 @@ export class PipelineSession {
     this.#complete(reserved, { id, kind: 'error', error }, execution);
   }
 
-  /** Queues a response. A large one that exceeds the quota becomes OVERLOADED, unless the call wrote. */
+  /** Queues a response. A large one over the quota becomes OVERLOADED, unless a write may have applied. */
   #complete(reserved: number, response: CallResponse, execution: Execution | undefined): void {
     if (this.#isClosed) return;
     const { id } = response;

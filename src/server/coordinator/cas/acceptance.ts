@@ -43,8 +43,8 @@ export interface AcceptanceOptions {
   /** Whether the reply shows that the key's replicas changed. If so, it has started a new phase. */
   readonly isOver: (reply: ReplicaReply) => boolean;
   /**
-   * Whether the write has neither abandoned this record nor replaced it with another, so that a
-   * majority of late replies still completes the write.
+   * Whether this is the write's own record and the write has not abandoned or replaced it, so that a
+   * majority of late replies still completes the write. False for another request's record.
    */
   readonly isLateMajorityRelevant: () => boolean;
   /**

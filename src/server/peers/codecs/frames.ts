@@ -49,7 +49,7 @@ export interface DataOrigin {
   readonly isRebuilding: boolean;
   /** The IDs of the directories that this one replaced. */
   readonly replaced: readonly string[];
-  /** The latest marks, oldest first. A node adds one at startup and hourly, so an old copy lacks some. */
+  /** The latest marks, oldest first. Added at startup and hourly, they expose a copy that predates one. */
   readonly marks: readonly bigint[];
 }
 

@@ -165,7 +165,7 @@ export class ClusterJoining {
     if (identity === undefined || this.#isStopped) return;
     await ring.setBaseline(identity.versionBaseline);
     if (this.#isStopped) return;
-    // Add a data mark, the marker by which peers detect old copies. They let another directory replace
+    // Add a data mark, the marker by which peers detect old copies. They let a marked directory replace
     // one that they have never seen with a mark (rule 5 of `data-history.ts`).
     ownData.mark(random.uint64());
     await ownData.joinCluster(identity.clusterId);

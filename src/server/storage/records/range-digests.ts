@@ -49,9 +49,10 @@ const sharedKeysMax = 4 * digestKeysMax;
 const isBoundary = (key: Uint8Array) => (murmur3(key) & 1_023) === 0;
 
 /**
- * Computes range digests for anti-entropy. A digest is a sum of hashes of keys and versions, seeded with
- * `round`. It covers exactly the records that a listing of the range returns. It excludes tombstones and
- * expired values below the GC threshold, because replicas purge those at different times.
+ * Computes range digests for anti-entropy. A digest is a sum of hashes of keys and versions (and of record
+ * checksums, with `coversValues`), seeded with `round`. It covers exactly the records that a listing of the
+ * range returns. It excludes tombstones and expired values below the GC threshold, because replicas purge
+ * those at different times.
  *
  * A range is "unsettled" if it has a corrupt key, or a committed record that is not yet in the table. A raw
  * scan would misrepresent it, so its sum is `undefined`, which callers treat as a difference.

@@ -18,9 +18,9 @@ export interface Storage extends RecordStore, ProposalStore, CorruptionRegistry 
  * of a corrupt key throw QuorateError RECORD_DAMAGED. Writes reject with StorageError if any part
  * did not become durable.
  *
- * A conditional write is already durable as a Paxos proposal when it commits. Its record is then
- * "unapplied" until a background write puts it in the table. `get`, `view`, `versionOf`, `keys` and `visit`
- * see unapplied records; `range` and `skim` do not.
+ * A conditional write that this replica has accepted is already durable as a Paxos proposal when it commits.
+ * Its record may then be "unapplied" until a background write puts it in the table. `get`, `view`,
+ * `versionOf`, `keys` and `visit` see unapplied records; `range` and `skim` do not.
  */
 export interface RecordStore {
   /** Returns the key's record, if any. The caller owns the bytes. */

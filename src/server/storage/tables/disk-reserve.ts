@@ -139,7 +139,6 @@ export class DiskReserve implements SpaceAlarm {
     const preallocatedBytes = Math.max(0, this.#files.size(this.#path) - allocatedBytes);
     const growthBytes = Math.min(freeBytes, quota?.freeBytes ?? freeBytes) + preallocatedBytes;
     // Reusable pages do not count here: they may be too fragmented for large values.
-    // A file system that reports a total size of 0 never counts as nearly full.
     this.#isNearlyFull = sizeBytes > 0 && growthBytes < reserveBytes + checkpointBytes;
     this.#isRaised = growthBytes + reusableBytes < reserveBytes * (this.#isRaised ? 1.5 : 1.25);
     this.#spareBytes = Math.max(0, growthBytes + reusableBytes - reserveBytes / 2);
