@@ -63,10 +63,12 @@ function skipsOptionalCell(
 ): boolean {
   if (zoneColumn === -1 || tabbed.length !== columns.length + 1) return false;
   const zone = tabbed[zoneColumn] ?? '';
+  const port = tabbed.toSpliced(zoneColumn, 1)[columns[2] ?? -1];
+  // If the port then lands in another column, the tab only aligns a row that has no peer port.
+  if (zone === '') return port === undefined || /^[\s"]*\d+[\s"]*$/.test(port);
   // A number like a port is an aligned peer port rather than a zone.
   return (
-    zone === '' ||
-    (zoneColumn === columns.length && tabbed[columns[3] ?? -1] === '' && !/^\d{4,5}$/.test(zone))
+    zoneColumn === columns.length && tabbed[columns[3] ?? -1] === '' && !/^\d{4,5}$/.test(zone)
   );
 }
 
@@ -83,12 +85,15 @@ function inStandardOrder(
   const isOmitted = peerColumn !== undefined && cells.length === 3 && !emptyCellPattern.test(text);
   const all = isOmitted ? cells.toSpliced(peerColumn, 0, '') : cells;
   const ordered = [...columns.map((column) => all[column] ?? ''), ...all.slice(columns.length)];
-  // A row that has a port only in the standard order does not follow its header either.
-  const followsHeader =
-    cells.length === columns.length ||
-    /^\d+$/.test(ordered[2] ?? '') ||
-    !/^\d+$/.test(cells[2] ?? '');
+  const followsHeader = cells.length === columns.length || !fitsBetter(cells, ordered);
   return followsHeader ? withoutPadding(ordered) : cells;
+}
+
+/** Whether only the first reading of a row has a port, or else a recognizable host, in its place. */
+function fitsBetter(first: readonly string[], second: readonly string[]): boolean {
+  const hasPort = ([, , port = '']: readonly string[]) => /^\d+$/.test(port);
+  const hasHost = ([, host = '']: readonly string[]) => /[.:]|^localhost$/.test(host);
+  return hasPort(first) && (!hasPort(second) || (hasHost(first) && !hasHost(second)));
 }
 
 function splitZone(

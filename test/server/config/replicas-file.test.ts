@@ -124,6 +124,7 @@ describe('a row of a replicas file with a header', () => {
     'host\tname\tpeer-port\tport\nh\ta\t\t1',
     'peer-port,port,host,name\n,1,h,a',
     'host,name,port,peer-port\na,h:1',
+    'name\tzone\taddress\na\t\th:1',
   ]) {
     it(`may lack its peer port in ${JSON.stringify(text)}`, () =>
       assert.deepEqual(parseReplicas(text, 'nodes.txt'), [{ name: 'a', host: 'h', port: 1 }]));
@@ -158,6 +159,22 @@ describe('a row of a replicas file with a header', () => {
       { name: 'a', host: 'h', port: 1, zone: 'eu' },
     ]);
   });
+
+  it('keeps its zone after a tab that aligns a short name', () => {
+    const text = 'node-name\tzone\thostname\tport\tpeer-port\na\t\teu\th\t1';
+    assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
+      { name: 'a', host: 'h', port: 1, zone: 'eu' },
+    ]);
+  });
+
+  for (const host of ['10.0.0.1', 'localhost', 'a.example.com']) {
+    it(`has ${host} as its host in either order if it lacks a cell`, () => {
+      for (const row of [`a ${host} 1`, `${host} a 1`])
+        assert.deepEqual(parseReplicas(`host,name,port,peer-port\n${row}`, 'nodes.txt'), [
+          { name: 'a', host, port: 1 },
+        ]);
+    });
+  }
 
   it('is read in the standard order if it has a port only in that order', () => {
     assert.deepEqual(parseReplicas('name,host,peer-port,port\na,h,1,', 'nodes.txt'), [
