@@ -1,7 +1,7 @@
 /** The console with piped input against real nodes: output, exit codes and error handling. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import {
@@ -130,6 +130,31 @@ describe('the console in a pipe', () => {
       assert.equal((await runConsole(['get archived'])).stdout, 'kept\n');
     });
   }
+
+  it('runs the commands that change no key after a lost listing', async (context) => {
+    await runConsole(['put archived kept ALL']);
+    const folder = temporaryFolder();
+    context.after(() => folder.remove());
+    const backup = join(folder.path, 'backup.ndjson');
+    const lines = [
+      'ring -o json',
+      'hints -o json',
+      'delete --prefix archived --dry-run',
+      `export ${backup}`,
+    ];
+    const script = await runUnread(context, ['list archived -o json', ...lines].join('\n'));
+    assert.equal(script.exit?.code, 0, script.stderr);
+    assert.match(readFileSync(backup, 'utf8'), /archived/);
+  });
+
+  it('stops before a delete that only looks like a dry run', async (context) => {
+    await runConsole(['put archived kept ALL']);
+    for (const words of ['--prefix archived --dry-run --no-dry-run', '-- archived --dry-run']) {
+      const script = await runUnread(context, `list archived -o json\ndelete ${words}`);
+      assert.equal(script.exit?.code, 5);
+    }
+    assert.equal((await runConsole(['get archived'])).stdout, 'kept\n');
+  });
 
   it('runs the write that follows an empty listing whose output is closed', async (context) => {
     const script = await runUnread(context, 'level\nlist none -o json\nput after-none x ALL');
