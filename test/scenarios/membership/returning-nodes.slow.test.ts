@@ -141,6 +141,34 @@ describe('a member that has missed ring changes', () => {
     await assertAllServe();
   });
 
+  it('does not let an old copy of a peer that has gained tokens lock out the original', async () => {
+    const { cluster, time, operator, assertAllServe } = await founded();
+    const peer = await operator.startNewNode();
+    const member = await operator.startNewNode();
+    const disk = cluster.disk(peer);
+    const copy = disk.copyFolder(dataPath);
+    cluster.markData(peer);
+    await time.advance(2_000);
+    cluster.kill(member);
+    await time.advance(4_000);
+    await operator.changeRing('replica0', 'join', { node: peer, without: member });
+    cluster.kill(peer);
+    const original = disk.copyFolder(dataPath);
+    operator.start(member);
+    await time.advance(4_000);
+
+    disk.putBack(copy);
+    for (const node of cluster.founders) cluster.network.cut(peer, node);
+    operator.start(peer);
+    await time.advance(6_000);
+    assert.ok(!cluster.engine(member).parts.links.isLive(peer));
+    cluster.kill(peer);
+    cluster.network.heal();
+    disk.putBack(original);
+    operator.start(peer);
+    await assertAllServe();
+  });
+
   it('still refuses an old copy of a peer that has kept its tokens', async () => {
     const { cluster, time, operator } = await founded();
     const copy = cluster.disk('replica1').copyFolder(dataPath);

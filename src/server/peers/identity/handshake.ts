@@ -201,11 +201,11 @@ export function postponeRejoined(other: Hello, own: Hello): Refusal {
   };
 }
 
-/** The temporary refusal of an unknown data directory that is older than its node's tokens. */
+/** The temporary refusal of a data directory that is older than its node's tokens. */
 export function postponeOutdated({ node }: Hello, own: Hello): Refusal {
   return {
     reason: 'unconfirmed',
-    message: `${node} has a data directory that ${own.node} does not know, and that has missed the ring change in which ${node} got its tokens: if this lasts, start ${node} with the data directory that it used last`,
+    message: `${node} has a data directory that has missed the ring change in which ${node} got its tokens, and ${own.node} cannot verify it: if this lasts, start the other nodes, and check that ${node} has the data directory that it used last`,
   };
 }
 
