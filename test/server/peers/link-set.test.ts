@@ -168,6 +168,17 @@ describe('LinkSet', () => {
     assert.deepEqual(mute.answers(), ['unconfirmed']);
   });
 
+  it('stops a second process whose directory has been replaced, without blaming the node', async () => {
+    void links.start();
+    dialerTo('b').answer(welcomeOf({ ...hello('b'), data: dataOf('2-b', { replaced: ['1-b'] }) }));
+    const former = { ...hello('b', 2n), data: dataOf('1-b') };
+    assert.deepEqual(call(former, false).answers(), ['data']);
+    assert.deepEqual([links.isLive('b'), links.hasRefusedData('b')], [true, false]);
+    const whileDown = call(former, 'no answer');
+    await time.advance(1_500);
+    assert.deepEqual([whileDown.answers(), links.hasRefusedData('b')], [['data'], false]);
+  });
+
   it('stores nothing from an inbound hello, genuine or forged', () => {
     void links.start();
     const forged = { ...hello('b', 9n), data: dataOf('forged') };
