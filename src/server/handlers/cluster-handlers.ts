@@ -117,8 +117,15 @@ export function clusterHandlers(
         exportEntries(components, request, options.clusterId(), context, snapshotMs),
       );
     },
-    importEntries: (request, context) =>
-      imports.run(request, () => importEntries(components, request, context, options.clusterId())),
+    importEntries: async (request, context) => {
+      // Records that the deleted files already have need no write, and would be reported as stored.
+      const { healthMonitor, node } = components;
+      if (!request.dryRun && healthMonitor.storageProblemOf(node) === 'replaced')
+        throw healthMonitor.writeRefusal();
+      return imports.run(request, () =>
+        importEntries(components, request, context, options.clusterId()),
+      );
+    },
     snapshot: (request) => snapshot(components, request),
     ...ringHandlers(components, options),
   };

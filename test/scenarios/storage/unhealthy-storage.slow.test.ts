@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ImportEntriesRequest } from '../../../generated/quorate/v1/cluster.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { summarizeHealth } from '../../../src/server/status/health-summary.ts';
+import { entryToWire } from '../../../src/wire/codecs/entry-proto.ts';
+import { handlersOf } from '../../support/cluster/cluster-handlers.ts';
 import { dataPath } from '../../support/disk/simulated-disk.ts';
 import type { SimulatedFileSystem } from '../../support/disk/simulated-file-system.ts';
 import { connectClient } from '../../support/simulated-client.ts';
@@ -91,6 +94,22 @@ describe('a cluster', () => {
     await cluster.time.advance(4_000);
     await assert.rejects(cluster.put('replica1', 7, 'lost'), { code: 'NOT_ENOUGH_REPLICAS' });
     assert.equal(await cluster.get('replica1', 7), 'before');
+  });
+
+  it('refuses to import records that only its deleted files have', async () => {
+    const cluster = await start();
+    await cluster.put('replica0', 7, 'exported', 'ALL');
+    const key = Uint8Array.of(7);
+    const record = cluster.engine('replica0').parts.storage.get(key) ?? assert.fail();
+    const request = ImportEntriesRequest.fromPartial({
+      entries: [entryToWire({ key, record }, cluster.ring)],
+    });
+    const { importEntries } = handlersOf(cluster, 'replica0');
+    const restore = async () => importEntries(request, { timeoutMs: 2_000 });
+    await cluster.time.settle(restore());
+    for (const node of cluster.names) cluster.disk(node).fileSystem.volume.remove(journal);
+    await cluster.time.advance(4_000);
+    await assert.rejects(cluster.time.settle(restore()), { code: 'NODE_NOT_READY' });
   });
 
   it('keeps accepting writes if every disk is slow, even after a stall', async () => {
