@@ -35,6 +35,7 @@ const fixtures = [
   'format-5-revocations',
   'format-5-moved-address',
   'format-5-clock-confirmation',
+  'format-5-0.7.0',
 ];
 
 const openers: Readonly<Record<string, (fixture: GoldenFixture) => Promise<unknown>>> = {

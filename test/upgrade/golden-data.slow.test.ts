@@ -37,6 +37,7 @@ const releases = [
   'format-5-revocations',
   'format-5-moved-address',
   'format-5-clock-confirmation',
+  'format-5-0.7.0',
 ];
 const all = [
   ...releases,

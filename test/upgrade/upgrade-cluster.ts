@@ -65,6 +65,15 @@ export const releases: readonly Release[] = [
     hasSocketLinks: true,
     rejectedCertificateCode: /UNAUTHENTICATED/,
   },
+  {
+    commit: '73c6815',
+    version: '0.7.0',
+    client: '../client/index.js',
+    rejectsAgedKeys: false,
+    hasLockService: true,
+    hasSocketLinks: true,
+    rejectedCertificateCode: /UNAUTHENTICATED/,
+  },
 ];
 
 /** Durable nodes that each run an earlier release, until they are restarted as this build. */
