@@ -63,9 +63,10 @@ function skipsOptionalCell(
 ): boolean {
   if (zoneColumn === -1 || tabbed.length !== columns.length + 1) return false;
   const zone = tabbed[zoneColumn] ?? '';
-  const port = tabbed.toSpliced(zoneColumn, 1)[columns[2] ?? -1];
-  // If the port then lands in another column, the tab only aligns a row that has no peer port.
-  if (zone === '') return port === undefined || /^[\s"]*\d+[\s"]*$/.test(port);
+  const rest = tabbed.toSpliced(zoneColumn, 1);
+  const isPort = (column: number) => /^[\s"]*\d*[\s"]*$/.test(rest[column] ?? '');
+  // If other text then lands in a port's column, the tab only aligns a row that has no peer port.
+  if (zone === '') return columns.slice(2).every(isPort);
   // A number like a port is an aligned peer port rather than a zone.
   return (
     zoneColumn === columns.length && tabbed[columns[3] ?? -1] === '' && !/^\d{4,5}$/.test(zone)

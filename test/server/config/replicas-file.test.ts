@@ -160,11 +160,14 @@ describe('a row of a replicas file with a header', () => {
     ]);
   });
 
-  it('keeps its zone after a tab that aligns a short name', () => {
-    const text = 'node-name\tzone\thostname\tport\tpeer-port\na\t\teu\th\t1';
-    assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
-      { name: 'a', host: 'h', port: 1, zone: 'eu' },
-    ]);
+  it('keeps its zone after a tab that aligns a short cell', () => {
+    for (const text of [
+      'node-name\tzone\thostname\tport\tpeer-port\na\t\teu\th\t1',
+      'name\thost\tclient-port\tzone\tpeer-port\na\th\t1\t\teu',
+    ])
+      assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
+        { name: 'a', host: 'h', port: 1, zone: 'eu' },
+      ]);
   });
 
   for (const host of ['10.0.0.1', 'localhost', 'a.example.com']) {
