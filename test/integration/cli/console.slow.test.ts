@@ -141,6 +141,7 @@ describe('the console in a pipe', () => {
       'hints -o json',
       'delete --prefix archived --dry-run',
       `export ${backup}`,
+      `import ${backup} --verify`,
     ];
     const script = await runUnread(context, ['list archived -o json', ...lines].join('\n'));
     assert.equal(script.exit?.code, 0, script.stderr);
