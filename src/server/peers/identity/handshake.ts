@@ -220,7 +220,7 @@ const dataFaultMessages: Record<DataFault, (node: string, by: string) => string>
   other: (node, by) =>
     `${node} has a different data directory from the one that ${by} knows: ${directoryAdvice}`,
   replaced: (node, by) =>
-    `${node} has a data directory that has been replaced, according to ${by}: start it with the newer one, or with --rebuild --join HOST:PORT if that is lost`,
+    `${node} has a data directory that has been replaced, according to ${by}: if ${node} now runs elsewhere, disable this service; otherwise start it with the newer one, or with --rebuild --join HOST:PORT if that is lost`,
   'old-copy': (node, by) =>
     `${node} has an old copy of its data directory: ${by} has seen a newer one, whose writes are missing here; start ${node} with the newest one, or with --rebuild --join HOST:PORT if that is lost; until then keep its service stopped, because other nodes may not recognize the copy; a rebuild needs the other nodes running`,
 };
