@@ -245,9 +245,7 @@ function Hub({ state, range, found }: RingProps & { readonly range: Range | unde
   return (
     <div class="hub">
       {found === undefined ? (
-        <span>
-          tokens {range.first}–{range.last}
-        </span>
+        <span>tokens {formatTokens(range)}</span>
       ) : (
         <span class="key">{found.name}</span>
       )}

@@ -1,10 +1,20 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { defaultCapacity } from '../../../src/base/capacity-limits.ts';
-import { type Logger, silentLogger } from '../../../src/runtime/logger.ts';
+import { type LogData, type Logger, silentLogger } from '../../../src/runtime/logger.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 const durable = { nodes: 3, isDurable: true };
+
+/** A logger that collects the fields of each `replaying hints` event. */
+function replayLog() {
+  const replays: (LogData | undefined)[] = [];
+  const logger: Logger = {
+    ...silentLogger,
+    info: (event, data) => event === 'replaying hints' && replays.push(data),
+  };
+  return { logger, replays };
+}
 
 describe('a replica that has missed writes', () => {
   it('catches up after it has served more reads than read repair can compare', async () => {
@@ -28,11 +38,7 @@ describe('a replica that has missed writes', () => {
 
   it('receives its hints promptly when only ZooKeeper announces its return', async () => {
     const options = { ...durable, mode: 'HINTED-HANDOFF', hasZookeeper: true } as const;
-    const triggers: unknown[] = [];
-    const logger: Logger = {
-      ...silentLogger,
-      info: (event, data) => event === 'replaying hints' && triggers.push(data?.['trigger']),
-    };
+    const { logger, replays } = replayLog();
     const cluster = await SimulatedCluster.start({ ...options, logger });
     const { time } = cluster;
     const { fileSystem } = cluster.disk('replica2');
@@ -49,15 +55,12 @@ describe('a replica that has missed writes', () => {
       cluster.zookeeper?.expire('replica2');
       await time.until(() => cluster.held('replica2', key) === 'new', 3_000, 50);
     }
+    const triggers = replays.map((data) => data?.['trigger']);
     assert.ok(triggers.includes('zookeeper'), triggers.join());
   });
 
   it('receives its hints when its peer link reconnects, and the log says so', async () => {
-    const replays: unknown[] = [];
-    const logger: Logger = {
-      ...silentLogger,
-      info: (event, data) => event === 'replaying hints' && replays.push(data),
-    };
+    const { logger, replays } = replayLog();
     const cluster = await SimulatedCluster.start({ ...durable, mode: 'HINTED-HANDOFF', logger });
     const { time } = cluster;
     cluster.host('replica2').pause();
