@@ -8,7 +8,7 @@ import { consistencyLevels } from '../../model/choices.ts';
 import { clientCommands } from '../commands/client-commands.ts';
 import { putCommand } from '../commands/put-command.ts';
 import type { Command, Word } from '../framework/command.ts';
-import { runWords } from '../framework/command-line.ts';
+import { type LineInit, parseWords, runWords } from '../framework/command-line.ts';
 import {
   describeError,
   type ExitCode,
@@ -52,7 +52,9 @@ export async function runLine(
       if (isMarked || line.includes('\n')) throw usageError(doubt);
       if (session.terminal !== undefined) session.say(`warning: ${doubt}`);
     });
-    return await session.run((commandSession) => runConsoleWords(session, commandSession, words));
+    return await session.run((commandSession) =>
+      runWords(expandShortcuts(words), lineInit(session, commandSession)),
+    );
   } catch (thrown: unknown) {
     const error = QuorateError.from(thrown);
     const [cause = '', ...advice] = describeConsoleError(error, session);
@@ -62,21 +64,37 @@ export async function runLine(
   }
 }
 
-function runConsoleWords(
-  console: ConsoleSession,
-  session: Session,
-  words: readonly Word[],
-): Promise<ExitCode> {
+/** Whether a line may change a key or the cluster. Backups, dry runs and invalid lines do not. */
+export function mayWrite(console: ConsoleSession, line: string): boolean {
+  try {
+    const words = expandShortcuts(splitWords(line));
+    const parsed = parseWords(words, lineInit(console, console), () => undefined);
+    if (!('command' in parsed)) return false;
+    const { command, values } = parsed;
+    if (['export', 'snapshot'].includes(command.names[0])) return false;
+    if ('dryRun' in values) return !values['dryRun'] && !values['verify'];
+    return command.writes?.(values) ?? false;
+  } catch {
+    // The line fails in the same way when it runs.
+    return false;
+  }
+}
+
+/** Puts the verb in lower case, and turns a leading `explain` into its flag. */
+function expandShortcuts(words: readonly Word[]): readonly Word[] {
   const [first = plain(''), second, ...others] = words;
   const verb = first.text.toLowerCase();
+  if (verb === 'explain' && second !== undefined && !/^(on|off)$/i.test(second.text)) {
+    return [plain(second.text.toLowerCase()), plain('--explain=true'), ...others];
+  }
+  return [plain(verb), ...words.slice(1)];
+}
+
+function lineInit(console: ConsoleSession, session: Session): LineInit {
   const { settings } = console;
   const isInteractive = console.terminal !== undefined;
   const commands = commandsOf(console);
-  const init = { commands, hints, session, settings, isConsole: true, isInteractive };
-  if (verb === 'explain' && second !== undefined && !/^(on|off)$/i.test(second.text)) {
-    return runWords([plain(second.text.toLowerCase()), plain('--explain=true'), ...others], init);
-  }
-  return runWords([plain(verb), ...words.slice(1)], init);
+  return { commands, hints, session, settings, isConsole: true, isInteractive };
 }
 
 function plain(text: string): Word {

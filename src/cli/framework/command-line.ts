@@ -1,6 +1,7 @@
 import { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Settings } from '../../server/config/settings.ts';
+import type { Warn } from '../../server/config/source-line.ts';
 import type { Command, Word } from './command.ts';
 import { readArguments } from './command-arguments.ts';
 import { completeWords, completionRequest, describeCommand, usageOf } from './command-parser.ts';
@@ -39,13 +40,37 @@ export interface LineInit {
  * @throws QuorateError from the command, or CONFIGURATION if the line is invalid.
  */
 export async function runWords(words: readonly Word[], init: LineInit): Promise<ExitCode> {
-  const { hints, session, isConsole, isInteractive = false } = init;
-  const warn = warnTo(session);
-  const commands = init.commands.map((command) => withCommonFlags(command, init));
+  const parsed = parseWords(words, init, warnTo(init.session));
+  if ('command' in parsed) return runCommand(parsed, init);
+  for (const text of await parsed.help()) init.session.print(text);
+  return exitCodes.ok;
+}
+
+/** A command with its parsed flags and arguments. */
+interface Invocation extends ResolvedValues {
+  readonly command: Command;
+}
+
+/** A request for help or for completions. */
+interface HelpRequest {
+  help(): Promise<readonly string[]>;
+}
+
+/**
+ * Parses a line without running it.
+ *
+ * @throws QuorateError CONFIGURATION if the line is invalid.
+ */
+export function parseWords(
+  words: readonly Word[],
+  init: LineInit,
+  warn: Warn,
+): Invocation | HelpRequest {
+  const { hints, isConsole, isInteractive = false } = init;
+  const commands = init.commands.map((command) => withCommonFlags(command, isConsole, warn));
   if (words[0]?.text === completionRequest) {
     const texts = words.slice(1).map(({ text }) => text);
-    for (const candidate of await completeWords(texts, commands)) session.print(candidate);
-    return exitCodes.ok;
+    return { help: () => completeWords(texts, commands) };
   }
   const program = isConsole ? '' : 'quorate ';
   const asksHelp = words[0] !== undefined && /^(help|--help|-h)$/.test(words[0].text);
@@ -53,25 +78,22 @@ export async function runWords(words: readonly Word[], init: LineInit): Promise<
   if (line.length === 0) {
     if (!asksHelp) throw usageError(`no command given. ${helpHint(program)}`);
     const usage = `Usage: ${program}<command> [arguments] [flags]`;
-    for (const text of [usage, ...listCommands(commands), '', ...hints]) session.print(text);
-    return exitCodes.ok;
+    return { help: async () => [usage, ...listCommands(commands), '', ...hints] };
   }
   const [command, rest] = findCommand(line, commands, program);
   const plain = rest.filter(({ isQuoted }) => !isQuoted).map(({ text }) => text);
   // After -- nothing is a flag.
   const first = plain.find((text) => ['--', '--help', '-h'].includes(text));
   if (asksHelp || (first !== undefined && first !== '--')) {
-    session.print(await describeCommand(command, program));
-    return exitCodes.ok;
+    return { help: async () => [await describeCommand(command, program)] };
   }
   const typed = readArguments(rest, command, { isConsole, isInteractive, warn });
-  return runCommand(command, resolveValues(command, typed, { ...init, commands, warn }), init);
+  return { command, ...resolveValues(command, typed, { ...init, commands, warn }) };
 }
 
 /** Runs a command. An error that follows a write gets `mayHaveApplied`. */
 async function runCommand(
-  command: Command,
-  { values, settings }: ResolvedValues,
+  { command, values, settings }: Invocation,
   { session, isConsole, execution = new Execution() }: LineInit,
 ): Promise<ExitCode> {
   // A console warns once, when it starts.
@@ -90,9 +112,9 @@ async function runCommand(
   }
 }
 
-function withCommonFlags(command: Command, { isConsole, session }: LineInit): Command {
+function withCommonFlags(command: Command, isConsole: boolean, warn: Warn): Command {
   const flags = isConsole ? command.flags : { ...command.flags, config: configFlag };
-  return withLegacyKeys({ ...command, flags }, warnTo(session));
+  return withLegacyKeys({ ...command, flags }, warn);
 }
 
 const configFlag = optional('JSON file with settings, named like the flags', String, 'General');

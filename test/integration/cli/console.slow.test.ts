@@ -140,8 +140,13 @@ describe('the console in a pipe', () => {
       'ring -o json',
       'hints -o json',
       'delete --prefix archived --dry-run',
+      'delete --dry-run archived',
+      'DEL --dry-run=true --prefix archived -o json',
+      '-c ONE get archived',
+      'put --help',
       `export ${backup}`,
       `import ${backup} --verify`,
+      `import --as-new --dry-run ${backup}`,
     ];
     const script = await runUnread(context, ['list archived -o json', ...lines].join('\n'));
     assert.equal(script.exit?.code, 0, script.stderr);
@@ -150,7 +155,11 @@ describe('the console in a pipe', () => {
 
   it('stops before a delete that only looks like a dry run', async (context) => {
     await runConsole(['put archived kept ALL']);
-    for (const words of ['--prefix archived --dry-run --no-dry-run', '-- archived --dry-run']) {
+    for (const words of [
+      '--prefix archived --dry-run --no-dry-run',
+      '-- archived --dry-run',
+      '--dry-run=false archived',
+    ]) {
       const script = await runUnread(context, `list archived -o json\ndelete ${words}`);
       assert.equal(script.exit?.code, 5);
     }
