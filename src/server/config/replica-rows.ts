@@ -66,11 +66,12 @@ function skipsOptionalCell(
   const rest = tabbed.toSpliced(zoneColumn, 1);
   const isPort = (column: number) => /^[\s"]*\d*[\s"]*$/.test(rest[column] ?? '');
   // If other text then lands in a port's column, the tab only aligns a row that has no peer port.
-  if (zone === '') return columns.slice(2).every(isPort);
-  // A number like a port is an aligned peer port rather than a zone.
-  return (
-    zoneColumn === columns.length && tabbed[columns[3] ?? -1] === '' && !/^\d{4,5}$/.test(zone)
-  );
+  // A number under 100 directly after the zone's column is such text: a zone such as `1`.
+  const hasShortNumber = columns[3] === zoneColumn && /^\d\d?$/.test(rest[zoneColumn] ?? '');
+  if (zone === '') return columns.slice(2).every(isPort) && !hasShortNumber;
+  // A number like a port is an aligned peer port, and `zone=NAME` needs no column.
+  const isZone = !/^(\d{4,5}$|zone=)/i.test(zone);
+  return zoneColumn === columns.length && tabbed[columns[3] ?? -1] === '' && isZone;
 }
 
 /** Reorders a row by its header, also if only one of the two has a peer port. */

@@ -164,10 +164,18 @@ describe('a row of a replicas file with a header', () => {
     for (const text of [
       'node-name\tzone\thostname\tport\tpeer-port\na\t\teu\th\t1',
       'name\thost\tclient-port\tzone\tpeer-port\na\th\t1\t\teu',
+      'name\thost\tport\tpeer-port\tzone\na\t\th:1\t\tzone=eu',
     ])
       assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
         { name: 'a', host: 'h', port: 1, zone: 'eu' },
       ]);
+  });
+
+  it('keeps a numbered zone after a tab that aligns a short cell', () => {
+    const text = 'name\thost\tport\tzone\tpeer-port\na\th\t9090\t\t1';
+    assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
+      { name: 'a', host: 'h', port: 9090, zone: '1' },
+    ]);
   });
 
   for (const host of ['10.0.0.1', 'localhost', 'a.example.com']) {
