@@ -105,6 +105,11 @@ export class PeerLink {
     this.#state = { name: 'stopped', problem: this.problem };
   }
 
+  /** Closes the current stream. The next one dials the peer's current address. */
+  reconnect(reason: string): void {
+    this.#disconnect(reason);
+  }
+
   /** Whether the peer can be reached now. */
   isLive(): boolean {
     return this.#state.name === 'up' && this.#silenceMs() <= liveSilenceMsMax;

@@ -417,6 +417,24 @@ describe('LinkSet', () => {
     assert.deepEqual(call(back).answers(), ['welcome']);
   });
 
+  it('leaves the former process of a peer that has rejoined at another address', async () => {
+    void links.start();
+    const at = (host: string) => ({ addresses: [{ name: 'b', host, port: 1 }] });
+    const { owners, places } = ringOf('a', 'c');
+    const tokenless = nextEpoch(ring, { owners, places, ...at('old') });
+    await keeper.adopt(tokenless);
+    const former = { ...hello('b'), epoch: 2, data: dataOf('1-b', { marks: [1n << 40n] }) };
+    dialerTo('b').answer(welcomeOf(former));
+    const inbound = call(former);
+    assert.deepEqual([links.isLive('b'), inbound.channel.isClosed], [true, false]);
+    await keeper.adopt(nextEpoch(nextEpoch(tokenless, {}), at('new')));
+    assert.deepEqual([links.isLive('b'), inbound.channel.isClosed], [false, true]);
+    const current = { ...hello('b', 2n), epoch: 4, data: dataOf('2-b', { marks: [1n << 40n] }) };
+    assert.deepEqual(call(current).answers(), ['welcome']);
+    dialerTo('b').answer(welcomeOf(current));
+    assert.deepEqual(call(former, false).answers(), ['data']);
+  });
+
   it('sends former data IDs to a rebuilding peer and stores those it receives', () => {
     void links.start();
     known.set('b', { id: '1-b', replaced: ['0-b'], mark: 0n });
