@@ -242,6 +242,7 @@ export class OperatedCluster extends SimulatedCluster {
         isDurable: true,
         isRestoring: () => disk.restoreMarker.isSet,
         ownData: disk.ownData,
+        peerData: disk.peerData,
         probeNonce: async (probed) => (this.machines.at(probed) ? undefined : 'connection refused'),
         publisher: { publish: (node) => this.#publishers.get(seed)?.publish(node) },
       });

@@ -174,6 +174,7 @@ function createServers(
     isRestoring: () => disk.restoreMarker.isSet,
     links,
     ownData: disk.ownData,
+    peerData: disk.peerData,
     probeNonce: (address, sign) => probeNonce(context.clock, address, sign),
     publisher,
     ringChanges,

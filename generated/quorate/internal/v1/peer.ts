@@ -85,7 +85,13 @@ export interface JoinRequest {
   /** The capabilities of its release. */
   capabilities: string[];
   /** Whether the node has a users file. Version 0.3.0 and earlier omit it. */
-  hasUsers?: boolean | undefined;
+  hasUsers?:
+    | boolean
+    | undefined;
+  /** ID of the node's data directory; empty if it has none. Version 0.7.0 and earlier omit it. */
+  dataId: string;
+  /** The latest markers of that directory; see Hello.marks. */
+  marks: bigint[];
 }
 
 /** The cluster state that a joining node needs. */
@@ -1218,6 +1224,8 @@ function createBaseJoinRequest(): JoinRequest {
     zone: undefined,
     capabilities: [],
     hasUsers: undefined,
+    dataId: "",
+    marks: [],
   };
 }
 
@@ -1255,6 +1263,19 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     }
     if (message.hasUsers !== undefined) {
       writer.uint32(88).bool(message.hasUsers);
+    }
+    if (message.dataId !== "") {
+      writer.uint32(98).string(message.dataId);
+    }
+    if (message.marks.length !== 0) {
+      writer.uint32(106).fork();
+      for (const v of message.marks) {
+        if (BigInt.asUintN(64, v) !== v) {
+          throw new globalThis.Error("a value provided in array field marks of type fixed64 is too large");
+        }
+        writer.fixed64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -1360,6 +1381,32 @@ export const JoinRequest: MessageFns<JoinRequest> = {
             message.hasUsers = reader.bool();
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.dataId = reader.string();
+            continue;
+          }
+          case 13: {
+            if (tag === 105) {
+              message.marks.push(reader.fixed64() as bigint);
+
+              continue;
+            }
+
+            if (tag === 106) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.marks.push(reader.fixed64() as bigint);
+              }
+
+              continue;
+            }
+
+            break;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1388,6 +1435,8 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     message.zone = object.zone ?? undefined;
     message.capabilities = object.capabilities?.map((e) => e) || [];
     message.hasUsers = object.hasUsers ?? undefined;
+    message.dataId = object.dataId ?? "";
+    message.marks = object.marks?.map((e) => BigInt(e)) || [];
     return message;
   },
 };

@@ -18,8 +18,16 @@ import { FailureCauses } from '../../../runtime/failure-causes.ts';
 import { shortId } from '../../../runtime/random.ts';
 import { isNodeName } from '../../config/replicas-file.ts';
 import type { AddressBook } from '../../handlers/address-book.ts';
-import type { OwnData } from '../../peers/identity/data-history.ts';
-import { missingUsersMessage, protocolVersion } from '../../peers/identity/handshake.ts';
+import {
+  type OwnData,
+  type PeerDataStore,
+  validatePeerData,
+} from '../../peers/identity/data-history.ts';
+import {
+  missingUsersMessage,
+  protocolVersion,
+  refuseData,
+} from '../../peers/identity/handshake.ts';
 import type { LinkSet } from '../../peers/link-set.ts';
 import { liveSilenceMsMax } from '../../peers/peer-link.ts';
 import type { JoinCertificate } from '../../peers/transport/peer-server.ts';
@@ -41,6 +49,7 @@ export interface AdmissionComponents extends NodeContext {
   readonly isRestoring: () => boolean;
   readonly links: LinkSet;
   readonly ownData: Pick<OwnData, 'clusterId'>;
+  readonly peerData: Pick<PeerDataStore, 'knownOf'>;
   readonly probeNonce: (address: NodeAddress, sign: string) => Promise<string | undefined>;
   readonly publisher: Pick<AddressPublisher, 'publish'>;
   readonly ringChanges: RingChanges;
@@ -148,6 +157,7 @@ export class JoinAdmission {
       refusal =
         this.#checkAccess(request, certificate, now.nodes.includes(address.name)) ??
         this.#checkNameAndAddress(address, request) ??
+        this.#checkData(address, request) ??
         missingRingSupport(now, address.name, request.capabilities);
       if (refusal !== undefined) return undefined;
       addresses.useListed(address);
@@ -226,6 +236,25 @@ export class JoinAdmission {
     const listed = addresses.inFile(name);
     if (listed === undefined || isSameAddress(listed, address)) return undefined;
     return `the replicas file has ${name} at ${formatHostPort(listed)} on ${node}, but it announces ${formatHostPort(address)}: correct it there, on every node, if ${name} has moved; otherwise pass the listed host or 0.0.0.0 to --host, or choose another name`;
+  }
+
+  /**
+   * Keeps a replaced directory or an old copy from taking the address of a member that is restarting.
+   * The handshake would refuse it too, but only after the ring has changed. Other faults are left to
+   * the handshake, because this node may have missed the member's rejoin.
+   */
+  #checkData(
+    address: NodeAddress,
+    { dataId, marks, isRebuilding }: JoinRequest,
+  ): string | undefined {
+    const { addresses, node, peerData } = this.#components;
+    const { name } = address;
+    const current = addresses.find(name);
+    if (current === undefined || isSameAddress(current, address)) return undefined;
+    const data = { id: dataId, marks, isRebuilding, replaced: [] };
+    const fault = validatePeerData(data, peerData.knownOf(name));
+    if (fault !== 'replaced' && fault !== 'old-copy') return undefined;
+    return refuseData(name, node, fault).message;
   }
 
   #isInRing(address: NodeAddress): boolean {

@@ -32,6 +32,8 @@ import { loopbackRemedy } from './address-advice.ts';
 export interface JoinParams
   extends Pick<JoinRequest, 'clusterName' | 'clusterId' | 'isRebuilding' | 'zone' | 'hasUsers'> {
   readonly node: string;
+  /** The identity of the node's data directory, if it has one. */
+  readonly data?: Pick<JoinRequest, 'dataId' | 'marks'> | undefined;
   /** The seed node's client address, as `host:port`. */
   readonly through: string;
   /** The nodes of the replicas file, which may give the seed node a custom peer port. */
@@ -101,12 +103,22 @@ export async function joinCluster(
 
 /** The request of a node that serves the nonce `sign` at `address`. */
 export function joinRequestOf(
-  { node, clusterName, clusterId, isRebuilding, zone, hasUsers }: JoinParams,
+  { node, clusterName, clusterId, isRebuilding, zone, hasUsers, data }: JoinParams,
   { host, port }: NodeAddress,
   sign: string,
 ): JoinRequest {
   const identity = { protocolVersion, clusterName, clusterId, node, isRebuilding, zone };
-  return { ...identity, host, port, sign, hasUsers, capabilities: [...capabilities] };
+  const { dataId = '', marks = [] } = data ?? {};
+  return {
+    ...identity,
+    dataId,
+    marks,
+    host,
+    port,
+    sign,
+    hasUsers,
+    capabilities: [...capabilities],
+  };
 }
 
 /** @throws QuorateError CONFIGURATION if the seed node refused the request. */

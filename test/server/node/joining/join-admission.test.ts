@@ -5,7 +5,7 @@ import { silentLogger } from '../../../../src/runtime/logger.ts';
 import { AddressBook } from '../../../../src/server/handlers/address-book.ts';
 import { AddressPublisher } from '../../../../src/server/node/joining/address-publisher.ts';
 import { JoinAdmission } from '../../../../src/server/node/joining/join-admission.ts';
-import { joinRequestOf } from '../../../../src/server/node/joining/joining.ts';
+import { type JoinParams, joinRequestOf } from '../../../../src/server/node/joining/joining.ts';
 import { nextEpoch } from '../../../../src/server/ring/ring-change.ts';
 import { SimulatedCluster } from '../../../support/simulated-cluster.ts';
 
@@ -24,6 +24,7 @@ async function seeded(nodes: number, file: readonly NodeAddress[] = []) {
     publisher: new AddressPublisher({ ...context, ...parts, addresses }),
     logger: { ...silentLogger, warn: (event) => logged.push(event) },
     ownData: { clusterId: 'own' },
+    peerData: { knownOf: () => ({ id: 'current', replaced: ['former'], mark: 2n << 40n }) },
     isDurable: true,
     isRestoring: () => false,
     probeNonce: async () => undefined,
@@ -33,9 +34,10 @@ async function seeded(nodes: number, file: readonly NodeAddress[] = []) {
     cluster,
     addresses,
     logged,
-    announce: async () =>
-      (await cluster.time.settle(admission.admit(joinRequestOf(params, moved, ''), undefined)))
-        .refusal,
+    announce: async (data?: JoinParams['data']) => {
+      const request = joinRequestOf({ ...params, data }, moved, '');
+      return (await cluster.time.settle(admission.admit(request, undefined))).refusal;
+    },
     hostInRing: () => cluster.ring.addresses.find(({ name }) => name === moved.name)?.host,
   };
 }
@@ -54,6 +56,17 @@ describe('a member that announces a new address', () => {
     await cluster.time.advance(10_000);
     assert.match(await announce(), /a node named replica1 already exists/);
     assert.equal(hostInRing(), 'replica1');
+  });
+
+  it('does not get it with a replaced directory or an old copy', async () => {
+    const { cluster, announce, hostInRing } = await seeded(3);
+    cluster.kill('replica1');
+    const marks = [1n << 40n, 2n << 40n];
+    assert.match(await announce({ dataId: 'former', marks }), /has been replaced/);
+    assert.match(await announce({ dataId: 'current', marks: [1n << 40n] }), /old copy/);
+    assert.equal(hostInRing(), 'replica1');
+    assert.equal(await announce({ dataId: 'current', marks }), '');
+    assert.equal(hostInRing(), 'elsewhere');
   });
 
   it('is logged once if it keeps being refused', async () => {
