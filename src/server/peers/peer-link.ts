@@ -105,7 +105,7 @@ export class PeerLink {
     this.#state = { name: 'stopped', problem: this.problem };
   }
 
-  /** Closes the current stream. The next one dials the peer's current address. */
+  /** Closes the current stream. The next one resolves the peer's address again. */
   reconnect(reason: string): void {
     this.#disconnect(reason);
   }

@@ -429,6 +429,11 @@ describe('LinkSet', () => {
     assert.deepEqual([links.isLive('b'), inbound.channel.isClosed], [true, false]);
     await keeper.adopt(nextEpoch(nextEpoch(tokenless, {}), at('new')));
     assert.deepEqual([links.isLive('b'), inbound.channel.isClosed], [false, true]);
+    // With the new ring, the former process would no longer be postponed as outdated.
+    assert.deepEqual(
+      [dialerTo('b').stream.channel.take('ring'), inbound.channel.take('ring')],
+      [[], []],
+    );
     const current = { ...hello('b', 2n), epoch: 4, data: dataOf('2-b', { marks: [1n << 40n] }) };
     assert.deepEqual(call(current).answers(), ['welcome']);
     dialerTo('b').answer(welcomeOf(current));
