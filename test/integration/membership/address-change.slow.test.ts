@@ -208,9 +208,11 @@ describe('a clone of a running node', { skip: skipWithoutLinux }, () => {
     assert.match(clone.stderr, /a node named replica1 already exists/);
     await sleep(2_000);
     await cluster.stopNode('replica1');
+    const { ringEpoch } = await cluster.describe('replica0');
     const later = cluster.startClone('replica1', ...flags);
     await later.until('it exits or serves', () => later.exit !== undefined || later.isReady);
     assert.match(later.stderr, /replica1 has an old copy of its data directory/);
+    assert.equal((await cluster.describe('replica0')).ringEpoch, ringEpoch);
   });
 
   it('leaves the ring alone if only the file has its address', {

@@ -92,6 +92,10 @@ export interface JoinRequest {
   dataId: string;
   /** The latest markers of that directory; see Hello.marks. */
   marks: bigint[];
+  /** Earlier data IDs that `data_id` replaces. */
+  replacedDataIds: string[];
+  /** The epoch of the ring in that directory. */
+  epoch: number;
 }
 
 /** The cluster state that a joining node needs. */
@@ -1226,6 +1230,8 @@ function createBaseJoinRequest(): JoinRequest {
     hasUsers: undefined,
     dataId: "",
     marks: [],
+    replacedDataIds: [],
+    epoch: 0,
   };
 }
 
@@ -1276,6 +1282,12 @@ export const JoinRequest: MessageFns<JoinRequest> = {
         writer.fixed64(v);
       }
       writer.join();
+    }
+    for (const v of message.replacedDataIds) {
+      writer.uint32(114).string(v!);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(120).uint32(message.epoch);
     }
     return writer;
   },
@@ -1407,6 +1419,22 @@ export const JoinRequest: MessageFns<JoinRequest> = {
 
             break;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.replacedDataIds.push(reader.string());
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.epoch = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1437,6 +1465,8 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     message.hasUsers = object.hasUsers ?? undefined;
     message.dataId = object.dataId ?? "";
     message.marks = object.marks?.map((e) => BigInt(e)) || [];
+    message.replacedDataIds = object.replacedDataIds?.map((e) => e) || [];
+    message.epoch = object.epoch ?? 0;
     return message;
   },
 };

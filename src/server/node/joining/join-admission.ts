@@ -19,6 +19,7 @@ import { shortId } from '../../../runtime/random.ts';
 import { isNodeName } from '../../config/replicas-file.ts';
 import type { AddressBook } from '../../handlers/address-book.ts';
 import {
+  mayHaveRejoined,
   type OwnData,
   type PeerDataStore,
   validatePeerData,
@@ -239,22 +240,19 @@ export class JoinAdmission {
   }
 
   /**
-   * Keeps a replaced directory or an old copy from taking the address of a member that is restarting.
-   * The handshake would refuse it too, but only after the ring has changed. Other faults are left to
-   * the handshake, because this node may have missed the member's rejoin.
+   * Keeps an outdated directory from taking the address of a member that is restarting. The handshake
+   * would refuse that directory too, but only after the ring has changed.
    */
-  #checkData(
-    address: NodeAddress,
-    { dataId, marks, isRebuilding }: JoinRequest,
-  ): string | undefined {
-    const { addresses, node, peerData } = this.#components;
-    const { name } = address;
-    const current = addresses.find(name);
-    if (current === undefined || isSameAddress(current, address)) return undefined;
-    const data = { id: dataId, marks, isRebuilding, replaced: [] };
-    const fault = validatePeerData(data, peerData.knownOf(name));
-    if (fault !== 'replaced' && fault !== 'old-copy') return undefined;
-    return refuseData(name, node, fault).message;
+  #checkData(address: NodeAddress, request: JoinRequest): string | undefined {
+    const { addresses, node, ownData, peerData, ring } = this.#components;
+    const { dataId: id, marks, isRebuilding, replacedDataIds: replaced } = request;
+    const current = addresses.find(address.name);
+    if (id === '' || current === undefined || isSameAddress(current, address)) return undefined;
+    const data = { id, marks, isRebuilding, replaced };
+    const fault = validatePeerData(data, peerData.knownOf(address.name));
+    const own = { clusterId: ownData.clusterId, epoch: ring.current.epoch };
+    if (fault === 'other' && mayHaveRejoined(request, own)) return undefined;
+    return fault && refuseData(address.name, node, fault).message;
   }
 
   #isInRing(address: NodeAddress): boolean {

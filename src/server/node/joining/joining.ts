@@ -33,7 +33,7 @@ export interface JoinParams
   extends Pick<JoinRequest, 'clusterName' | 'clusterId' | 'isRebuilding' | 'zone' | 'hasUsers'> {
   readonly node: string;
   /** The identity of the node's data directory, if it has one. */
-  readonly data?: Pick<JoinRequest, 'dataId' | 'marks'> | undefined;
+  readonly data?: Pick<JoinRequest, 'dataId' | 'marks' | 'replacedDataIds' | 'epoch'> | undefined;
   /** The seed node's client address, as `host:port`. */
   readonly through: string;
   /** The nodes of the replicas file, which may give the seed node a custom peer port. */
@@ -108,11 +108,10 @@ export function joinRequestOf(
   sign: string,
 ): JoinRequest {
   const identity = { protocolVersion, clusterName, clusterId, node, isRebuilding, zone };
-  const { dataId = '', marks = [] } = data ?? {};
+  const directory = data ?? { dataId: '', marks: [], replacedDataIds: [], epoch: 0 };
   return {
     ...identity,
-    dataId,
-    marks,
+    ...directory,
     host,
     port,
     sign,

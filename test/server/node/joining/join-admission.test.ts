@@ -34,7 +34,14 @@ async function seeded(nodes: number, file: readonly NodeAddress[] = []) {
     cluster,
     addresses,
     logged,
-    announce: async (data?: JoinParams['data']) => {
+    announce: async (directory?: Partial<JoinParams['data']>) => {
+      const data = directory && {
+        dataId: '',
+        marks: [],
+        replacedDataIds: [],
+        epoch: 2,
+        ...directory,
+      };
       const request = joinRequestOf({ ...params, data }, moved, '');
       return (await cluster.time.settle(admission.admit(request, undefined))).refusal;
     },
@@ -58,16 +65,28 @@ describe('a member that announces a new address', () => {
     assert.equal(hostInRing(), 'replica1');
   });
 
-  it('does not get it with a replaced directory or an old copy', async () => {
+  it('does not get it with an outdated directory', async () => {
     const { cluster, announce, hostInRing } = await seeded(3);
     cluster.kill('replica1');
     const marks = [1n << 40n, 2n << 40n];
     assert.match(await announce({ dataId: 'former', marks }), /has been replaced/);
     assert.match(await announce({ dataId: 'current', marks: [1n << 40n] }), /old copy/);
+    assert.match(await announce({ dataId: 'unknown', marks }), /different data directory/);
     assert.equal(hostInRing(), 'replica1');
     assert.equal(await announce({ dataId: 'current', marks }), '');
     assert.equal(hostInRing(), 'elsewhere');
   });
+
+  for (const [missed, directory] of [
+    ['rebuild', { replacedDataIds: ['current'] }],
+    ['rejoin', { epoch: 4 }],
+  ] satisfies [string, Partial<JoinParams['data']>][]) {
+    it(`is admitted by a seed that has missed its ${missed}`, async () => {
+      const { cluster, announce } = await seeded(3);
+      cluster.kill('replica1');
+      assert.equal(await announce({ dataId: 'newer', ...directory }), '');
+    });
+  }
 
   it('is logged once if it keeps being refused', async () => {
     const { announce, logged } = await seeded(3);
