@@ -241,7 +241,8 @@ export class JoinAdmission {
 
   /**
    * Keeps an outdated directory from taking the address of a member that is restarting. The handshake
-   * would refuse that directory too, but only after the ring has changed.
+   * would refuse that directory too, but only after the ring has changed. Callers without a directory, and
+   * releases up to 0.7.0, send no ID. For a caller that may have rejoined, see rule 6 in data-history.ts.
    */
   #checkData(address: NodeAddress, request: JoinRequest): string | undefined {
     const { addresses, node, ownData, peerData, ring } = this.#components;
