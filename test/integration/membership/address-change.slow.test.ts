@@ -168,7 +168,12 @@ it('status names the address that a moved node lacks in a stale replicas file', 
   );
   cluster.setHost('replica1', '127.0.0.2');
   await cluster.untilConnected();
-  assert.deepEqual((await cluster.describe('replica0')).warnings, []);
+  // The warnings of replica1 arrive with its heartbeats, so they can outlast their cause by one.
+  await until(
+    'the warnings clear',
+    async () => (await cluster.describe('replica0')).warnings.length === 0,
+    5_000,
+  );
 });
 
 describe('a clone of a running node', { skip: skipWithoutLinux }, () => {

@@ -176,8 +176,9 @@ for (const [state, { codes, begin }] of Object.entries(outages)) {
     const { cluster, time, abortAfter, connect } = await start(test);
     const client = await connect();
     await time.settle(client.put('lock:a', { holder: 'other' }));
-    // Only the next poll of the lock reveals silence.
-    const signal = abortAfter(state === 'is silent' ? 6_000 : 3_000);
+    // Only the next poll of the lock, at 5 s, reveals silence. The lock's watch reveals the other
+    // outages: at once if its node is killed, or else after the 3 s in which that node seeks a majority.
+    const signal = abortAfter({ 'is silent': 6_000, 'has no quorum': 4_500 }[state] ?? 3_000);
     const failure = client.lock('a', { signal }, work).catch((error) => error.details.lastFailure);
     await time.advance(400);
     begin(cluster);

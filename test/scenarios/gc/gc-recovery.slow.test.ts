@@ -55,7 +55,11 @@ describe('a GC round that a power cut interrupts', () => {
         void cluster.boot(absent);
         await cluster.time.advance(5_000);
         assert.equal(await cluster.get(absent, token, 'ALL'), 'a');
-        assert.equal(new Set(replicas.map((node) => cluster.gcThresholdOf(node, token))).size, 1);
+        // The round that follows an abort may be committing just now.
+        const thresholds = () =>
+          new Set(replicas.map((node) => cluster.gcThresholdOf(node, token)));
+        if (thresholds().size > 1) await cluster.time.advance(200);
+        assert.equal(thresholds().size, 1);
       }
       // Some rounds commit and some abort. If all replicas are up, a new round follows an abort.
       assert.deepEqual([...outcomes].sort(), absent === 'replica3' ? [true] : [false, true]);

@@ -19,7 +19,7 @@ describe('the GC scan', () => {
     let written = 0;
     /** Stores new keys that expire at once. With a positive `keyStep` they lie ahead of the scan. */
     const store = (count: number, valueBytes = 1) => {
-      const nowMs = cluster.host('replica0').realtimeMs();
+      const nowMs = Math.floor(cluster.host('replica0').realtimeMs());
       const record = {
         version: { clock: clockAtMs(nowMs), node: 'replica0' },
         value: { kind: 'bytes', bytes: new Uint8Array(valueBytes), expireTimeMs: nowMs + 1 },

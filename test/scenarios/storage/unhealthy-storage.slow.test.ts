@@ -80,6 +80,8 @@ describe('an idle node with unhealthy storage', () => {
       const { value } = cluster.engine('replica0').parts.storage.get(Buffer.from('7')) ?? {};
       assert.equal(value && textOf(value), '20');
       await cluster.put('replica0', 7, 'recovered', 'ALL');
+      // Status learns of the other nodes' hints from their heartbeats.
+      await time.advance(1_000);
       assert.equal((await summaryOf(cluster, 'replica1')).tone, 'good');
     });
   }
