@@ -10,9 +10,9 @@ import type { WatchBufferQuota } from './watch-buffer-quota.ts';
 /**
  * Buffers the undelivered events of one client. A fast client receives the same batch objects as
  * the other watchers. For a slow client, events are coalesced to the newest per key. If even those
- * exceed the limit, the buffer is dropped and the whole range is sent again, as a **snapshot**. An
- * overflow during a snapshot would only recur, so the buffer then becomes a {@link WatchBacklog}: the
- * changed keys without their values, which are read again later.
+ * exceed the limit, the buffer is dropped, and the watch resumes (see {@link canResume}) or is sent the
+ * whole range again, as a **snapshot**. An overflow during a snapshot would only recur, so the buffer then
+ * becomes a {@link WatchBacklog}: the changed keys without their values, which are read again later.
  *
  * WatchedRange passes changes through {@link admit} and then to {@link tell}. The client's stream takes
  * them with {@link next}.
@@ -26,8 +26,13 @@ export class Watcher {
   position: Uint8Array = new Uint8Array();
   /** How many of its range's queued changes the watcher has been offered. */
   offered = 0;
-  /** Whether the buffer overflowed, so that the watch must restart. */
+  /** Whether the buffer overflowed, so that the watch must resume or restart. */
   isOverrun = false;
+  /**
+   * Whether the keys and values were within the limit at the last overflow, and only their objects
+   * exceeded it. Releases up to 0.7.0 delivered such changes, so the watch first tries to resume.
+   */
+  canResume = false;
   /** Whether the range's current contents are being sent. */
   isInSnapshot = false;
   /** The watchers of the same range, this one included. They share the objects of their changes. */
@@ -83,7 +88,7 @@ export class Watcher {
   }
 
   /**
-   * Buffers events. They are ignored if the watch has ended, or has overflowed and not yet restarted.
+   * Buffers events. They are ignored if the watch has ended, or has overflowed and not yet recovered.
    * Ends the watch with OVERLOADED if the node's buffer quota is full.
    */
   tell(events: WatchEvents): void {
@@ -198,6 +203,7 @@ export class Watcher {
   #overrun(): void {
     const waiting = this.#waiting;
     const buffered = this.isInSnapshot && this.#backlog === undefined ? this.#newest : undefined;
+    this.canResume = !this.isInSnapshot && this.#bytes <= waitingBytesMax;
     this.#drop();
     if (buffered === undefined) {
       this.isOverrun = true;

@@ -83,9 +83,10 @@ export class Watches {
     this.#open++;
     try {
       range.add(watcher, query);
-      for (;;) {
-        if (watcher.isOverrun) range.restart(watcher);
+      for (let delivered = query.position; ; ) {
+        if (watcher.isOverrun) range.recover(watcher, delivered);
         const events = await watcher.next();
+        delivered = events?.position ?? delivered;
         if (events !== undefined) yield events;
         else if (watcher.isOver) return;
       }
