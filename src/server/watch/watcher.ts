@@ -29,8 +29,10 @@ export class Watcher {
   /** Whether the buffer overflowed, so that the watch must resume or restart. */
   isOverrun = false;
   /**
-   * Whether the keys and values were within the limit at the last overflow, and only their objects
-   * exceeded it. Releases up to 0.7.0 delivered such changes, so the watch first tries to resume.
+   * Whether the watch may resume after its last overflow, which unlike a restart preserves deletions.
+   * The dropped keys and values must have been within the limit without their objects. The client must
+   * also have been told that it had caught up: its position does not advance until then, so a second
+   * resume would repeat the first.
    */
   canResume = false;
   /** Whether the range's current contents are being sent. */
@@ -203,7 +205,7 @@ export class Watcher {
   #overrun(): void {
     const waiting = this.#waiting;
     const buffered = this.isInSnapshot && this.#backlog === undefined ? this.#newest : undefined;
-    this.canResume = !this.isInSnapshot && this.#bytes <= waitingBytesMax;
+    this.canResume = this.isCurrent && !waiting?.isCurrent && this.#bytes <= waitingBytesMax;
     this.#drop();
     if (buffered === undefined) {
       this.isOverrun = true;

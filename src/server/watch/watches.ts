@@ -83,7 +83,7 @@ export class Watches {
     this.#open++;
     try {
       range.add(watcher, query);
-      for (let delivered = query.position; ; ) {
+      for (let delivered: Uint8Array | undefined; ; ) {
         if (watcher.isOverrun) range.recover(watcher, delivered);
         const events = await watcher.next();
         delivered = events?.position ?? delivered;

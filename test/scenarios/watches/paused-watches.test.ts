@@ -70,9 +70,9 @@ describe('paused watches', () => {
     assert.deepEqual([restarts, puts.size, [...deletes]], [0, 100, [0]]);
   });
 
-  it('resume again if they overflow while they catch up', async () => {
-    const { restarts, puts, deletes } = await readAfter(manyChanges, manyChanges);
-    assert.deepEqual([restarts, puts.size, [...deletes]], [0, 200, [0, 1]]);
+  it('restart instead of repeating a catch-up that overflowed', async () => {
+    const { restarts, puts } = await readAfter(manyChanges, manyChanges);
+    assert.deepEqual([restarts, puts.size, puts.has(unchangedKey)], [1, 201, true]);
   });
 
   it('restart if keys and values overflow', async () => {
