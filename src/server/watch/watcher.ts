@@ -18,21 +18,21 @@ import type { WatchBufferQuota } from './watch-buffer-quota.ts';
  * them with {@link next}.
  */
 export class Watcher {
-  /** Identifies the watcher in its feed, and changes with each restart; 0 until it has joined. */
+  /** Identifies the watcher in its feed, and changes with each resume or restart; 0 until it has joined. */
   generation = 0;
   /** Whether the watcher has caught up with the feed. */
   isCurrent = false;
-  /** The starting position, which is reported until the watcher has caught up. */
+  /** The position at which the watcher started or resumed. It is reported until the watcher has caught up. */
   position: Uint8Array = new Uint8Array();
   /** How many of its range's queued changes the watcher has been offered. */
   offered = 0;
   /** Whether the buffer overflowed, so that the watch must resume or restart. */
   isOverrun = false;
   /**
-   * Whether the watch may resume after its last overflow, which unlike a restart preserves deletions.
-   * The dropped keys and values must have been within the limit without their objects. The client must
-   * also have been told that it had caught up: its position does not advance until then, so a second
-   * resume would repeat the first.
+   * Whether the watch may resume after its last overflow. A resume reports deletions; a restart does not.
+   * Releases up to 0.7.0 did not count {@link changeObjectBytes}, so an overflow that only those bytes cause
+   * must not force a restart. The client must also have been told that it had caught up: its position
+   * does not advance until then, so a second resume would repeat the first.
    */
   canResume = false;
   /** Whether the range's current contents are being sent. */

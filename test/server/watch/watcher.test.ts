@@ -59,6 +59,16 @@ describe('Watcher', () => {
     assert.equal(watcher.isOverrun, true);
   });
 
+  it('may resume after an overflow only if its client knew that it had caught up', async () => {
+    for (const isTaken of [true, false]) {
+      const watcher = Object.assign(newWatcher(), { isCurrent: true });
+      watcher.tell({ ...eventsOf(0, 1), isCurrent: true });
+      if (isTaken) await watcher.next();
+      tellSmallChanges(watcher, 0, 14_000);
+      assert.deepEqual([watcher.isOverrun, watcher.canResume], [true, isTaken]);
+    }
+  });
+
   it('charges the node quota once for the objects that the watchers of a range share', () => {
     const chargedBytes = (size: number) => {
       const quota = new WatchBufferQuota();
