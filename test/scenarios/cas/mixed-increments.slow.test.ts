@@ -22,11 +22,12 @@ const otherCallers: Readonly<Record<string, OptionsOf>> = {
   'request ids and a timeout of 50 ms': (call) => ({ requestId: `${call}`, timeoutMs: 50 }),
 };
 
-const disks = [
+const disks: readonly { fsyncMs: number; seed: number; mayTimeOut?: boolean }[] = [
   { fsyncMs: 50, seed: testSeed },
   // Beyond the supported 50 ms, a busy key may time out, and does with about one seed in ten.
-  // A fixed seed keeps what works there from getting worse.
+  // A fixed seed keeps what works there from getting worse. The other checks hold for any seed.
   { fsyncMs: 100, seed: 1 },
+  ...(testSeed === 1 ? [] : [{ fsyncMs: 100, seed: testSeed, mayTimeOut: true }]),
 ];
 
 /** Runs nine callers with the default options, and six others if given. Counts the calls of the nine. */
@@ -77,14 +78,14 @@ async function run(
 
 for (const disk of disks) {
   for (const [through, coordinators] of Object.entries({ 'one node': 1, 'every node': 3 })) {
-    describe(`increments through ${through}, while each fsync takes ${disk.fsyncMs} ms`, () => {
+    describe(`increments through ${through}, while each fsync takes ${disk.fsyncMs} ms (seed ${disk.seed})`, () => {
       let alone: ReturnType<typeof run> | undefined;
       for (const [name, other] of Object.entries(otherCallers)) {
         it(`succeed and keep their batches beside callers with ${name}`, async () => {
           alone ??= run(disk, coordinators);
           const expected = (await alone).succeeded;
           const { succeeded, failed } = await run(disk, coordinators, other);
-          assert.equal(failed, 0);
+          if (!disk.mayTimeOut) assert.equal(failed, 0);
           // The other callers need rounds of their own.
           assert.ok(succeeded >= 0.55 * expected, `${succeeded} succeeded, and ${expected} alone`);
         });
