@@ -61,7 +61,7 @@ export class DirtyTokens {
   /** Clears marks after a repair, or when the target no longer replicates the tokens. */
   unmark(target: string, tokens: TokenSet): void {
     // If the write fails, the mark returns after a restart and costs only a redundant repair.
-    this.#change(target, (dirty) => dirty.without(tokens)).catch(() => undefined);
+    void this.#change(target, (dirty) => dirty.without(tokens));
   }
 
   /** Calls the listener on every mark, even if the tokens are already dirty. */

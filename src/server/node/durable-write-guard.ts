@@ -13,7 +13,7 @@ const ceilingAheadMs = 250;
 interface PendingWrite {
   readonly token: Token;
   readonly clock: bigint;
-  readonly onCovered: (isCovered: boolean) => void;
+  onCovered: ((isCovered: boolean) => void) | undefined;
 }
 
 /**
@@ -52,15 +52,22 @@ export class DurableWriteGuard implements WriteGuard {
    * Calls back with `true` once the token and a ceiling of at least `clock` are durable, synchronously if
    * they already are. `false` means that the state file has failed, and the write must not be sent.
    */
-  cover(token: Token, clock: bigint, onCovered: (isCovered: boolean) => void): void {
+  cover(
+    token: Token,
+    clock: bigint,
+    onCovered?: (isCovered: boolean) => void,
+  ): (() => void) | undefined {
     this.#renewals.noteUse();
     this.#newest = laterClock(this.#newest, clock);
     if (!this.#currentTokens.has(token))
       this.#currentTokens = this.#currentTokens.union(TokenSet.of([token]));
-    if (this.#isCovered(token, clock)) return onCovered(true);
-    if (this.#isFailed) return onCovered(false);
-    this.#waiting.push({ token, clock, onCovered });
-    if (this.#waiting.length === 1) this.#save();
+    const isCovered = this.#isCovered(token, clock);
+    if (isCovered || this.#isFailed) return void onCovered?.(isCovered);
+    const pending: PendingWrite = { token, clock, onCovered };
+    if (this.#waiting.push(pending) === 1) this.#save();
+    return () => {
+      pending.onCovered = undefined;
+    };
   }
 
   /** @param isClean true if no write is in flight, in which case a clean shutdown is recorded. */
@@ -107,7 +114,7 @@ export class DurableWriteGuard implements WriteGuard {
     }
     this.#waiting = uncovered;
     if (this.#waiting.length > 0) this.#save();
-    for (const { onCovered } of covered) onCovered(true);
+    for (const { onCovered } of covered) onCovered?.(true);
   }
 
   /** Also checks the unflushed state, because a token about to be dropped is no longer covered. */
@@ -118,6 +125,6 @@ export class DurableWriteGuard implements WriteGuard {
 
   #onFailed(): void {
     this.#isFailed = true;
-    for (const { onCovered } of this.#waiting.splice(0)) onCovered(false);
+    for (const { onCovered } of this.#waiting.splice(0)) onCovered?.(false);
   }
 }

@@ -53,8 +53,15 @@ export interface WriteGuard {
   /**
    * Calls back once both are durable, synchronously if they already are, or with `false` on
    * failure.
+   *
+   * @returns a function that releases the callback, if that has to wait. A write calls it when it ends, or
+   * a hung disk would keep its value in memory.
    */
-  cover(token: Token, clock: bigint, onCovered: (isCovered: boolean) => void): void;
+  cover(
+    token: Token,
+    clock: bigint,
+    onCovered?: (isCovered: boolean) => void,
+  ): (() => void) | undefined;
 }
 
 /** Keeps the writes that a replica missed. */
@@ -65,6 +72,7 @@ export interface HintSink {
 
 /** Records that a replica may be missing writes for which no hint exists. */
 export interface DirtyTokenSink {
+  /** Resolves when the marks are durable. The result may be ignored: a failure stops the node. */
   mark(target: string, tokens: TokenSet): Promise<void>;
 }
 

@@ -64,9 +64,10 @@ export class ScriptedReplicas {
       hints,
       dirty,
       writeGuard: {
-        cover: (_token, _clock, onCovered) => {
+        cover: (_token, _clock, onCovered = () => {}) => {
           if (this.isCovering) onCovered(true);
           else this.uncovered.push(onCovered);
+          return undefined;
         },
       },
       readRepair: new ReadRepair({ ...contextOf(this.host), replicas, dirty, mode }),

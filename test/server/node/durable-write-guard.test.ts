@@ -70,6 +70,14 @@ describe('DurableWriteGuard', () => {
     assert.equal(write.at.isClean, false);
   });
 
+  it('forgets the callback of a write that has ended, and still covers the others', async () => {
+    const cancel = guard.cover(7, now(), () => assert.fail('the write has ended'));
+    const other = cover(8);
+    cancel?.();
+    await time.advance(20);
+    assert.equal(other.isCovered, true);
+  });
+
   it('releases covered writes immediately and flushes a few times a second under load', async () => {
     cover(7);
     await time.advance(5);

@@ -54,7 +54,7 @@ describe('a QUORUM get at a replica', () => {
       replicas,
       hints: { keep: () => undefined },
       dirty,
-      writeGuard: { cover: (_token, _clock, onCovered) => onCovered(true) },
+      writeGuard: { cover: (_token, _clock, onCovered) => void onCovered?.(true) },
       readRepair: new ReadRepair({ ...contextOf(host), replicas, dirty, mode: 'BOTH' }),
     });
     coordinator.accept(true);

@@ -83,6 +83,13 @@ describe('a durable state', () => {
     assert.equal(file.open, 0);
   });
 
+  it('shares one promise among the updates that wait for a hung write', async () => {
+    const { state, update } = setUp();
+    update('hung', raiseTo(1n));
+    await settlePromises();
+    assert.equal(state.update(raiseTo(2n)), state.update(raiseTo(3n)));
+  });
+
   it('skips the write for a no-op update but waits for earlier ones', async () => {
     const { file, settled, update } = setUp();
     update('idle', (state) => state);
