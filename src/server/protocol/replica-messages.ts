@@ -83,7 +83,8 @@ export type ReplicaReply =
  * - `corrupt`: the record is corrupt, or another replica must have lost it.
  * - `below-gc-threshold`: the version is below the GC threshold, up to which the replica has seen every
  *   write.
- * - `not-now`: a temporary condition, such as a GC round or an unknown clock bound.
+ * - `not-now`: a temporary condition, such as a GC round, a key in doubt, an unknown clock bound or an
+ *   overloaded disk.
  * - `superseded`: the replica already holds the proposed version or a newer one.
  * - `stale-ring`: the token's replicas have changed since the request was planned.
  * - `unreadable`: the request is malformed.
@@ -117,6 +118,14 @@ export function isOverdue(reply: ReplicaReply): boolean {
 export function isStale(reply: ReplicaReply): boolean {
   return reply.outcome === 'refused' && reply.reason === 'stale-ring';
 }
+
+/** Whether the replica has refused a request that it may serve a moment later. */
+export function isPostponed(reply: ReplicaReply): boolean {
+  return reply.outcome === 'refused' && reply.reason === 'not-now';
+}
+
+/** A key is usually in doubt until Paxos repair starts, which takes 50 to 150 ms. */
+export const postponedRetryMs = 50;
 
 /** Whether a replica can store a write. */
 export function canStore(status: ReplicaStatus, mayUseReserve: boolean): boolean {

@@ -1,0 +1,123 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { everything, rangeOfKey } from '../../../src/model/key-range.ts';
+import { allTokens } from '../../../src/model/token-set.ts';
+import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
+
+const key = Uint8Array.of(7);
+const other = Uint8Array.of(7, 1);
+
+/** Two nodes, so that every quorum needs replica1. It has the key in doubt for `doubtMs`. */
+async function withDoubt(doubtMs: number, value = 'stored') {
+  const cluster = await SimulatedCluster.start({ nodes: 2, isDurable: true });
+  await cluster.put('replica0', 7, value);
+  const endMs = cluster.time.nowMs + doubtMs;
+  const isInDoubt = () => cluster.time.nowMs < endMs;
+  const { proposals } = cluster.engine('replica1').parts.storage;
+  proposals.isDoubted = (asked) => isInDoubt() && Buffer.compare(asked, key) === 0;
+  proposals.doubtedKeys = () => (isInDoubt() ? [key] : []);
+  return cluster;
+}
+
+async function countKeys(cluster: SimulatedCluster, range = everything): Promise<number> {
+  let count = 0;
+  for await (const page of cluster.engine('replica0').parts.coordinator.records(range))
+    count += page.length;
+  return count;
+}
+
+/** Makes replica1 withhold its bound for all keys, so that a put has to ask for the key's version. */
+function withholdClock(cluster: SimulatedCluster): void {
+  cluster.engine('replica1').parts.storage.newestClock = () => undefined;
+}
+
+describe('while a replica that the quorum needs is briefly in doubt', () => {
+  for (const node of ['replica0', 'replica1']) {
+    it(`a get through ${node} succeeds`, async () => {
+      assert.equal(await (await withDoubt(700)).get(node, 7), 'stored');
+    });
+  }
+
+  it('an Expire succeeds', async () => {
+    const cluster = await withDoubt(700);
+    const request = { key, level: 'QUORUM', timeoutMs: 2_000, isExplained: false } as const;
+    const expired = cluster
+      .engine('replica1')
+      .parts.coordinator.expire({ ...request, ttlMs: 9_000 });
+    assert.equal((await cluster.time.settle(expired)).isApplied, true);
+  });
+
+  it('a put that asks for the version of its key succeeds', async () => {
+    const cluster = await withDoubt(700);
+    withholdClock(cluster);
+    await cluster.put('replica0', 7, 'new');
+    assert.equal(await cluster.get('replica0', 7), 'new');
+  });
+
+  it('a list succeeds', async () => {
+    const cluster = await withDoubt(700);
+    assert.equal(await cluster.time.settle(countKeys(cluster)), 1);
+  });
+});
+
+describe('while that replica stays in doubt', () => {
+  const calls = {
+    get: (cluster: SimulatedCluster) => cluster.get('replica0', 7),
+    put: (cluster: SimulatedCluster) => cluster.put('replica0', 7, 'new'),
+    list: (cluster: SimulatedCluster) => cluster.time.settle(countKeys(cluster)),
+  };
+  for (const [name, call] of Object.entries(calls)) {
+    it(`a ${name} fails in time for another node`, async () => {
+      const cluster = await withDoubt(60_000);
+      withholdClock(cluster);
+      const startMs = cluster.time.nowMs;
+      await assert.rejects(call(cluster), { code: 'REPLICA_FAILURE', mayHaveApplied: false });
+      assert.ok(cluster.time.nowMs - startMs < 1_250);
+    });
+  }
+
+  it('a list of other keys of the same token succeeds', async () => {
+    const cluster = await withDoubt(60_000);
+    const request = { key: other, level: 'QUORUM', timeoutMs: 2_000, isExplained: false } as const;
+    const { coordinator } = cluster.engine('replica0').parts;
+    await cluster.time.settle(coordinator.write({ ...request, value: textValue('other') }));
+    assert.equal(await cluster.time.settle(countKeys(cluster, rangeOfKey(other))), 1);
+  });
+
+  it('waiting gets count their value once, and leave room for other keys', async () => {
+    const cluster = await withDoubt(60_000, 'x'.repeat(1_000_000));
+    const gets = Array.from({ length: 32 }, () =>
+      assert.rejects(cluster.startRead('replica0', 7, 'QUORUM', 2_000), {
+        code: 'REPLICA_FAILURE',
+      }),
+    );
+    await cluster.time.advance(800);
+    await cluster.put('replica0', 9, 'other');
+    await cluster.time.settle(Promise.all(gets));
+  });
+});
+
+describe('a replica that copies proposals', () => {
+  it('has no doubt about one that its own record supersedes', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 2, isDurable: true });
+    const { version } = await cluster.put('replica0', 7, 'old');
+    const [source, copier] = [cluster.engine('replica0').parts, cluster.engine('replica1').parts];
+    const proposalOf = (number: number) => ({
+      version: { ...version, number },
+      value: textValue('new'),
+    });
+    const proposals = [key, other].map((each) => ({
+      key: each,
+      ballot: version,
+      record: proposalOf(1),
+    }));
+    await cluster.time.settle(source.storage.propose(proposals));
+    await cluster.give('replica1', key, proposalOf(1));
+    await cluster.time.settle(copier.streamer.copyProposals('replica0', allTokens));
+    assert.deepEqual(
+      copier.storage.proposals.doubtedKeys().map((each) => [...each]),
+      [[...other]],
+    );
+    assert.equal(textOf(copier.storage.get(key)?.value ?? assert.fail()), 'new');
+  });
+});
