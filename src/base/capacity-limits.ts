@@ -12,10 +12,12 @@ import {
   requestBytesInFlightMax,
   requestsInFlightMax,
   responseQuotaBytesMax,
+  startedWriteBytesMax,
+  waitingWriteBytesMax,
 } from './limits.ts';
 
 export interface CapacityLimits {
-  // limits.ts describes the first eight.
+  // limits.ts describes the first ten.
   readonly requestsInFlightMax: number;
   readonly requestBytesInFlightMax: number;
   readonly readBytesInFlightMax: number;
@@ -24,6 +26,8 @@ export interface CapacityLimits {
   readonly responseQuotaBytesMax: number;
   readonly linkRequestsMax: number;
   readonly linkBytesMax: number;
+  readonly startedWriteBytesMax: number;
+  readonly waitingWriteBytesMax: number;
   /** Conditional writes that wait for one key on a coordinator. */
   readonly latchWaitersMax: number;
   /** Pending proposals of a replica. They come from writes in progress and failed coordinators. */
@@ -56,6 +60,8 @@ export const defaultCapacity: CapacityLimits = {
   responseQuotaBytesMax,
   linkRequestsMax,
   linkBytesMax,
+  startedWriteBytesMax,
+  waitingWriteBytesMax,
   latchWaitersMax: 1_024,
   proposalsMax: 10_000,
   readRepairsInFlightMax: 256,

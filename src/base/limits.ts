@@ -64,6 +64,13 @@ export const linkBytesMax = 32 * mebibyte;
 /** A message between nodes carries at most this much, or one item. */
 export const frameBytesMax = mebibyte;
 
+/** Memory limit for the writes that storage has started. Further writes wait until their deadline. */
+export const startedWriteBytesMax = 32 * mebibyte;
+/** Memory limit for those waiting writes: the quotas of the node's own coordinator and of two peer links. */
+export const waitingWriteBytesMax = requestBytesInFlightMax + 2 * linkBytesMax;
+/** The objects and promises of a queued request or table change, beside its key and value. */
+export const queuedWriteOverheadBytes = 1_536;
+
 /** Node.js timers fire immediately if given a longer delay. */
 export const timerMsMax = 2 ** 31 - 1;
 

@@ -34,8 +34,33 @@ export const livenessMutants: readonly Mutant[] = [
     ],
     profile: {},
   },
+  {
+    name: 'fails a get at once if a copying replica is in doubt',
+    mode: 'liveness',
+    edits: [
+      {
+        file: 'src/server/coordinator/quorum/read-operation.js',
+        find: 'this.#isPostponed ||= isPostponed(reply);',
+        replace: '',
+      },
+    ],
+    profile: {},
+  },
+  {
+    name: 'queues writes for a slow disk without limit',
+    mode: 'liveness',
+    edits: [
+      {
+        file: 'src/server/replica/replica.js',
+        find: '!this.#context.diskQueue.isFull',
+        replace: 'true',
+      },
+    ],
+    profile: {},
+  },
 ];
 
+const slowDisks = 'test/scenarios/storage/slow-disks.slow.test.js';
 const longLivedKeys = 'test/scenarios/gc/long-lived-keys.test.js';
 
 export const livenessScenarioMutants: readonly ScenarioMutant[] = [
@@ -64,5 +89,27 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
       },
     ],
     test: ['test/scenarios/watches/resumed-watches.test.js', 'restarts once GC'],
+  },
+  {
+    name: 'drops a write for a slow disk without marking its token',
+    edits: [
+      {
+        file: 'src/server/replica/queue-for-disk.js',
+        find: 'void dirty.mark(node, TokenSet.of(tokens));',
+        replace: '',
+      },
+    ],
+    test: [slowDisks, 'with no hints'],
+  },
+  {
+    name: 'queues hints for a slow disk without limit',
+    edits: [
+      {
+        file: 'src/server/hinted-handoff/hint-store.js',
+        find: '!this.#context.diskQueue.admitsHints',
+        replace: 'false',
+      },
+    ],
+    test: [slowDisks, 'with three slow disks'],
   },
 ];

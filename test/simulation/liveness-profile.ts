@@ -18,18 +18,24 @@ export interface LivenessProfile extends Profile {
   readonly hasFinishedJobs: boolean;
   /** Whether all clocks step before the faults, or once the permanent ones are in place. */
   readonly stepsClocks: 'never' | 'first' | 'last';
+  /** A situation that the seed also checks, on a cluster of its own. */
+  readonly situation: 'none' | 'busy ring' | 'slow disks';
 }
 
 const hourMs = 3_600_000;
 const clockPhases = ['never', 'never', 'never', 'never', 'first', 'last'] as const;
 
 /** The safety profile of a seed, with a lighter load and a cluster that tolerates a failure. */
-export function livenessProfileOf(seed: number, wanted: Partial<Profile> = {}): LivenessProfile {
+export function livenessProfileOf(
+  seed: number,
+  wanted: Partial<LivenessProfile> = {},
+): LivenessProfile {
   const random = new SeededRandom(seed * 2 + 7);
   const nodes =
     wanted.nodes ?? random.pick(wanted.hasZones ? zonedSizes : [3, 3, 3, 3, 3, 3, 4, 4, 5, 6]);
   const base = profileOf(seed, { nodes, bulkKeys: 0 });
   const extraKinds: readonly FaultKind[] = random.pick([[], [], ['ring'], ['corrupt-metadata']]);
+  const isSteered = Object.keys(wanted).length > 0;
   return {
     ...base,
     // With uneven zones, three of five replicas may have to share one.
@@ -53,6 +59,7 @@ export function livenessProfileOf(seed: number, wanted: Partial<Profile> = {}): 
     // After a backward step, writes resume only if no node runs 0.1.0.
     stepsClocks: base.olderReleases.includes('0.1.0') ? 'never' : random.pick(clockPhases),
     hasFinishedJobs: random.fraction() < 0.15,
+    situation: isSteered ? 'none' : random.pick(['none', 'busy ring', 'slow disks'] as const),
     ...wanted,
   };
 }

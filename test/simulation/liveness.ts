@@ -11,7 +11,8 @@
  * 4. Up to two weeks later, every probe must succeed at its first try, and status must be truthful.
  * 5. In some runs, fill the majority's disks under load. Reads and deletes must continue.
  *
- * Some runs also step all clocks under lock contention, after phase 1 or before phase 4.
+ * Some runs also step all clocks under lock contention, after phase 1 or before phase 4. Two in three
+ * also check one situation on a second cluster: see `busy-ring.ts` and `slow-disks.ts`.
  */
 import assert from 'node:assert/strict';
 import { timeoutMsDefault } from '../../src/base/limits.ts';
@@ -22,6 +23,7 @@ import { type SimulatedCluster, textValue } from '../support/simulated-cluster.t
 import { SeededRandom } from '../support/simulated-time.ts';
 import { firstKeys } from '../support/workloads/queue-head.ts';
 import { numberedKeys, storeKeys } from '../support/workloads/stored-keys.ts';
+import { probeBusyRing } from './busy-ring.ts';
 import { Clients, keysOf } from './clients.ts';
 import { probeClockSteps } from './clock-steps.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
@@ -37,6 +39,7 @@ import {
 import { FailedRequest, Prober } from './prober.ts';
 import { Releases } from './releases.ts';
 import { clusterOf, type RunOptions, type RunOutcome } from './run-seed.ts';
+import { probeSlowDisks } from './slow-disks.ts';
 import { statusProblems } from './status-checks.ts';
 import { TraceHash } from './trace-hash.ts';
 
@@ -52,8 +55,13 @@ export interface LivenessOptions extends RunOptions {
   readonly permanentFault?: PermanentFault | undefined;
 }
 
-export function runLivenessSeed(options: LivenessOptions): Promise<RunOutcome> {
-  return new LivenessRun(options).run();
+const situations = { 'busy ring': probeBusyRing, 'slow disks': probeSlowDisks };
+
+export async function runLivenessSeed(options: LivenessOptions): Promise<RunOutcome> {
+  const { situation } = livenessProfileOf(options.seed, options.profile);
+  const problems = situation === 'none' ? [] : await situations[situation](options.seed);
+  const outcome = await new LivenessRun(options).run();
+  return { ...outcome, problems: [...problems, ...outcome.problems] };
 }
 
 class LivenessRun {

@@ -73,6 +73,8 @@ export interface Profile {
   readonly typedCallers?: number;
   /** Divides all capacity limits while the workload runs. */
   readonly capacityDivisor?: number;
+  /** The throughput of one or all disks while the workload runs, behind scaled limits. */
+  readonly throttle?: { readonly bytesPerSecond: number; readonly isEveryDisk: boolean };
   /** How many keys are written during one more fault, after the cluster has recovered. */
   readonly missedWrites?: number;
 }
@@ -176,6 +178,14 @@ export function withTypedCallers(seed: number, profile: Profile): Profile {
 /** In half of the seeds, a final check of hinted handoff or read repair. */
 export function withMissedWrites(seed: number, profile: Profile): Profile {
   return { ...profile, missedWrites: new SeededRandom(seed * 2 + 72).pick([0, 0, 20, 60]) };
+}
+
+/** In a sixth of the seeds, disks that are too slow for the workload. */
+export function withThrottledDisks(seed: number, profile: Profile): Profile {
+  const random = new SeededRandom(seed * 2 + 40_117);
+  if (random.fraction() >= 1 / 6 || profile.bulkKeys > 0) return profile;
+  const bytesPerSecond = random.pick([8_000, 32_000, 128_000]);
+  return { ...profile, throttle: { bytesPerSecond, isEveryDisk: random.fraction() < 0.3 } };
 }
 
 function olderReleasesOf(random: SeededRandom, { hasZones }: Partial<Profile>): OlderVersion[] {

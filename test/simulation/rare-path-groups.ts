@@ -194,6 +194,25 @@ export const rarePathGroups: readonly Group[] = [
     ],
   },
   {
+    name: 'a throttled disk',
+    isInCi: true,
+    run: safety({
+      clients: 24,
+      restMsMax: 20,
+      throttle: { bytesPerSecond: 8_000, isEveryDisk: false },
+    }),
+    paths: [
+      'limit: disk queue is full',
+      'limit: write expires in the disk queue',
+      'limit: write waits for the disk',
+    ],
+  },
+  {
+    name: 'a ring change under busy keys',
+    run: liveness({ profile: { situation: 'busy ring', faults: 0, outageMs: 0 } }),
+    paths: ['get: postponed read restarts'],
+  },
+  {
     name: 'large responses',
     run: safety({ nodes: 1, clients: 0, typedCallers: 12, faults: 0 }),
     paths: ['limit: response quota refuses a call'],

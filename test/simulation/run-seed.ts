@@ -20,6 +20,7 @@ import {
   profileOf,
   withGcRounds,
   withMissedWrites,
+  withThrottledDisks,
   withTypedCallers,
 } from './profile.ts';
 import { Releases } from './releases.ts';
@@ -64,7 +65,10 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   const hasOwnWorkload = Object.keys(options.profile ?? {}).some((name) => name !== 'hasZones');
   const profile = hasOwnWorkload
     ? drawn
-    : withMissedWrites(seed, withTypedCallers(seed, withGcRounds(seed, drawn)));
+    : [withGcRounds, withTypedCallers, withMissedWrites, withThrottledDisks].reduce(
+        (earlier, extend) => extend(seed, earlier),
+        drawn,
+      );
   const random = new SeededRandom(seed);
   const trace = new TraceHash();
   const capacity = new ScaledCapacity(profile.capacityDivisor);
@@ -84,6 +88,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   const absent = new AbsentNode(cluster, seed, profile);
   const planned = [...planFaults(seed, cluster.names, profile), ...absent.faults];
   faults.schedule(planned.filter((_, index) => options.keptFaults?.includes(index) ?? true));
+  throttleDisks(cluster, seed, profile, capacity);
   const clients = new Clients(cluster, random, profile);
   const listers = new Listers(cluster, seed, profile, clients.recorder.calls);
   const watchers = new Watchers(cluster, seed, profile, clients.recorder.calls);
@@ -127,6 +132,20 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   for (const call of typedCalls) trace.add(`${call.endMs}${call.outcome}`);
   const operations = calls.length + typedCalls.length;
   return { problems, operations, hash: trace.hash, faults: planned, calls, typedCalls };
+}
+
+/** Lasts until the faults end. The disk queue holds only a few writes, so that the workload fills it. */
+function throttleDisks(
+  cluster: SimulatedCluster,
+  seed: number,
+  { throttle }: Profile,
+  capacity: ScaledCapacity,
+): void {
+  if (throttle === undefined) return;
+  const random = new SeededRandom(seed * 2 + 40_118);
+  capacity.limitDiskQueue(random.pick([1_024, 4_096, 16_384]));
+  for (const node of throttle.isEveryDisk ? cluster.names : [random.pick(cluster.names)])
+    cluster.disk(node).fileSystem.bytesPerSecond = throttle.bytesPerSecond;
 }
 
 /** The cluster of a seed, with no node started yet. */

@@ -13,7 +13,16 @@ export class ScaledCapacity {
 
   /** Divides only the limits of read repair. */
   limitReadRepair(divisor: number): void {
-    for (const name of ['readRepairsInFlightMax', 'comparedKeysMax'] as const) {
+    this.#divide(['readRepairsInFlightMax', 'comparedKeysMax'], divisor);
+  }
+
+  /** Divides only the limits of the disk queue. */
+  limitDiskQueue(divisor: number): void {
+    this.#divide(['startedWriteBytesMax', 'waitingWriteBytesMax'], divisor);
+  }
+
+  #divide(names: readonly (keyof CapacityLimits)[], divisor: number): void {
+    for (const name of names) {
       Object.assign(this.limits, { [name]: Math.ceil(defaultCapacity[name] / divisor) });
     }
   }

@@ -7,8 +7,8 @@
  * token from the other replicas.
  *
  * Invariant: a missed write is always covered by a hint or a dirty token. A hint that is dropped
- * because of a limit, its age, corruption or a disk error marks its token dirty, and its row is
- * deleted only after that mark is durable. A crash before a new hint is flushed is covered by
+ * because of a limit, its age, corruption, a disk error or an overloaded disk marks its token dirty, and
+ * its row is deleted only after that mark is durable. A crash before a new hint is flushed is covered by
  * {@link DirtyTokens.markUncleanStop}.
  */
 
@@ -19,11 +19,13 @@ import { compareVersions, type Version } from '../../model/version.ts';
 import { madeAt, recordBytes, type VersionedValue } from '../../model/versioned-value.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { decodeHint, encodeHint, type HintRow, hintRowKey } from '../storage/records/hint-row.ts';
+import type { DiskQueue } from '../storage/tables/disk-queue.ts';
 import type { TableChange, Tables } from '../storage/tables/tables.ts';
 import type { DirtyTokens } from './dirty-tokens.ts';
 
 export interface HintStoreContext extends NodeContext {
   readonly tables: Tables;
+  readonly diskQueue: Pick<DiskQueue, 'admitsHints'>;
   readonly limits: HintLimits;
 }
 
@@ -87,6 +89,7 @@ export class HintStore {
     if (
       isFull ||
       this.#context.tables.reserve?.isRaised ||
+      !this.#context.diskQueue.admitsHints ||
       index.bytes + addedBytes > hintBytesPerTargetMax
     ) {
       this.#drop(target, [mapKey], [token]);
@@ -100,17 +103,19 @@ export class HintStore {
       madeAtClock: madeAt(record),
       token,
       bytes,
-      unflushed: { key: Buffer.from(key), record },
+      unflushed: undefined,
     };
+    const rowKey = hintRowKey(target, hint.sequence);
+    hint.unflushed = encodeHint(rowKey, key, hint.storedAtMs, record);
     index.hints.set(mapKey, hint);
-    this.#track(this.#flush(target, mapKey, hint, { key, record }));
+    this.#track(this.#flush(target, mapKey, hint, rowKey));
   }
 
   /** Iterates over a target's hints, oldest first, including those added during iteration. */
   *hintsFor(target: string): IterableIterator<Hint> {
     const { hints } = this.#indexOf(target);
     for (const [mapKey, hint] of hints) {
-      const found = hint.unflushed ?? this.#read(target, hint);
+      const found = this.#read(target, hint);
       if (found !== undefined) yield found;
       else {
         this.#context.logger.error('dropped a corrupt hint', { target });
@@ -149,6 +154,11 @@ export class HintStore {
       expired.push(mapKey);
     }
     this.#drop(target, expired);
+  }
+
+  /** Whether the disk can take the deletions that follow a delivery. */
+  get mayDeliver(): boolean {
+    return this.#context.diskQueue.admitsHints;
   }
 
   hintCount(target: string): number {
@@ -190,12 +200,10 @@ export class HintStore {
     target: string,
     mapKey: string,
     hint: IndexedHint,
-    { key, record }: Hint,
+    rowKey: Uint8Array,
   ): Promise<void> {
-    const rowKey = hintRowKey(target, hint.sequence);
-    const value = encodeHint(rowKey, key, hint.storedAtMs, record);
     try {
-      await this.#context.tables.write([{ table: 'hints', key: rowKey, value }]);
+      await this.#context.tables.write([{ table: 'hints', key: rowKey, value: hint.unflushed }]);
       hint.unflushed = undefined;
     } catch {
       // If a newer version has replaced the hint, its own flush stores it or marks the token.
@@ -204,9 +212,9 @@ export class HintStore {
   }
 
   /** Reads a hint from its row; `undefined` if the row is corrupt. */
-  #read(target: string, { sequence, version }: IndexedHint): Hint | undefined {
+  #read(target: string, { sequence, version, unflushed }: IndexedHint): Hint | undefined {
     const rowKey = hintRowKey(target, sequence);
-    const value = this.#context.tables.get('hints', rowKey);
+    const value = unflushed ?? this.#context.tables.get('hints', rowKey);
     const row = value && decodeHint(rowKey, value);
     if (row?.record === undefined) return undefined;
     const { key, record } = row;
@@ -361,6 +369,6 @@ interface IndexedHint {
   readonly madeAtClock: bigint;
   readonly token: number;
   readonly bytes: number;
-  /** The key and the record until they are durable. */
-  unflushed: Hint | undefined;
+  /** The value of the row until it is durable. Unlike the record, it retains no request. */
+  unflushed: Uint8Array | undefined;
 }

@@ -30,6 +30,7 @@ import type { StateFile } from '../storage/state/state-file.ts';
 import type { StoredRing } from '../storage/state/stored-ring.ts';
 import { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
 import { OptionalRow } from '../storage/state/text-row.ts';
+import { DiskQueue } from '../storage/tables/disk-queue.ts';
 import type { Tables } from '../storage/tables/tables.ts';
 import { BootstrapStates } from '../topology/bootstrap-states.ts';
 import { DurableWriteGuard } from './durable-write-guard.ts';
@@ -45,6 +46,7 @@ export interface Disk {
   /** Upper bound on the clocks of versions issued by earlier runs; `undefined` if unknown. */
   readonly clockCeiling: bigint | undefined;
   readonly storage: Storage;
+  readonly diskQueue: DiskQueue;
   readonly backlog: RepairBacklog;
   readonly gcThresholds: GcThresholdStore;
   readonly gcVotes: GcVotes;
@@ -146,7 +148,8 @@ export async function openDisk(
   const ring = new DurableRing(directory.ringFile, firstRing, onFailure);
   const context = { ...runtime, ring };
   const state = new DurableState(directory.stateFile, onFailure);
-  const backlog = new RepairBacklog({ ...context, state, tables, limits });
+  const diskQueue = new DiskQueue(context, tables.commitQueue);
+  const backlog = new RepairBacklog({ ...context, state, tables, diskQueue, limits });
   await backlog.dirty.markUncleanStop();
   const storage = new DurableStorage(tables);
   const gcThresholds = new GcThresholdStore(tables);
@@ -170,6 +173,7 @@ export async function openDisk(
     // Without a stored ceiling, an unknown earlier run may have issued versions.
     clockCeiling: state.durable.ceiling === 0n ? undefined : state.durable.ceiling,
     storage,
+    diskQueue,
     backlog,
     gcThresholds,
     gcVotes: new GcVotes(tables),

@@ -172,6 +172,8 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     leases,
     sharedDigests: disk.sharedDigests,
     reserve: disk.reserve,
+    diskQueue: disk.diskQueue,
+    dirty: backlog.dirty,
     hybridClock,
     bootstrap,
     knowsThresholds: () => lazy().thresholdExchange.knowsAll,

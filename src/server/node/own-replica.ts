@@ -10,6 +10,8 @@ export class OwnReplica implements ReplicaClient {
   readonly #service: ReplicaService;
   #stores: ReplicaRequest[] = [];
   #onReplies: ((reply: ReplicaReply) => void)[] = [];
+  /** The latest deadline of `#stores`. */
+  #deadlineMs = 0;
 
   constructor(service: ReplicaService) {
     this.#service = service;
@@ -19,11 +21,13 @@ export class OwnReplica implements ReplicaClient {
     return true;
   }
 
-  send(request: ReplicaRequest, _deadlineMs: number, onReply: (reply: ReplicaReply) => void): void {
+  send(request: ReplicaRequest, deadlineMs: number, onReply: (reply: ReplicaReply) => void): void {
     if (!('record' in request)) {
-      this.#service.handle([request], (_index, reply) => onReply(reply));
+      this.#service.handle([request], (_index, reply) => onReply(reply), deadlineMs);
       return;
     }
+    this.#deadlineMs =
+      this.#stores.length === 0 ? deadlineMs : Math.max(this.#deadlineMs, deadlineMs);
     this.#stores.push(request);
     this.#onReplies.push(onReply);
     if (this.#stores.length === 1) void Promise.resolve().then(() => this.#store());
@@ -34,6 +38,6 @@ export class OwnReplica implements ReplicaClient {
     const onReplies = this.#onReplies;
     this.#stores = [];
     this.#onReplies = [];
-    this.#service.handle(stores, (index, reply) => onReplies[index]?.(reply));
+    this.#service.handle(stores, (index, reply) => onReplies[index]?.(reply), this.#deadlineMs);
   }
 }

@@ -2,8 +2,8 @@ import type { CapacityLimits } from '../../base/capacity-limits.ts';
 import { frameBytesMax } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { SequenceMap } from '../../base/sequence-map.ts';
-import { recordBytes } from '../../model/versioned-value.ts';
 import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
+import { requestBytes } from '../protocol/request-bytes.ts';
 import type { LinkRequest } from './codecs/frames.ts';
 
 type OnReply = (reply: ReplicaReply) => void;
@@ -128,23 +128,4 @@ export class OpenRequests {
       this.end(id, isUnderWay ? { outcome: 'unknown', reason: 'link-broken' } : notSent);
     }
   }
-}
-
-const noKey = new Uint8Array();
-
-function requestBytes(request: ReplicaRequest): number {
-  if ('keys' in request) {
-    return request.keys.reduce((bytes, key) => bytes + recordBytes(key, undefined), 0);
-  }
-  if ('records' in request) {
-    return request.records.reduce((bytes, { key, record }) => bytes + recordBytes(key, record), 0);
-  }
-  if ('compared' in request) {
-    return request.compared.reduce((bytes, { key }) => bytes + recordBytes(key, undefined), 0);
-  }
-  const record = 'record' in request ? request.record : undefined;
-  return recordBytes(
-    'key' in request ? request.key : noKey,
-    'proposal' in request ? request.proposal : record,
-  );
 }

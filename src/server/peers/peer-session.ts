@@ -27,10 +27,15 @@ const replyBytesMax = valueBytesMax + 64;
 export interface ReplicaService {
   /** The operations that the replica currently serves. */
   readonly status: ReplicaStatus;
-  /** Handles a batch. Calls `respond` once per request, with the request's index. */
+  /**
+   * Handles a batch. Calls `respond` once per request, with the request's index.
+   *
+   * @param deadlineMs the latest deadline of the requests, in monotonic time.
+   */
   handle(
     requests: readonly ReplicaRequest[],
     respond: (index: number, reply: ReplicaReply) => void,
+    deadlineMs: number,
   ): void;
 }
 
@@ -198,6 +203,7 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
 
   #handle(requests: readonly LinkRequest[]): void {
     if (requests.length === 0) return;
+    const timeoutMs = requests.reduce((longest, { timeoutMs: ms }) => Math.max(longest, ms), 0);
     this.#options.service.handle(
       requests.map(({ request }) => request),
       (index, reply) => {
@@ -207,6 +213,7 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
         this.#replyBytes += replyBytes(reply);
         this.#flush ??= this.#clock.schedule(0, () => this.#sendReplies());
       },
+      this.#clock.monotonicMs() + timeoutMs,
     );
   }
 

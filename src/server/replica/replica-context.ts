@@ -5,10 +5,12 @@ import type { FailureDetector } from '../protocol/failure-detector.ts';
 import type { GcRequest } from '../protocol/gc-messages.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
 import type { LockRequest } from '../protocol/lock-messages.ts';
+import type { DirtyTokenSink } from '../protocol/ports.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
 import type { RingRequest } from '../protocol/topology-messages.ts';
 import type { SampleRequest } from '../protocol/traffic-messages.ts';
 import type { SharedDigests } from '../storage/records/shared-digests.ts';
+import type { DiskQueue } from '../storage/tables/disk-queue.ts';
 import type { SpaceAlarm } from '../storage/tables/disk-reserve.ts';
 import type { KeyAcceptorContext } from './key-acceptor.ts';
 import type { RecentChanges } from './recent-changes.ts';
@@ -31,6 +33,8 @@ export interface ReplicaContext extends ReplicaReadsContext, KeyAcceptorContext 
   readonly hasHandedOver: () => boolean;
   readonly sharedDigests: Pick<SharedDigests, 'handle'>;
   readonly reserve?: Pick<SpaceAlarm, 'spareBytes'> | undefined;
+  readonly diskQueue: DiskQueue;
+  readonly dirty: DirtyTokenSink;
   readonly ring: RingKeeper & RingAcceptor;
 }
 

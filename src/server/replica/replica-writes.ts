@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { queuedWriteOverheadBytes } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
 import type { Token } from '../../model/partitioner.ts';
 import {
@@ -7,7 +8,12 @@ import {
   isThresholdVersion,
   type Version,
 } from '../../model/version.ts';
-import { type KeyedRecord, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
+import {
+  type KeyedRecord,
+  madeAt,
+  recordBytes,
+  type VersionedValue,
+} from '../../model/versioned-value.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import { isFromTheFuture, isTooFarAhead } from '../protocol/hybrid-clock.ts';
@@ -74,12 +80,20 @@ export class ReplicaWrites {
     return canStore(this.#status(), kind === 'delete' || (kind === 'existing' && hasSpare));
   }
 
-  /** Stores streamed records in one batch; see Replica.storeStreamed. */
+  /**
+   * Stores streamed records in one batch; see Replica.storeStreamed. Skips those whose token has moved away
+   * since the stream began: they would never be updated or cleaned up, and would appear current if the
+   * token returned.
+   */
   async storeStreamed(
-    records: readonly KeyedRecord[],
+    streamed: readonly KeyedRecord[],
     { isTrusted, gc }: StreamAdmission,
   ): Promise<boolean> {
-    const { partitioner } = this.#context.ring.current;
+    const { node, ring } = this.#context;
+    const { partitioner } = ring.current;
+    const records = streamed.filter(({ key }) =>
+      ring.current.holds(node, partitioner.tokenOf(key)),
+    );
     const isFull = this.#status().takesOnlyDeletes === true;
     const wanted = isFull && gc !== undefined ? this.#neededByGc(records, gc.threshold) : records;
     if (gc?.measure !== undefined) return gc.measure(wanted);
@@ -250,6 +264,9 @@ export class ReplicaWrites {
       this.#context.hybridClock.observe(record.version.clock, realtimeMs);
       this.#context.leases.note(key, record);
     }
+    // Even a record that storage merges into a queued change stays in memory until its reply.
+    const bytes = heldBytes(stores);
+    this.#context.diskQueue.retain(bytes);
     const batch = this.#context.storage.applyBatch(stores, isImport).then(
       (versions) => {
         assert(versions.length === stores.length, 'storage returns one version per record');
@@ -262,6 +279,7 @@ export class ReplicaWrites {
         for (let index = 0; index < versions.length; index++) {
           respond(index, { outcome: 'ok', version: versions[index], record: undefined, clockMs });
         }
+        this.#context.diskQueue.release(bytes);
       },
       (error: unknown) => {
         this.#context.logger.error('storing failed', {
@@ -272,10 +290,19 @@ export class ReplicaWrites {
         this.#context.changes.forget();
         const reply: ReplicaReply = isDiskFull(error) ? refused('read-only') : failedReply;
         for (let index = 0; index < stores.length; index++) respond(index, reply);
+        this.#context.diskQueue.release(bytes);
       },
     );
     this.#context.changes.expect(batch);
   }
+}
+
+/** The memory that requests with these records hold until they are answered. */
+export function heldBytes(records: readonly KeyedRecord[]): number {
+  let bytes = 0;
+  for (const { key, record } of records)
+    bytes += queuedWriteOverheadBytes + recordBytes(key, record);
+  return bytes;
 }
 
 /** Whether a full disk rejected the entire batch. */

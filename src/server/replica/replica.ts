@@ -14,9 +14,10 @@ import {
 import type { RingRequest } from '../protocol/topology-messages.ts';
 import { AdvisoryLeaseTable } from './advisory-lease-table.ts';
 import { KeyAcceptor, type StoreRequest } from './key-acceptor.ts';
+import { queueForDisk, type Respond } from './queue-for-disk.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import { ReplicaReads } from './replica-reads.ts';
-import { ReplicaWrites } from './replica-writes.ts';
+import { heldBytes, ReplicaWrites } from './replica-writes.ts';
 import { RequestRouter, type RouteResult } from './request-router.ts';
 import { isFencedOff, tokensOf } from './ring-fence.ts';
 import { WriteAdmission } from './write-admission.ts';
@@ -25,8 +26,8 @@ import { WriteAdmission } from './write-admission.ts';
  * One node's copy of the data. It serves reads and applies writes, and knows nothing of quorums.
  *
  * This class decides when a request may run: it refuses requests planned with a stale ring, defers
- * those that must wait for a ring change or a GC round, and batches the writes that arrive together
- * into one flush. {@link RequestRouter} selects the handler.
+ * those that must wait for a ring change, a GC round or the disk, and batches the writes that arrive
+ * together into one flush. {@link RequestRouter} selects the handler.
  */
 export class Replica {
   readonly #context: ReplicaContext;
@@ -63,11 +64,15 @@ export class Replica {
   /**
    * Handles requests that arrived together. Calls `respond` once for each, with its index:
    * synchronously for single-key reads that are not deferred, and for writes once they are durable.
+   *
+   * @param deadlineMs the latest deadline of the requests, in monotonic time.
    */
-  handle(
-    requests: readonly ReplicaRequest[],
-    respond: (index: number, reply: ReplicaReply) => void,
-  ): void {
+  handle(requests: readonly ReplicaRequest[], respond: Respond, deadlineMs = Infinity): void {
+    if (!this.#context.diskQueue.isFull) return this.#handleNow(requests, respond);
+    queueForDisk(this.#context, { requests, deadlineMs }, respond, this.#handleNow.bind(this));
+  }
+
+  #handleNow(requests: readonly ReplicaRequest[], respond: Respond): void {
     const stores: KeyedRecord[] = [];
     const indexes: number[] = [];
     let next = 0;
@@ -115,7 +120,7 @@ export class Replica {
   }
 
   #handleOne(request: ReplicaRequest): Promise<ReplicaReply> {
-    return new Promise((resolve) => this.handle([request], (_index, reply) => resolve(reply)));
+    return new Promise((resolve) => this.#handleNow([request], (_index, reply) => resolve(reply)));
   }
 
   /**
@@ -167,7 +172,13 @@ export class Replica {
    * @returns whether every record is stored, is not wanted, or is so old that no replica may hold it.
    */
   storeStreamed(records: readonly KeyedRecord[], admission: StreamAdmission): Promise<boolean> {
-    return this.#writes.storeStreamed(records, admission);
+    const { diskQueue } = this.#context;
+    const store = () => this.#writes.storeStreamed(records, admission);
+    if (!diskQueue.isFull) return store();
+    return new Promise((resolve) => {
+      const [start, drop] = [() => resolve(store()), () => resolve(false)];
+      diskQueue.wait({ bytes: heldBytes(records), deadlineMs: Infinity, start, drop });
+    });
   }
 }
 

@@ -38,6 +38,7 @@ describe('KeyAcceptor', () => {
     storage = new DurableStorage(tables);
     replica = new Replica({
       failures: neverFailing,
+      dirty: { mark: () => assert.fail('no write is dropped') },
       handleLock: () => assert.fail('no test sends a lock call'),
       handleSample: () => assert.fail('no test samples traffic'),
       leases: { isRunning: () => undefined, note: () => {} },

@@ -153,6 +153,7 @@ describe('Replica', () => {
     };
     replica = new Replica({
       failures: neverFailing,
+      dirty: { mark: () => assert.fail('no write is dropped') },
       handleLock: () => assert.fail('no test sends a lock call'),
       handleSample: () => assert.fail('no test samples traffic'),
       leases: { isRunning: () => undefined, note: () => {} },

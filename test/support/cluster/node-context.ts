@@ -9,6 +9,7 @@ import type { BootstrapProgress } from '../../../src/server/replica/replica-cont
 import { DurableRing } from '../../../src/server/storage/state/durable-ring.ts';
 import { MemoryStateFile } from '../../../src/server/storage/state/state-file.ts';
 import { noStoredRing } from '../../../src/server/storage/state/stored-ring.ts';
+import { DiskQueue } from '../../../src/server/storage/tables/disk-queue.ts';
 import { SeededRandom } from '../simulated-time.ts';
 
 /** Builds a balanced ring with replication factor 3, in which a key's first byte is its token. */
@@ -30,7 +31,7 @@ export function keeperOf(ring: Ring): DurableRing {
 export function contextOf(
   clock: Clock,
   ring = ringOf('a', 'b', 'c'),
-): NodeContext & { readonly ring: DurableRing } {
+): NodeContext & { readonly ring: DurableRing; readonly diskQueue: DiskQueue } {
   const random = new SeededRandom(1);
   return {
     node: ring.ownerOf(0),
@@ -38,6 +39,7 @@ export function contextOf(
     random,
     logger: silentLogger,
     ring: keeperOf(ring),
+    diskQueue: new DiskQueue({ clock }, undefined),
   };
 }
 

@@ -26,8 +26,8 @@ export interface DatabaseDevice extends FileAccess {
   readonly volume: SimulatedVolume;
   /** Whether data outside the simulation has taken all free pages of the database. */
   readonly isExhausted: boolean;
-  /** Takes the time of one flush, and may fail. */
-  flush(path: string): Promise<void>;
+  /** Takes the time of one flush of this many bytes, and may fail. */
+  flush(path: string, bytes: number): Promise<void>;
   /** Begins a blocking operation, which may fail. */
   step(path: string): void;
   onCommit(changes: readonly TableChange[]): void;
@@ -100,7 +100,7 @@ export class SimulatedDatabase extends MemoryTables implements Database {
     const image = copyImage(this.#image);
     const copy = volume.link(path);
     this.#device.extend(path, image.allocatedBytes);
-    await this.#device.flush(path);
+    await this.#device.flush(path, image.allocatedBytes);
     copy.database = image;
   }
 
@@ -112,7 +112,7 @@ export class SimulatedDatabase extends MemoryTables implements Database {
   async #commit(changes: readonly TableChange[]): Promise<void> {
     this.#allocate(copiedBytes(changes));
     this.#image.committing = { changes, usedBytes: this.#usedBytesAfter(changes) };
-    await this.#device.flush(this.#path);
+    await this.#device.flush(this.#path, copiedBytes(changes));
     this.#image.committing = undefined;
     this.#apply(changes);
     this.#device.onCommit(changes);

@@ -53,6 +53,8 @@ export class SimulatedFileSystem {
   spaceLevel: SpaceLevel = 'ample';
   /** Added to every flush. */
   slownessMs = 0;
+  /** The throughput of the journal and the database together. Other files are too small to matter. */
+  bytesPerSecond = Number.POSITIVE_INFINITY;
   /** The error of the watchdog's test writes. */
   checkError: 'EIO' | 'EROFS' | undefined;
   /** Called after each asynchronous database transaction. */
@@ -108,6 +110,7 @@ export class SimulatedFileSystem {
     this.resume();
     this.spaceLevel = 'ample';
     this.slownessMs = 0;
+    this.bytesPerSecond = Number.POSITIVE_INFINITY;
     this.onCommit = undefined;
     this.#failingAt.clear();
   }
@@ -143,6 +146,8 @@ class Mount implements FileSystem, DatabaseDevice {
   readonly #clock: Clock;
   readonly volume: SimulatedVolume;
   readonly #seenFiles: object[] = [];
+  /** When the disk will have transferred the data of all flushes so far. */
+  #idleAtMs = 0;
   readonly isWriteThroughDurable = true;
   /** Just enough for the largest frames, so that short runs fill the journal and wrap around. */
   readonly journalBytes = 512 * 1024;
@@ -208,9 +213,15 @@ class Mount implements FileSystem, DatabaseDevice {
 
   open(path: string, isWriteThrough: boolean): OpenFile {
     const file = this.volume.file(path);
-    const flush = () => this.flush(path).then(() => file.sync());
+    let unflushedBytes = 0;
+    const flush = () => {
+      const flushed = this.flush(path, unflushedBytes);
+      unflushedBytes = 0;
+      return flushed.then(() => file.sync());
+    };
     return {
       write: (bytes, position) => {
+        unflushedBytes += bytes.length;
         file.write(bytes, position, isWriteThrough);
         return isWriteThrough ? flush() : Promise.resolve();
       },
@@ -259,9 +270,11 @@ class Mount implements FileSystem, DatabaseDevice {
 
   async readAhead(): Promise<void> {}
 
-  async flush(path: string): Promise<void> {
+  async flush(path: string, bytes: number): Promise<void> {
     const kind = [stateFileName, ringFileName].includes(basename(path)) ? 'state' : 'tables';
     const isFailing = this.#isAlive && this.#system.begin(kind);
+    const transferMs = kind === 'tables' ? this.#transferMs(bytes) : 0;
+    if (this.#isAlive && transferMs > 0) await sleep(this.#clock, transferMs);
     if (this.#isAlive) await this.#system.delay(this.#clock, kind);
     if (!this.#isAlive) return new Promise(() => undefined);
     if (isFailing) throw systemError('EIO', path);
@@ -277,6 +290,15 @@ class Mount implements FileSystem, DatabaseDevice {
 
   get #isAlive(): boolean {
     return this.volume === this.#system.volume;
+  }
+
+  /** Queues a transfer. @returns the time until it ends. */
+  #transferMs(bytes: number): number {
+    const { bytesPerSecond } = this.#system;
+    if (bytesPerSecond === Number.POSITIVE_INFINITY) return 0;
+    const nowMs = this.#clock.monotonicMs();
+    this.#idleAtMs = Math.max(this.#idleAtMs, nowMs) + (1_000 * bytes) / bytesPerSecond;
+    return this.#idleAtMs - nowMs;
   }
 
   #requireSpace(path: string, bytes: number): void {

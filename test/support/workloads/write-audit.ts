@@ -80,11 +80,15 @@ export class WriteAudit {
 
   #observeReplica({ context: { node }, parts: { replica } }: Engine, host: SimulatedHost): void {
     const handle = replica.handle.bind(replica);
-    replica.handle = (requests, respond) =>
-      handle(requests, (index, reply) => {
-        if (!host.isDead) this.#noteReply(node, requests[index], reply);
-        respond(index, reply);
-      });
+    replica.handle = (requests, respond, deadlineMs) =>
+      handle(
+        requests,
+        (index, reply) => {
+          if (!host.isDead) this.#noteReply(node, requests[index], reply);
+          respond(index, reply);
+        },
+        deadlineMs,
+      );
   }
 
   #noteReply(node: string, request: ReplicaRequest | undefined, reply: ReplicaReply): void {

@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { SpaceAlarm } from './disk-reserve.ts';
+import type { CommitQueue } from './group-commit.ts';
 import type { StorageError } from './storage-error.ts';
 
 /**
@@ -63,6 +64,8 @@ export interface Tables {
   readonly state: TablesState;
   /** While this alarm is raised, callers must not store new values: the remaining space is for deletes. */
   readonly reserve?: SpaceAlarm | undefined;
+  /** The writes that wait for a disk. {@link write} accepts any amount, so callers apply a DiskQueue. */
+  readonly commitQueue?: CommitQueue;
   /** Calls the listener on every state change, and immediately if the state is not `open`. */
   onState(listener: StateListener): void;
   /** Flushes pending writes and closes the tables. No method may be called afterwards. */

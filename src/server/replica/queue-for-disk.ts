@@ -1,0 +1,71 @@
+import { queuedWriteOverheadBytes } from '../../base/limits.ts';
+import { TokenSet } from '../../model/token-set.ts';
+import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
+import { requestBytes } from '../protocol/request-bytes.ts';
+import type { ReplicaContext } from './replica-context.ts';
+
+/** Receives the reply to the request at an index of its batch. */
+export type Respond = (index: number, reply: ReplicaReply) => void;
+
+/**
+ * Handles a batch while the disk queue is full. Requests that write wait there, and the others run at once.
+ * To the protocols, the wait is a network delay, because the replica has not examined those requests yet.
+ *
+ * The writes of a batch start or are refused together, since any one of them retains their peer frame.
+ * A refused record marks its token dirty, so that the replica catches up even if no coordinator keeps hints.
+ */
+export function queueForDisk(
+  { diskQueue, dirty, node, ring }: ReplicaContext,
+  batch: { readonly requests: readonly ReplicaRequest[]; readonly deadlineMs: number },
+  respond: Respond,
+  handle: (requests: readonly ReplicaRequest[], respond: Respond) => void,
+): void {
+  const writes = select(batch.requests, needsDisk, respond);
+  const others = select(batch.requests, (request) => !needsDisk(request), respond);
+  const drop = () => {
+    const { partitioner } = ring.current;
+    const tokens = writes.requests.flatMap(storedKeys).map((key) => partitioner.tokenOf(key));
+    void dirty.mark(node, TokenSet.of(tokens));
+    for (const index of writes.requests.keys()) writes.respond(index, refused('not-now'));
+  };
+  if (writes.requests.length > 0) {
+    const bytes = writes.requests.reduce(
+      (sum, request) => sum + queuedWriteOverheadBytes + requestBytes(request),
+      0,
+    );
+    const start = () => handle(writes.requests, writes.respond);
+    diskQueue.wait({ bytes, deadlineMs: batch.deadlineMs, start, drop });
+  }
+  handle(others.requests, others.respond);
+}
+
+/** A part of a batch, with a `respond` that translates its indexes. */
+function select(
+  all: readonly ReplicaRequest[],
+  isSelected: (request: ReplicaRequest) => boolean,
+  respond: Respond,
+): { readonly requests: readonly ReplicaRequest[]; readonly respond: Respond } {
+  const indexes: number[] = [];
+  const requests = all.filter((request, index) => isSelected(request) && indexes.push(index));
+  return { requests, respond: (position, reply) => respond(indexes[position] ?? 0, reply) };
+}
+
+/** Prepares are included, so that they keep their order with the accepts and commits of their key. */
+function needsDisk({ operation }: ReplicaRequest): boolean {
+  return diskOperations.has(operation);
+}
+
+const diskOperations: ReadonlySet<ReplicaRequest['operation']> = new Set([
+  'store',
+  'replicate',
+  'prepare',
+  'accept',
+  'replicate-batch',
+  'prepare-batch',
+  'accept-batch',
+] as const);
+
+function storedKeys(request: ReplicaRequest): readonly Uint8Array[] {
+  if (request.operation === 'replicate-batch') return request.records.map(({ key }) => key);
+  return 'record' in request ? [request.key] : [];
+}

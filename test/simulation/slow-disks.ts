@@ -1,0 +1,155 @@
+/**
+ * Checks a cluster in which one disk, or every disk, is too slow for a sustained load. What waits for a disk
+ * stays bounded, status names the disk, the other nodes serve every write, and the replicas converge once
+ * the load has ended. Sizes and limits are scaled down together.
+ */
+import { encodeText } from '../../src/base/bytes.ts';
+import { repairModes } from '../../src/model/repair-mode.ts';
+import { compareVersions, type Version } from '../../src/model/version.ts';
+import { isPostponed } from '../../src/server/protocol/replica-messages.ts';
+import { requestBytes } from '../../src/server/protocol/request-bytes.ts';
+import { summarizeHealth } from '../../src/server/status/health-summary.ts';
+import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
+import { statusOf } from '../support/simulated-connection.ts';
+import { SeededRandom } from '../support/simulated-time.ts';
+import { rethrowUnlessFailedRequest } from './backups.ts';
+import { differences } from './differences.ts';
+import { ScaledCapacity } from './scaled-capacity.ts';
+
+export interface SlowDisks {
+  readonly isEveryDisk: boolean;
+  readonly mode: (typeof repairModes)[number];
+  readonly write: 'put' | 'create' | 'put, mostly of one key';
+  readonly valueBytes: number;
+  readonly timeoutMs: number;
+  /** The load as a multiple of the disk's throughput. */
+  readonly overload: number;
+}
+
+const divisor = 32;
+const bytesPerSecond = (4 * 1024 * 1024) / divisor;
+const loadMs = 30_000;
+const convergeMsMax = 1_200_000;
+/** A checkpoint also carries the memtable, which the simulated journal limits. */
+const memtableBytesMax = 512 * 1024;
+/** A batch starts or waits as a whole, and may exceed a limit. */
+const batchBytesMax = 256 * 1024;
+
+/** @returns any violations. */
+export async function probeSlowDisks(
+  seed: number,
+  wanted: Partial<SlowDisks> = {},
+): Promise<readonly string[]> {
+  const random = new SeededRandom(seed * 2 + 62_309);
+  const settings: SlowDisks = {
+    isEveryDisk: random.fraction() < 0.3,
+    mode: random.pick(repairModes),
+    write: random.pick(['put', 'put', 'create', 'put, mostly of one key'] as const),
+    valueBytes: random.pick([8_000, 30_000]),
+    timeoutMs: random.pick([500, 2_000, 2_000, 30_000]),
+    overload: random.pick([2.5, 5]),
+    ...wanted,
+  };
+  const capacity = new ScaledCapacity();
+  capacity.limitDiskQueue(divisor);
+  const { mode, isEveryDisk } = settings;
+  const options = { seed, nodes: 3, mode, isDurable: true, isAudited: true };
+  const cluster = await SimulatedCluster.start({ ...options, capacity: capacity.limits });
+  const slow = isEveryDisk ? cluster.names : [random.pick(cluster.names)];
+  const problems = new Set<string>();
+  const meters = slow.map((node) => throttle(cluster, node, problems));
+  const { stored, isNamed } = await runLoad(cluster, random, { ...settings, slow }, problems);
+  const hasDropped = meters.some(
+    ({ refusedBytes }) => refusedBytes > capacity.limits.startedWriteBytesMax,
+  );
+  if (hasDropped && !isNamed) problems.add('status never named a slow disk');
+  const keys = stored.map(({ key }) => key);
+  const isDone = () => cluster.owesNothing() && differences(cluster, keys).length === 0;
+  await cluster.time.until(isDone, convergeMsMax, 5_000).catch(() => {
+    problems.add(`${differences(cluster, keys).length} keys differ long after the load`);
+  });
+  for (const { key, version } of stored) {
+    const held = cluster.names.map((node) => cluster.engine(node).parts.storage.versionOf(key));
+    if (held.filter((each) => compareVersions(each, version) >= 0).length < 2)
+      problems.add('an acknowledged write is lost');
+  }
+  await cluster.time.advance(60_000);
+  const { tone, state } = summarizeHealth(await cluster.time.settle(statusOf(cluster, 'replica0')));
+  if (tone !== 'good') problems.add(`status long after the load: ${state}`);
+  return [...problems, ...cluster.audit.problems()].map(
+    (problem) => `${JSON.stringify(settings)}: ${problem}`,
+  );
+}
+
+/** Slows a disk, and measures what waits for it without relying on the node's own accounting. */
+function throttle(cluster: SimulatedCluster, node: string, problems: Set<string>) {
+  const { startedWriteBytesMax, waitingWriteBytesMax } = cluster.capacity;
+  const { fileSystem } = cluster.disk(node);
+  fileSystem.bytesPerSecond = bytesPerSecond;
+  fileSystem.onCommit = (changes) => {
+    const bytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+    if (bytes > 2 * startedWriteBytesMax + memtableBytesMax + batchBytesMax)
+      problems.add(`a transaction of ${node} exceeds its limit`);
+  };
+  const { replica } = cluster.engine(node).parts;
+  const handle = replica.handle.bind(replica);
+  const meter = { refusedBytes: 0 };
+  let openBytes = 0;
+  replica.handle = (requests, respond, deadlineMs) => {
+    const sizes = requests.map(requestBytes);
+    for (const bytes of sizes) openBytes += bytes;
+    const onReply: typeof respond = (index, reply) => {
+      openBytes -= sizes[index] ?? 0;
+      if (isPostponed(reply)) meter.refusedBytes += sizes[index] ?? 0;
+      respond(index, reply);
+    };
+    handle(requests, onReply, deadlineMs);
+    if (openBytes > startedWriteBytesMax + waitingWriteBytesMax + 2 * batchBytesMax)
+      problems.add(`the unanswered requests of ${node} exceed its limit`);
+  };
+  return meter;
+}
+
+/** Writes at a fixed rate, through every node. */
+async function runLoad(
+  cluster: SimulatedCluster,
+  random: SeededRandom,
+  settings: SlowDisks & { readonly slow: readonly string[] },
+  problems: Set<string>,
+) {
+  const { time } = cluster;
+  const { slow, valueBytes, timeoutMs } = settings;
+  const stored: { readonly key: Uint8Array; readonly version: Version }[] = [];
+  const write = async (index: number, node: string) => {
+    const isShared = settings.write === 'put, mostly of one key' && index % 2 === 0;
+    const key = encodeText(isShared ? 'shared' : `${String.fromCharCode(index % 128)}${index}`);
+    const value = textValue(`${index}`.padEnd(valueBytes));
+    const request = { key, level: 'QUORUM', timeoutMs, isExplained: false } as const;
+    const { coordinator } = cluster.engine(node).parts;
+    if (settings.write !== 'create')
+      return stored.push({
+        key,
+        version: (await coordinator.write({ ...request, value })).version,
+      });
+    const change = { kind: 'write', condition: { kind: 'absent' }, value } as const;
+    const result = await coordinator.writeIf({ ...request, change });
+    return result.isApplied && stored.push({ key, version: result.record.version });
+  };
+  const calls: Promise<unknown>[] = [];
+  const everyMs = (1_000 * valueBytes) / (settings.overload * bytesPerSecond);
+  let isNamed = false;
+  for (let index = 0; index * everyMs < loadMs; index++) {
+    const node = random.pick(cluster.names);
+    const onError = (error: unknown) => {
+      rethrowUnlessFailedRequest(error);
+      if (!slow.includes(node)) problems.add(`a write through a healthy node failed: ${error}`);
+    };
+    calls.push(write(index, node).catch(onError));
+    await time.advance(everyMs);
+    if (isNamed || (index * everyMs) % 1_000 >= everyMs) continue;
+    const { state, advice } = summarizeHealth(await time.settle(statusOf(cluster, node)));
+    isNamed = slow.some((name) => `${state} ${advice}`.includes(`disk of ${name}`));
+  }
+  await time.settle(Promise.all(calls));
+  return { stored, isNamed };
+}
