@@ -4,7 +4,8 @@
  * the load has ended. Sizes and limits are scaled down together.
  */
 import { encodeText } from '../../src/base/bytes.ts';
-import { repairModes } from '../../src/model/repair-mode.ts';
+import { requestLifeMsMax } from '../../src/base/limits.ts';
+import { keepsHints, repairModes } from '../../src/model/repair-mode.ts';
 import { compareVersions, type Version } from '../../src/model/version.ts';
 import { isPostponed } from '../../src/server/protocol/replica-messages.ts';
 import { requestBytes } from '../../src/server/protocol/request-bytes.ts';
@@ -64,10 +65,16 @@ export async function probeSlowDisks(
   );
   if (hasDropped && !isNamed) problems.add('status never named a slow disk');
   const keys = stored.map(({ key }) => key);
-  const isDone = () => cluster.owesNothing() && differences(cluster, keys).length === 0;
-  await cluster.time.until(isDone, convergeMsMax, 5_000).catch(() => {
-    problems.add(`${differences(cluster, keys).length} keys differ long after the load`);
-  });
+  await cluster.time.advance(requestLifeMsMax);
+  await cluster.time
+    .until(() => cluster.owesNothing(), convergeMsMax, 1_000)
+    .catch(() => {
+      problems.add('the repair backlog does not drain');
+    });
+  // Without hints, a replica may repair a token before its equally slow peers have stored the write.
+  const isTracked = keepsHints(mode) || !isEveryDisk;
+  if (isTracked && differences(cluster, keys).length > 0)
+    problems.add('replicas differ, and no hint or dirty token tells of it');
   for (const { key, version } of stored) {
     const held = cluster.names.map((node) => cluster.engine(node).parts.storage.versionOf(key));
     if (held.filter((each) => compareVersions(each, version) >= 0).length < 2)
