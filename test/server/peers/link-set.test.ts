@@ -417,7 +417,7 @@ describe('LinkSet', () => {
     assert.deepEqual(call(back).answers(), ['welcome']);
   });
 
-  it('leaves the former process of a peer that has rejoined at another address', async () => {
+  const leavesFormerProcess = (newHost: string) => async () => {
     void links.start();
     const at = (host: string) => ({ addresses: [{ name: 'b', host, port: 1 }] });
     const { owners, places } = ringOf('a', 'c');
@@ -427,7 +427,7 @@ describe('LinkSet', () => {
     dialerTo('b').answer(welcomeOf(former));
     const inbound = call(former);
     assert.deepEqual([links.isLive('b'), inbound.channel.isClosed], [true, false]);
-    await keeper.adopt(nextEpoch(nextEpoch(tokenless, {}), at('new')));
+    await keeper.adopt(nextEpoch(nextEpoch(tokenless, {}), at(newHost)));
     assert.deepEqual([links.isLive('b'), inbound.channel.isClosed], [false, true]);
     // With the new ring, the former process would no longer be postponed as outdated.
     assert.deepEqual(
@@ -438,7 +438,9 @@ describe('LinkSet', () => {
     assert.deepEqual(call(current).answers(), ['welcome']);
     dialerTo('b').answer(welcomeOf(current));
     assert.deepEqual(call(former, false).answers(), ['data']);
-  });
+  };
+  it('leaves the former process of a peer that rejoined elsewhere', leavesFormerProcess('new'));
+  it('leaves that process also if the address is unchanged', leavesFormerProcess('old'));
 
   it('sends former data IDs to a rebuilding peer and stores those it receives', () => {
     void links.start();
