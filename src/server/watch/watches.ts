@@ -81,15 +81,18 @@ export class Watches {
     const watcher = new Watcher(this.#quota, this.#context.pacer);
     onCancel?.(() => watcher.end());
     this.#open++;
+    let delivered = query.position;
     try {
       range.add(watcher, query);
-      for (let delivered: Uint8Array | undefined; ; ) {
+      for (;;) {
         if (watcher.isOverrun) range.recover(watcher, delivered);
         const events = await watcher.next();
         delivered = events?.position ?? delivered;
         if (events !== undefined) yield events;
-        else if (watcher.isOver) return;
+        else if (watcher.isOver) break;
       }
+    } catch (error: unknown) {
+      if (range.rollbackFor(delivered).length === 0) throw error;
     } finally {
       this.#open--;
       this.#state.release(watcherBytes);
@@ -97,6 +100,8 @@ export class Watches {
       range.remove(watcher);
       if (range.isIdle) this.#endLater(range, mayResume ? lingerMs : 0);
     }
+    // This bypasses the buffer, which an overflow or an error discards while the client keeps its position.
+    yield* range.rollbackFor(delivered);
   }
 
   /** Ends all watches with a final position, so that their clients resume at other nodes. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { everything } from '../../../src/model/key-range.ts';
+import { decodePosition, lostPosition } from '../../../src/server/watch/watch-position.ts';
 import { testSeed } from '../../support/seed.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
@@ -49,6 +50,32 @@ describe('a watch of an expiring key', () => {
     await sees('live', 4_000);
     assert.equal(client.restarts, 1);
   });
+
+  for (const [buffer, megabytes] of [
+    ['has room', 1],
+    ['has overflowed', 12],
+  ] as const) {
+    it(`loses its position if the clocks return while it is paused and its buffer ${buffer}`, async () => {
+      const cluster = await SimulatedCluster.start({ nodes: 3 });
+      const { time } = cluster;
+      await cluster.putFor(60_000, 'replica1', 7, 'live');
+      const query = { range: everything, includesCurrent: false, position: undefined };
+      const watch = cluster.engine('replica0').parts.watches.watch(query)[Symbol.asyncIterator]();
+      const next = () => time.settle(watch.next());
+      await next();
+      time.wallOffsetMs = 90_000;
+      let { changes, position } = (await next()).value;
+      assert.equal(changes.length, 1, 'the expiry');
+      for (let key = 10; key < 10 + megabytes; key++)
+        await cluster.put('replica1', key, 'x'.repeat(1_000_000));
+      await time.advance(500);
+      time.wallOffsetMs = 0;
+      await time.advance(4_000);
+      for (let batch = await next(); !batch.done; batch = await next())
+        position = batch.value.position;
+      assert.deepEqual(decodePosition(everything, position), lostPosition);
+    });
+  }
 
   it('restarts from a position that was issued while the clocks were fast', async () => {
     const { cluster } = await watchExpiring(60_000);
