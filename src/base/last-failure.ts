@@ -7,6 +7,7 @@ const silenceMsMin = 500;
 /**
  * Copies the error that ended a wait, and adds the failure that was being retried: its code as
  * `details.lastFailure`, and its message. An error that already names a failure is returned as it is.
+ * If the failure is a timeout that names an earlier refusal, the code is that of the refusal.
  */
 export function withLastFailure(
   error: QuorateError,
@@ -16,7 +17,7 @@ export function withLastFailure(
   if (failure === undefined || 'lastFailure' in details) return error;
   return new QuorateError(
     code,
-    { ...details, lastFailure: failure.code },
+    { ...details, lastFailure: failure.details['lastFailure'] ?? failure.code },
     `${message} while the cluster was unavailable: ${failure.message}`,
     { cause },
   );

@@ -90,7 +90,7 @@ export class QuorateClient implements AsyncDisposable {
       random: calls.random,
       keys: new ClientKeyView(withCreateFailover(calls, this.#creates), quorum),
       openWork,
-      problem: () => calls.problem(),
+      problem: (sinceMs: number) => calls.problem(sinceMs),
       process: `${hostname()}:${process.pid}`,
     };
     this.#recipes = withLimiter(context, this.#options.timeoutMs);

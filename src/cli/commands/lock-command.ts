@@ -105,7 +105,7 @@ async function runUnderLock(
     }
     if (waitMs === 0 && retryable) {
       session.say(`quorate: ${code}: ${visible(message)}`);
-      session.say('quorate: the cluster is unavailable; the command did not run');
+      session.say(`quorate: ${describeOutage(details)}; the command did not run`);
       return exitCodes.retryable;
     }
     if (code !== 'CANCELLED' || !waiting.signal.aborted) throw error;
@@ -118,6 +118,10 @@ async function runUnderLock(
     limit?.cancel();
     stopListening();
   }
+}
+
+function describeOutage({ lastFailure }: QuorateError['details']): string {
+  return `the cluster is unavailable${lastFailure === undefined ? '' : ` (${lastFailure})`}`;
 }
 
 /** Longer timers would overflow. */

@@ -28,7 +28,7 @@ const requestMsMax = 1_000;
  * WRITE_TIMEOUT if conflicts use up the timeout.
  */
 export async function update<T>(
-  machine: { readonly clock: Clock; problem?(): QuorateError | undefined },
+  machine: { readonly clock: Clock; problem?(sinceMs: number): QuorateError | undefined },
   view: Pick<KeyView<T>, 'getEntry' | 'put'>,
   { key, queueId }: { readonly key: Key; readonly queueId: string },
   change: (value: T | undefined) => T | Promise<T>,
@@ -36,13 +36,14 @@ export async function update<T>(
 ): Promise<Written & { readonly value: T }> {
   const { clock } = machine;
   const { keepTtl, ttlMs, expireTimeMs, ...callOptions } = options;
-  const deadlineMs = clock.monotonicMs() + options.timeoutMs;
+  const startMs = clock.monotonicMs();
+  const deadlineMs = startMs + options.timeoutMs;
   const queue = queues.get(machine) ?? new UpdateQueue(clock);
   queues.set(machine, queue);
   const head = await queue
     .enter(queueId, options.timeoutMs * waitFractionMax, options.signal)
     .catch((thrown: unknown) => {
-      throw withLastFailure(QuorateError.from(thrown), machine.problem?.());
+      throw withLastFailure(QuorateError.from(thrown), machine.problem?.(startMs));
     });
   const startRequest = (tries: number) => {
     const timeoutMs = deadlineMs - clock.monotonicMs();
@@ -54,7 +55,7 @@ export async function update<T>(
     const read = async (): Promise<KeyEntry<T>> => view.getEntry(key, startRequest(0));
     let current = await read().catch((thrown: unknown) => {
       const isLate = head === undefined && QuorateError.from(thrown).code.endsWith('_TIMEOUT');
-      throw isLate ? withLastFailure(overloaded(), machine.problem?.()) : thrown;
+      throw isLate ? withLastFailure(overloaded(), machine.problem?.(startMs)) : thrown;
     });
     for (let tries = 0; ; tries++) {
       head?.leaveAfter(callbackMsMax);

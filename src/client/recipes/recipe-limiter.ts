@@ -61,7 +61,7 @@ class RecipeLimiter {
   #releasesInFlight = 0;
   /** When a request last succeeded, or work began to queue. */
   #progressAtMs = 0;
-  /** The latest retryable failure since a request succeeded. */
+  /** The latest retryable failure since {@link #progressAtMs}. */
   #lastFailure: QuorateError | undefined;
   #isDrainScheduled = false;
   /** Set while a call starts, so that its first read does not queue again. */
@@ -145,7 +145,10 @@ class RecipeLimiter {
 
   #admit<T>(queue: Task[], work: () => Promise<T>, signals: Signals = []): Promise<T> {
     if (this.#isStarting || (this.#hasCapacity && !this.#hasQueued)) return work();
-    if (!this.#hasQueued) this.#progressAtMs = this.#clock.monotonicMs();
+    if (!this.#hasQueued) {
+      this.#progressAtMs = this.#clock.monotonicMs();
+      this.#lastFailure = undefined;
+    }
     // Trace events are published in the caller's async context.
     const scope = new AsyncResource('quorate:recipe');
     return new Promise((resolve, reject) => {
@@ -156,7 +159,7 @@ class RecipeLimiter {
         },
         refuse: (error) => {
           stopListening();
-          reject(withLastFailure(error, this.#problem?.() ?? this.#lastFailure));
+          reject(withLastFailure(error, this.#problem?.(this.#progressAtMs) ?? this.#lastFailure));
         },
       };
       const ending = new AbortController();

@@ -80,10 +80,10 @@ export class Calls {
     return this.#open > 0 || [...this.#context.streams].some(({ isEndless }) => !isEndless);
   }
 
-  /** Why the calls in flight make no progress; `undefined` if nothing suggests an outage. */
-  problem(): QuorateError | undefined {
+  /** Why a wait that began at `sinceMs` has not ended; `undefined` if nothing suggests an outage. */
+  problem(sinceMs: number): QuorateError | undefined {
     if (!this.#links.isAnyUp) return this.#links.connectError;
-    return this.#availability.problem(this.clock.monotonicMs());
+    return this.#availability.problem(sinceMs, this.clock.monotonicMs());
   }
 
   /** Begins to connect. Calls wait for a node until their deadlines. */

@@ -5,6 +5,7 @@ import { cancelled } from '../../runtime/cancelled.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
+import type { Availability } from './availability.ts';
 import { CallTrace, type TracedCall } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { NodeLink } from './node-link.ts';
@@ -27,6 +28,7 @@ export interface StreamingCallComponents {
   readonly clock: Clock;
   readonly random: Random;
   readonly links: Pick<ClusterLinks, 'any' | 'connectError' | 'stalled'>;
+  readonly availability?: Availability;
   /** The running lists and watches. */
   readonly streams: Set<{ readonly isEndless: boolean }>;
 }
@@ -72,7 +74,7 @@ export async function* follow<Response, Item>(
         if (link === undefined) throw context.links.connectError;
         const node = link.streams(() => failures.mayLeave(link));
         trace?.setAddress(link.address);
-        yield* streamFromNode(context.clock, call, node, signal, failures);
+        yield* streamFromNode(context, call, node, signal, failures);
         if (signal.aborted) break;
         if (!call.isEndless) return;
       } catch (thrown: unknown) {
@@ -106,15 +108,18 @@ function streamError(thrown: unknown): QuorateError {
 
 /** Yields the items of one stream at the consumer's pace, until it ends or `signal` is aborted. */
 async function* streamFromNode<Response, Item>(
-  clock: Clock,
+  { availability, clock }: StreamingCallComponents,
   call: StreamingCall<Response, Item>,
   node: Streams,
   signal: AbortSignal,
   failures: RetryState,
 ): AsyncGenerator<Item, void> {
+  const openedAtMs = clock.monotonicMs();
+  const noteSuccess = () => availability?.noteStreamSuccess(call.consistency, openedAtMs);
   let busyMs = 0;
   for await (const response of call.ask(node, signal)) {
     failures.clear();
+    noteSuccess();
     for (const item of call.take(response)) {
       const yieldedAtMs = clock.monotonicMs();
       yield item;
@@ -127,6 +132,8 @@ async function* streamFromNode<Response, Item>(
     }
     failures.waitingSinceMs = clock.monotonicMs();
   }
+  // An empty list has no response.
+  if (!call.isEndless && !signal.aborted) noteSuccess();
 }
 
 /** Retry state since the last response: the failed links and the duration of the outage. */

@@ -144,18 +144,11 @@ it('quorate lock tells a free lock, a held lock and an outage apart', async (tes
   const lock = async (wait: string) => {
     const flags = ['--wait', wait, '-s', cluster.address('replica0')];
     const { code, stderr } = await runCli(['lock', 'job', ...flags, '--', 'sh', '-c', 'exit 7']);
-    return { result: [code, /is held|unavailable/.exec(stderr)?.[0]], stderr };
+    return [code, /is held|NOT_ENOUGH_REPLICAS/.exec(stderr)?.[0]];
   };
-  assert.deepEqual((await lock('0s')).result, [7, undefined]);
-  assert.deepEqual((await client.lock('job', () => lock('0'))).result, [75, 'is held']);
+  assert.deepEqual(await lock('0s'), [7, undefined]);
+  assert.deepEqual(await client.lock('job', () => lock('0')), [75, 'is held']);
   await cluster.kill('replica1');
-  // Every run reports the outage. A run whose time ends during a request names a timeout as the cause.
-  const reportsOutage = async (wait: string, runsLeft = 3): Promise<void> => {
-    const { result, stderr } = await lock(wait);
-    assert.deepEqual(result, [3, 'unavailable'], stderr);
-    if (runsLeft > 1 && /READ_TIMEOUT|NO_COORDINATOR/.test(stderr))
-      return reportsOutage(wait, runsLeft - 1);
-    assert.match(stderr, /NOT_ENOUGH_REPLICAS/);
-  };
-  await Promise.all([reportsOutage('0s'), reportsOutage('2s')]);
+  for (const result of await Promise.all([lock('0s'), lock('2s')]))
+    assert.deepEqual(result, [3, 'NOT_ENOUGH_REPLICAS']);
 });
