@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import { usageError } from '../framework/exit-code.ts';
-import { warningPrefix } from '../framework/session.ts';
+import { warningPrefix } from '../framework/terminal.ts';
 
 /** How to start and observe a node process. */
 export interface LaunchedNodeOptions {

@@ -8,7 +8,7 @@ import {
   openCoordinator,
 } from './coordinator-selector.ts';
 import { describeFailover, type TargetArgs, targetOf } from './target.ts';
-import { print, printBytes, say } from './terminal.ts';
+import { print, printBytes, say, warningPrefix } from './terminal.ts';
 
 /** A command's access to the cluster and to output, provided by the CLI or a console. */
 export interface Session {
@@ -36,9 +36,6 @@ export interface Session {
    */
   askOne<Result>(args: SingleNodeArgs, call: SingleNodeAction<Result>): Promise<Result>;
 }
-
-/** Starts every warning on stderr. */
-export const warningPrefix = 'quorate: warning: ';
 
 /** Prints warnings through a session. */
 export function warnTo(session: Session): Warn {

@@ -28,6 +28,9 @@ export function say(line: string): void {
   process.stderr.write(`${line}\n`);
 }
 
+/** Starts every warning on stderr. */
+export const warningPrefix = 'quorate: warning: ';
+
 /** ANSI SGR codes. */
 const colours = { red: 31, green: 32, yellow: 33, grey: 90, bold: 1 } as const;
 

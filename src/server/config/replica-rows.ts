@@ -3,6 +3,7 @@
  * separated by spaces, tabs, commas or semicolons, with quoted cells, `host:port` and a header row.
  */
 import { quote } from '../../base/quote.ts';
+import { hasAmbiguousBlank } from './blank-cell.ts';
 import { errorAt, type SourceLine } from './source-line.ts';
 
 /** One node's line. */
@@ -14,6 +15,8 @@ export interface ReplicaRow {
   readonly cells: readonly string[];
   /** From a trailing `zone=NAME` or a zone column; not yet validated. */
   readonly zone: string | undefined;
+  /** Whether a blank zone may have been read as a blank peer port, or the reverse. */
+  readonly isAmbiguous: boolean;
 }
 
 /** Column titles, in the standard order. */
@@ -32,9 +35,11 @@ export function* replicaRows(file: string, path: string): Generator<ReplicaRow> 
   let columns: readonly number[] | undefined;
   let zoneColumn = -1;
   let isAligned = false;
+  let headerLine = '';
   let count = 0;
   for (const [index, line] of file.split('\n').entries()) {
-    const text = line.replace(/#.*/s, '').trim();
+    const untrimmed = line.replace(/#.*/s, '');
+    const text = untrimmed.trim();
     const cells = cellsOf(text);
     if (cells.length === 0 || /^sep=.?$/.test(text)) continue;
     const source = { path, line: index + 1 };
@@ -42,6 +47,7 @@ export function* replicaRows(file: string, path: string): Generator<ReplicaRow> 
     const header = count === 0 ? parseHeader(without(cells, zoneTitle), source) : undefined;
     if (header?.length) {
       columns = header;
+      headerLine = untrimmed;
       zoneColumn = zoneTitle;
       isAligned = text.includes('\t\t');
       continue;
@@ -51,7 +57,8 @@ export function* replicaRows(file: string, path: string): Generator<ReplicaRow> 
       columns !== undefined && !isAligned && skipsOptionalCell(tabbed, columns, zoneColumn);
     const { zone, rest } = splitZone(hasEmptyCell ? cellsOf(tabbed.join()) : cells, zoneColumn);
     const ordered = columns === undefined ? rest : inStandardOrder(rest, columns, text);
-    yield { source, text, zone, cells: splitAddress(ordered, count++) };
+    const isAmbiguous = hasAmbiguousBlank(headerLine, untrimmed, zone);
+    yield { source, text, zone, cells: splitAddress(ordered, count++), isAmbiguous };
   }
 }
 

@@ -28,10 +28,12 @@ export function followReplicas(
   // A pipe can be read only once.
   if (path === undefined || !statSync(path, { throwIfNoEntry: false })?.isFile())
     return { current: initial };
-  return new FollowedFile<readonly NodeAddress[]>(components, [path], (previous = initial) => {
+  return new FollowedFile<readonly NodeAddress[]>(components, [path], (previous) => {
     // Scripts start nodes from temporary files.
-    if (statSync(path, { throwIfNoEntry: false }) === undefined) return previous;
-    const replicas = parseReplicas(readTextFile(path), path);
+    if (statSync(path, { throwIfNoEntry: false }) === undefined) return previous ?? initial;
+    // The command that started the node has already printed the warnings of the first version.
+    const warn = previous && ((message: string) => components.logger.warn(message));
+    const replicas = parseReplicas(readTextFile(path), path, warn);
     if (namesOf(replicas) === namesOf(initial)) return replicas;
     throw errorAt(
       { path, line: 1 },
