@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import type { ServerHttp2Stream } from 'node:http2';
 import { it } from 'node:test';
+import { copyInterval } from '../../../../src/base/churn-map.ts';
+import { requestBytesInFlightMax } from '../../../../src/base/limits.ts';
 import { RequestQuota } from '../../../../src/server/api/request/request-quota.ts';
 
 it('admits 64 MiB of headers of unfinished requests, and small headers regardless', () => {
@@ -14,4 +16,13 @@ it('admits 64 MiB of headers of unfinished requests, and small headers regardles
   assert.deepEqual([admit(64 * 1024), admit(1_000)], [false, true]);
   for (const event of ['end', 'close']) first.emit(event);
   assert.deepEqual([admit(64 * 1024), admit(64 * 1024)], [true, false]);
+});
+
+it('gives up the oldest uploads in order, however many must make room', () => {
+  const quota = new RequestQuota();
+  const ids = Array.from({ length: 4 * copyInterval }, (_, id) => id);
+  const givenUp: number[] = [];
+  for (const id of ids) quota.add({ bytes: 0, giveUp: () => givenUp.push(id) }, 1);
+  quota.add({ bytes: 0, giveUp: assert.fail }, requestBytesInFlightMax - 1);
+  assert.deepEqual(givenUp, ids.slice(0, -1));
 });
