@@ -25,6 +25,7 @@ import type { RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
+import { ChurnMap } from '../../base/churn-map.ts';
 import type { ClientConnection } from '../../model/client-connection.ts';
 import type { Proof } from '../../model/proof.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
@@ -85,10 +86,10 @@ export class ClientListener {
   readonly #isTlsRequired: boolean;
   readonly #listening: ListeningSockets;
   /** Every open connection, including tunnels. */
-  readonly #sockets = new Set<Socket>();
+  readonly #sockets = new ChurnMap<Socket, Socket>();
   readonly #tunnelsFromWorkers = new Set<Socket>();
   /** The sockets whose protocol is not yet known. */
-  readonly #detecting = new Set<Socket>();
+  readonly #detecting = new ChurnMap<Socket, Socket>();
 
   constructor(given: ClientListenerComponents) {
     const { tls, admits = () => true } = given;
@@ -148,7 +149,7 @@ export class ClientListener {
   /** Detects the protocol of a new connection, and serves it. */
   take(socket: Socket): void {
     if (!this.#track(socket)) return;
-    this.#detecting.add(socket);
+    this.#detecting.set(socket, socket);
     detectProtocol(this.#clock, socket, (protocol) => {
       this.#detecting.delete(socket);
       if (protocol === undefined) return;
@@ -172,7 +173,7 @@ export class ClientListener {
   /** Stops accepting connections and waits for open calls, aborting them after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     this.#listening.close();
-    for (const socket of this.#detecting) socket.destroy();
+    for (const socket of this.#detecting.values()) socket.destroy();
     const force = this.#clock.schedule(graceMs, () => this.#destroyAll());
     await new Promise<void>((resolve) => this.#grpc.tryShutdown(() => resolve()));
     while (this.#sockets.size > 0) {
@@ -196,7 +197,7 @@ export class ClientListener {
       this.#rejectOverLimit(socket);
       return false;
     }
-    this.#sockets.add(socket);
+    this.#sockets.set(socket, socket);
     socket.once('close', () => this.#sockets.delete(socket));
     return true;
   }
@@ -220,7 +221,7 @@ export class ClientListener {
   }
 
   #destroyAll(): void {
-    for (const socket of this.#sockets) socket.destroy();
+    for (const socket of this.#sockets.values()) socket.destroy();
   }
 
   #serveClient(protocol: Protocol, socket: Socket, connection: ClientConnection): void {

@@ -21,6 +21,8 @@ export class Deliveries {
     const http2Stream = response instanceof Http2ServerResponse ? response.stream : undefined;
     const delivery = new Delivery({ connection: connectionOf(socket), http2Stream });
     const all = this.#open.get(socket) ?? this.#watch(socket);
+    // An HTTP/2 request has its own socket object, which an entry would keep alive with the request.
+    if (http2Stream === undefined) this.#open.set(socket, all);
     all.add(delivery);
     response.on('close', () => {
       all.delete(delivery);
@@ -31,7 +33,6 @@ export class Deliveries {
 
   #watch(socket: Socket): Set<Delivery> {
     const all = new Set<Delivery>();
-    this.#open.set(socket, all);
     socket.on('close', () => {
       for (const delivery of all) this.#responseQuota.close(delivery);
     });
