@@ -36,10 +36,15 @@ export function withLazyEntries<Fields extends object>(
   fields: Fields,
   convert: () => Entry[],
 ): Fields & { readonly entries: Entry[] } {
-  return {
-    ...fields,
-    get entries(): Entry[] {
-      return convert();
-    },
-  };
+  const properties = { [convertKey]: { value: convert }, entries: lazyEntries };
+  return Object.defineProperties({ ...fields }, properties) as Fields & { entries: Entry[] };
 }
+
+const convertKey = Symbol('convert');
+/** Shared by all responses: V8 keeps a getter, and everything it refers to, until a full collection. */
+const lazyEntries = {
+  enumerable: true,
+  get(this: { [convertKey](): Entry[] }): Entry[] {
+    return this[convertKey]();
+  },
+};

@@ -171,6 +171,6 @@ export class ReplicaFollower {
     const { replicas, ring } = this.#context;
     if (!replicas.servesReads(this.node)) return undefined;
     const { epoch } = ring.current;
-    return askReplica(this.#context, this.node, { ...request, epoch }, 'urgent', timeoutMs);
+    return askReplica(this.#context, this.node, { epoch, ...request }, 'urgent', timeoutMs);
   }
 }

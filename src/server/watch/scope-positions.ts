@@ -21,11 +21,13 @@ export function scopePositions(
   if (areSameRanges(readable, [range])) return watch(position);
   const bounds = readable.map(({ start, end }) => [formatHex(start), end && formatHex(end)]);
   const scope = `${murmur3(encodeText(bounds.join())).toString(36)}/`;
-  return (async function* () {
-    for await (const events of watch(position && replaceScope(range, position, scope, ''))) {
-      yield { ...events, position: replaceScope(range, events.position, '', scope) };
-    }
-  })();
+  return withScope(range, scope, () => watch(position && replaceScope(range, position, scope, '')));
+}
+
+async function* withScope(range: KeyRange, scope: string, watch: () => AsyncIterable<WatchEvents>) {
+  for await (const events of watch()) {
+    yield { ...events, position: replaceScope(range, events.position, '', scope) };
+  }
 }
 
 /** Drops the replicas that are not in the scope `from`. */

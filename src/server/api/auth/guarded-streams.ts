@@ -1,3 +1,4 @@
+import { ChurnMap } from '../../../base/churn-map.ts';
 import type { Proof } from '../../../model/proof.ts';
 import type { StreamContext } from '../request/engine.ts';
 
@@ -19,10 +20,9 @@ interface GuardedCall<Response> {
  */
 export class GuardedStreams {
   /** The check of each open stream, and the certificate that the stream depends on. */
-  readonly #open = new Map<() => void, Proof | undefined>();
+  readonly #open = new ChurnMap<() => void, Proof | undefined>();
 
   run<Response>(call: GuardedCall<Response>, context: StreamContext): AsyncIterable<Response> {
-    const open = this.#open;
     const cancels: (() => void)[] = [];
     let denial: unknown;
     const check = (): void => {
@@ -40,29 +40,36 @@ export class GuardedStreams {
     };
     // Starting outside the generator keeps the handler's argument errors synchronous.
     const responses = call.start({ ...context, onCancel });
-    return (async function* () {
-      open.set(check, call.proof);
-      try {
-        for await (const response of responses) {
-          check();
-          if (denial !== undefined) {
-            await call.discard(response);
-            break;
-          }
-          yield response;
+    return this.#forward(call, responses, check, () => denial);
+  }
+
+  async *#forward<Response>(
+    call: GuardedCall<Response>,
+    responses: Responses<Response>,
+    check: () => void,
+    denial: () => unknown,
+  ): AsyncIterable<Response> {
+    this.#open.set(check, call.proof);
+    try {
+      for await (const response of responses) {
+        check();
+        if (denial() !== undefined) {
+          await call.discard(response);
+          break;
         }
-      } catch (error: unknown) {
-        throw denial ?? error;
-      } finally {
-        open.delete(check);
+        yield response;
       }
-      // A cancelled handler may end normally, which would look like a complete result.
-      if (denial !== undefined) throw denial;
-    })();
+    } catch (error: unknown) {
+      throw denial() ?? error;
+    } finally {
+      this.#open.delete(check);
+    }
+    // A cancelled handler may end normally, which would look like a complete result.
+    if (denial() !== undefined) throw denial();
   }
 
   /** Checks the selected streams, and cancels those that have lost access. */
   recheck(isAffected: (proof: Proof | undefined) => boolean): void {
-    for (const [check, proof] of this.#open) if (isAffected(proof)) check();
+    for (const [check, proof] of [...this.#open.current]) if (isAffected(proof)) check();
   }
 }

@@ -2,6 +2,8 @@ import { areSameRanges, isWithin, type KeyRange } from '../../../model/key-range
 import type { WatchEvents, WatchQuery } from '../../../model/range-request.ts';
 import type { StreamContext, StreamHandler } from '../request/engine.ts';
 
+type Responses = ReturnType<StreamHandler<WatchQuery, WatchEvents>>;
+
 /**
  * Runs a watch that delivers only readable keys. When the readable ranges change, the watch restarts:
  * the caller must drop the keys that it can no longer follow, and load those that were hidden.
@@ -15,42 +17,45 @@ export function restrictWatch(
   context: StreamContext,
   readableRanges: () => readonly KeyRange[],
 ): AsyncIterable<WatchEvents> {
-  let readable = readableRanges();
+  const readable = readableRanges();
   let cancel: (() => void) | undefined;
   let isCancelled = false;
   const onCancel = (callback: () => void) => {
     cancel = callback;
     if (isCancelled) callback();
   };
-  const open = (from: WatchQuery) => handle({ ...from, readable }, { ...context, onCancel });
+  const open = (from: WatchQuery) => handle(from, { ...context, onCancel });
   // Opened before the response starts, so that an invalid position gets an HTTP error status.
-  let responses = open(query);
+  const responses = open({ ...query, readable });
   context.onCancel?.(() => {
     isCancelled = true;
     cancel?.();
   });
+  const restart = (readable: readonly KeyRange[]) =>
+    open({ range: query.range, includesCurrent: true, position: undefined, readable });
+  return forward(responses, readable, readableRanges, restart);
+}
 
-  /** @returns whether it stopped because the readable ranges changed. */
-  async function* forward(isRestart: boolean): AsyncGenerator<WatchEvents, boolean> {
-    let isRestartDue = isRestart;
+/** Filters the responses, and replaces them with those of `restart` when the readable ranges change. */
+async function* forward(
+  firstResponses: Responses,
+  firstReadable: readonly KeyRange[],
+  readableRanges: () => readonly KeyRange[],
+  restart: (readable: readonly KeyRange[]) => Responses,
+): AsyncIterable<WatchEvents> {
+  let [responses, readable] = [firstResponses, firstReadable];
+  for (let isRestartDue = false; ; isRestartDue = true) {
+    const before = readable;
     for await (const events of responses) {
-      const before = readable;
       readable = readableRanges();
-      if (!areSameRanges(before, readable)) return true;
+      if (!areSameRanges(before, readable)) break;
       const changes = events.changes.filter(({ key }) =>
         before.some((part) => isWithin(key, part)),
       );
       yield { ...events, changes, isRestart: events.isRestart || isRestartDue };
       isRestartDue = false;
     }
-    return false;
+    if (areSameRanges(before, readable)) return;
+    responses = restart(readable);
   }
-
-  return (async function* () {
-    let isChanged = yield* forward(false);
-    while (isChanged) {
-      responses = open({ range: query.range, includesCurrent: true, position: undefined });
-      isChanged = yield* forward(true);
-    }
-  })();
 }

@@ -4,6 +4,7 @@
  * the longest-stalled stream under the same limits is therefore ended. Its client receives the reason
  * after the responses that were already sent.
  */
+import { ChurnMap } from '../../../base/churn-map.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Handlers, HandlersWith, StreamHandler } from './engine.ts';
@@ -29,7 +30,7 @@ interface OpenStream {
 /** The open streams that share a limit. */
 class StreamGroup {
   readonly #clock: Clock;
-  readonly #open = new Set<OpenStream>();
+  readonly #open = new ChurnMap<OpenStream, OpenStream>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -44,7 +45,7 @@ class StreamGroup {
 
   async *#run<Response>(responses: AsyncGenerator<Response, void>): AsyncIterable<Response> {
     const stream = { responses, unreadSinceMs: Number.POSITIVE_INFINITY };
-    this.#open.add(stream);
+    this.#open.set(stream, stream);
     let isPreempted = false;
     try {
       for await (const response of responses) {
@@ -65,7 +66,7 @@ class StreamGroup {
   async #preemptOldest(): Promise<void> {
     const untilMs = this.#clock.monotonicMs() - stalledAfterMs;
     let oldest: OpenStream | undefined;
-    for (const stream of this.#open) {
+    for (const stream of this.#open.values()) {
       if (stream.unreadSinceMs < (oldest?.unreadSinceMs ?? untilMs)) oldest = stream;
     }
     if (oldest === undefined) return;

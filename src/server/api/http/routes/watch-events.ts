@@ -39,23 +39,26 @@ export function watchEvents(
     context,
   );
   let isResumable = position !== undefined;
-  const format = (response: WatchEvents): string => {
+  const format = (events: WatchEvents): string => {
+    const response = mustRestart ? { ...events, isRestart: true } : events;
+    mustRestart = false;
     isResumable = response.isCurrent || (isResumable && !response.isRestart);
     const id = (isResumable && asBuffer(response.position).toString('base64url')) || restartId;
     return `id: ${id}\ndata: ${method?.encode(response, true)}\n`;
   };
-  return (async function* () {
-    try {
-      for await (const response of responses) {
-        // Unlike `Buffer.from`, this uses no pool. Events wait for as long as the client does not read.
-        yield encodeText(format(mustRestart ? { ...response, isRestart: true } : response));
-        mustRestart = false;
-      }
-    } catch (thrown: unknown) {
-      const { code: reason, message, retryable } = toHandlerError(thrown, logger, undefined);
-      yield Buffer.from(
-        `event: error\ndata: ${JSON.stringify({ reason, message, retryable })}\n\n`,
-      );
-    }
-  })();
+  return encodeEvents(responses, format, logger);
+}
+
+async function* encodeEvents(
+  responses: ReturnType<Handlers['watch']>,
+  format: (events: WatchEvents) => string,
+  logger: Logger,
+): AsyncIterable<Uint8Array> {
+  try {
+    // Unlike `Buffer.from`, this uses no pool. Events wait for as long as the client does not read.
+    for await (const response of responses) yield encodeText(format(response));
+  } catch (thrown: unknown) {
+    const { code: reason, message, retryable } = toHandlerError(thrown, logger, undefined);
+    yield Buffer.from(`event: error\ndata: ${JSON.stringify({ reason, message, retryable })}\n\n`);
+  }
 }
