@@ -1,3 +1,4 @@
+import { ChurnMap } from '../base/churn-map.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { Clock } from './clock.ts';
 
@@ -10,7 +11,7 @@ const graceMsDefault = 5_000;
  */
 export class OpenWork {
   readonly #closing = new AbortController();
-  readonly #open = new Set<Promise<unknown>>();
+  readonly #open = new ChurnMap<Promise<unknown>, Promise<unknown>>();
 
   /** Aborted when the client begins to close. */
   get signal(): AbortSignal {
@@ -20,7 +21,7 @@ export class OpenWork {
   /** Delays closing until `work` settles. @returns the same promise. */
   add<T>(work: Promise<T>): Promise<T> {
     const remove = () => this.#open.delete(work);
-    this.#open.add(work);
+    this.#open.set(work, work);
     work.then(remove, remove);
     return work;
   }
@@ -36,7 +37,7 @@ export class OpenWork {
     if (this.#open.size === 0) return undefined;
     return new Promise((resolve) => {
       const timer = clock.schedule(graceMs, resolve);
-      void Promise.allSettled(this.#open).then(() => {
+      void Promise.allSettled(this.#open.values()).then(() => {
         timer.cancel();
         resolve();
       });

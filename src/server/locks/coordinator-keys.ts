@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { asBuffer, decodeText, encodeText } from '../../base/bytes.ts';
+import { ChurnMap } from '../../base/churn-map.ts';
 import { timeoutMsDefault } from '../../base/limits.ts';
 import type {
   ConditionalKeys,
@@ -33,7 +34,7 @@ const quorum = { level: 'QUORUM', timeoutMs: timeoutMsDefault, isExplained: fals
 export class CoordinatorKeys implements ConditionalKeys {
   readonly #components: KeyComponents;
   /** The requests in flight for each key, oldest first. */
-  readonly #pending = new Map<string, Set<{ readonly startMs: number }>>();
+  readonly #pending = new ChurnMap<string, Set<{ readonly startMs: number }>>();
 
   constructor(components: KeyComponents) {
     this.#components = components;
