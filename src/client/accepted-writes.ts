@@ -17,7 +17,7 @@ Reflect.defineProperty(globalThis, globalName, { value: shared, configurable: tr
 
 /** Every `QuorateClient`. Anything else that an adapter receives is a wrapper or a fake. */
 export const knownClients: WeakSet<object> = shared.clients;
-/** Each unsettled write and its client. If the client is wrapped, the owner is not in `knownClients`. */
+/** A ticket for each unsettled write, and its client. If the client is wrapped, the owner is not in `knownClients`. */
 export const acceptedWrites: Map<object, object> = shared.writes;
 
 const pollMs = 5;
