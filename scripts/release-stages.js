@@ -26,7 +26,7 @@ const tests = (name) => ({
 export const stages = [
   { name: 'static', lane: 'alone', command: () => [node, 'scripts/check.js'] },
   { ...tests('fast'), lane: 'alone' },
-  { name: 'costs', lane: 'alone', command: () => check('costs/call-costs.check') },
+  { name: 'costs', lane: 'alone', command: () => check('costs/main') },
   { ...tests('timing'), lane: 'alone', tools: ['java', 'grpcurl'] },
   { ...tests('nemesis'), lane: 'alone' },
   {

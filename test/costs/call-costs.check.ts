@@ -1,21 +1,16 @@
 /**
- * `npm run release:check -- costs`: compares the costs of a call with those of the latest release, or
+ * Compares the costs of a call with those of the latest release, or
  * of the commit in `QUORATE_TEST_BASELINE`. It judges counts, because CPU time differs by a tenth between
  * clusters of one build. Counts depend on batching, so both builds are loaded at the same time.
  */
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { median } from '../../bench/framework/median.ts';
-import { CliProcess, mainPath, type ProcessCluster, startCluster } from '../support/processes.ts';
+import { type CliProcess, mainPath } from '../support/processes.ts';
 import { latestRelease, releaseProgram } from '../upgrade/release-build.ts';
 import type { Load } from './caller-main.ts';
+import { type Build, responseOf, run, start } from './measured-build.ts';
 import type { Usage } from './usage-probe.ts';
-
-interface Build {
-  readonly cluster: ProcessCluster;
-  readonly caller: CliProcess;
-}
 
 const costNames = [
   'write system calls',
@@ -32,26 +27,6 @@ const loads: readonly (Load & { readonly warmUpCalls: number })[] = [
   { workload: 'conditional put', callers: 16, calls: 800, warmUpCalls: 10_000 },
   { workload: 'session save', callers: 16, calls: 400, warmUpCalls: 4_000 },
 ];
-
-async function start(program: string): Promise<Build> {
-  const env = { NODE_OPTIONS: `--import=${new URL('usage-probe.js', import.meta.url)}` };
-  const cluster = await startCluster({ nodes: 3, isDurable: true, env, programOf: () => program });
-  const url = `quorate://${cluster.names.map((name) => cluster.address(name))}`;
-  const callerMain = join(import.meta.dirname, 'caller-main.js');
-  return { cluster, caller: new CliProcess([program, url], { program: callerMain, env }) };
-}
-
-/** The line that a process prints in response to `request`. */
-async function responseOf(child: CliProcess, request: () => void): Promise<string> {
-  const { length } = child.stdout;
-  request();
-  await child.until('it responds', () => child.stdout.includes('\n', length), 300_000);
-  return child.stdout.slice(length);
-}
-
-async function run({ caller }: Build, load: Load): Promise<void> {
-  await responseOf(caller, () => caller.type(JSON.stringify(load)));
-}
 
 async function measure(build: Build, load: Load): Promise<Costs> {
   const { cluster, caller } = build;
@@ -75,7 +50,9 @@ describe(`compared with ${baseline}`, () => {
   const builds: Build[] = [];
 
   before(async () => {
-    for (const program of [releaseProgram(baseline), mainPath]) builds.push(await start(program));
+    for (const program of [releaseProgram(baseline), mainPath]) {
+      builds.push(await start(program, 'usage-probe.js'));
+    }
     for (const { workload, warmUpCalls: calls } of loads) {
       await Promise.all(builds.map((build) => run(build, { workload, callers: 128, calls })));
     }

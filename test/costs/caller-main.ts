@@ -1,14 +1,15 @@
 /**
  * `node caller-main.js PROGRAM URL`: calls a cluster with the typed client of the build that contains
- * PROGRAM. Runs each {@link Load} that it reads from stdin, and then prints a line. Exits if a call fails.
+ * PROGRAM, or its first node with plain gRPC or HTTP. Runs each {@link Load} that it reads from stdin,
+ * and then prints a line. Exits if a call fails.
  */
-import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
-import session, { type SessionData } from 'express-session';
-import { testSeed } from '../support/seed.ts';
-import { SeededRandom } from '../support/simulated-time.ts';
+import session from 'express-session';
+import { keyWorkloads, sessionWorkloads, streamWorkloads } from './client-workloads.ts';
+import { grpcClusterWorkloads, grpcKeyWorkloads, grpcLockWorkloads } from './grpc-workloads.ts';
+import { httpWorkloads } from './http-workloads.ts';
+import { keys, value } from './workload.ts';
 
 export interface Load {
   readonly workload: keyof typeof workloads;
@@ -24,36 +25,15 @@ const { sessionStore }: typeof import('../../src/client/adapters/express-session
 );
 
 const client = await QuorateClient.connect(url, { timeoutMs: 30_000 });
-const store: session.Store = sessionStore(session, client);
-const [getSession, setSession] = [
-  promisify(store.get.bind(store)),
-  promisify(store.set.bind(store)),
-];
-const random = new SeededRandom(testSeed);
-const keys = Array.from({ length: 5_000 }, (_, index) => `key${index}`);
-const value = 'v'.repeat(100);
-const hourMs = 3_600_000;
-const versions: string[] = [];
-
+const [address = ''] = url.replace('quorate://', '').split(',');
 const workloads = {
-  async 'get or put'(): Promise<void> {
-    if (random.fraction() < 0.5) await client.put(random.pick(keys), value);
-    else assert.equal(await client.get(random.pick(keys)), value);
-  },
-  async 'conditional put'(caller: number): Promise<void> {
-    const key = `cas${caller}`;
-    const ifVersion = versions[caller] ?? (await client.put(key, value)).version;
-    const result = await client.put(key, value, { ifVersion });
-    assert.ok(result.applied);
-    versions[caller] = result.version;
-  },
-  async 'session save'(caller: number): Promise<void> {
-    const id = `session${caller}`;
-    const cookie = { originalMaxAge: hourMs, expires: new Date(Date.now() + hourMs) };
-    const profile = String(random.fraction()).padEnd(900);
-    const loaded = (await getSession(id)) ?? ({} as SessionData);
-    await setSession(id, Object.assign(loaded, { cookie, profile }));
-  },
+  ...keyWorkloads(client),
+  ...streamWorkloads(client),
+  ...sessionWorkloads(sessionStore(session, client)),
+  ...grpcKeyWorkloads(address),
+  ...grpcLockWorkloads(address),
+  ...grpcClusterWorkloads(address),
+  ...httpWorkloads(address),
 };
 
 await client.putMany(keys.map((key) => [key, value] as const));
@@ -67,3 +47,5 @@ for await (const line of createInterface(process.stdin)) {
   process.stdout.write('done\n');
 }
 await client.close();
+// The gRPC and HTTP connections are still open.
+process.exit();
