@@ -7,9 +7,9 @@ import { SimulatedCluster, textOf, textValue } from '../../support/simulated-clu
 const key = Uint8Array.of(7);
 const other = Uint8Array.of(7, 1);
 
-/** Two nodes, so that every quorum needs replica1. It has the key in doubt for `doubtMs`. */
-async function withDoubt(doubtMs: number, value = 'stored') {
-  const cluster = await SimulatedCluster.start({ nodes: 2, isDurable: true });
+/** With two nodes, every quorum needs replica1. It has the key in doubt for `doubtMs`. */
+async function withDoubt(doubtMs: number, value = 'stored', nodes = 2) {
+  const cluster = await SimulatedCluster.start({ nodes, isDurable: true });
   await cluster.put('replica0', 7, value);
   const endMs = cluster.time.nowMs + doubtMs;
   const isInDoubt = () => cluster.time.nowMs < endMs;
@@ -37,6 +37,12 @@ describe('while a replica that the quorum needs is briefly in doubt', () => {
       assert.equal(await (await withDoubt(700)).get(node, 7), 'stored');
     });
   }
+
+  it('a get succeeds although the third replica has just frozen', async () => {
+    const cluster = await withDoubt(150, 'stored', 3);
+    cluster.host('replica2').pause();
+    assert.equal(await cluster.get('replica0', 7), 'stored');
+  });
 
   it('an Expire succeeds', async () => {
     const cluster = await withDoubt(700);
