@@ -13,7 +13,7 @@ import {
   requestsInFlightMax,
   responseQuotaBytesMax,
   startedWriteBytesMax,
-  waitingWriteBytesMax,
+  waitingWriteShareBytes,
 } from './limits.ts';
 
 export interface CapacityLimits {
@@ -27,7 +27,7 @@ export interface CapacityLimits {
   readonly linkRequestsMax: number;
   readonly linkBytesMax: number;
   readonly startedWriteBytesMax: number;
-  readonly waitingWriteBytesMax: number;
+  readonly waitingWriteShareBytes: number;
   /** Conditional writes that wait for one key on a coordinator. */
   readonly latchWaitersMax: number;
   /** Pending proposals of a replica. They come from writes in progress and failed coordinators. */
@@ -61,7 +61,7 @@ export const defaultCapacity: CapacityLimits = {
   linkRequestsMax,
   linkBytesMax,
   startedWriteBytesMax,
-  waitingWriteBytesMax,
+  waitingWriteShareBytes,
   latchWaitersMax: 1_024,
   proposalsMax: 10_000,
   readRepairsInFlightMax: 256,

@@ -66,8 +66,8 @@ export const frameBytesMax = mebibyte;
 
 /** Memory limit for the writes that storage has started. Further writes wait until their deadline. */
 export const startedWriteBytesMax = 32 * mebibyte;
-/** Memory limit for those waiting writes: the quotas of the node's own coordinator and of two peer links. */
-export const waitingWriteBytesMax = requestBytesInFlightMax + 2 * linkBytesMax;
+/** Waiting writes may take as much as their senders' quotas: one share per peer, and two for the node itself. */
+export const waitingWriteShareBytes = linkBytesMax;
 /** The objects and promises of a queued request or table change, beside its key and value. */
 export const queuedWriteOverheadBytes = 1_536;
 

@@ -40,7 +40,7 @@ export const livenessMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/coordinator/quorum/read-operation.js',
-        find: 'this.#isPostponed ||= isPostponed(reply);',
+        find: 'this.#isPostponed = true;',
         replace: '',
       },
     ],
@@ -110,6 +110,6 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
         replace: 'false',
       },
     ],
-    test: [slowDisks, 'with three slow disks'],
+    test: [slowDisks, 'marks tokens dirty instead'],
   },
 ];

@@ -18,7 +18,7 @@ export class ScaledCapacity {
 
   /** Divides only the limits of the disk queue. */
   limitDiskQueue(divisor: number): void {
-    this.#divide(['startedWriteBytesMax', 'waitingWriteBytesMax'], divisor);
+    this.#divide(['startedWriteBytesMax', 'waitingWriteShareBytes'], divisor);
   }
 
   #divide(names: readonly (keyof CapacityLimits)[], divisor: number): void {

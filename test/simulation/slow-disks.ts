@@ -90,7 +90,7 @@ export async function probeSlowDisks(
 
 /** Slows a disk, and measures what waits for it without relying on the node's own accounting. */
 function throttle(cluster: SimulatedCluster, node: string, problems: Set<string>) {
-  const { startedWriteBytesMax, waitingWriteBytesMax } = cluster.capacity;
+  const { startedWriteBytesMax, waitingWriteShareBytes } = cluster.capacity;
   const { fileSystem } = cluster.disk(node);
   fileSystem.bytesPerSecond = bytesPerSecond;
   fileSystem.onCommit = (changes) => {
@@ -111,7 +111,7 @@ function throttle(cluster: SimulatedCluster, node: string, problems: Set<string>
       respond(index, reply);
     };
     handle(requests, onReply, deadlineMs);
-    if (openBytes > startedWriteBytesMax + waitingWriteBytesMax + 2 * batchBytesMax)
+    if (openBytes > startedWriteBytesMax + 4 * waitingWriteShareBytes + 2 * batchBytesMax)
       problems.add(`the unanswered requests of ${node} exceed its limit`);
   };
   return meter;

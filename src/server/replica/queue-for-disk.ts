@@ -12,16 +12,17 @@ export type Respond = (index: number, reply: ReplicaReply) => void;
  * To the protocols, the wait is a network delay, because the replica has not examined those requests yet.
  *
  * The writes of a batch start or are refused together, since any one of them retains their peer frame.
- * A refused record marks its token dirty, so that the replica catches up even if no coordinator keeps hints.
+ * A refused record marks its token dirty, so that repair copies it even if no coordinator keeps hints.
  */
 export function queueForDisk(
-  { diskQueue, dirty, node, ring }: ReplicaContext,
+  context: ReplicaContext,
   batch: { readonly requests: readonly ReplicaRequest[]; readonly deadlineMs: number },
   respond: Respond,
   handle: (requests: readonly ReplicaRequest[], respond: Respond) => void,
 ): void {
-  const writes = select(batch.requests, needsDisk, respond);
-  const others = select(batch.requests, (request) => !needsDisk(request), respond);
+  const { diskQueue, dirty, node, ring } = context;
+  const writes = select(batch.requests, (request) => mustWait(context, request), respond);
+  const others = select(batch.requests, (request) => !mustWait(context, request), respond);
   const drop = () => {
     const { partitioner } = ring.current;
     const tokens = writes.requests.flatMap(storedKeys).map((key) => partitioner.tokenOf(key));
@@ -50,20 +51,30 @@ function select(
   return { requests, respond: (position, reply) => respond(indexes[position] ?? 0, reply) };
 }
 
-/** Prepares are included, so that they keep their order with the accepts and commits of their key. */
-function needsDisk({ operation }: ReplicaRequest): boolean {
-  return diskOperations.has(operation);
+/**
+ * A conditional write waits only once, to be accepted: its other phases bring no new record. They wait too
+ * on an overloaded disk, where they could retain their frames for many seconds.
+ */
+function mustWait({ diskQueue, storage }: ReplicaContext, request: ReplicaRequest): boolean {
+  switch (request.operation) {
+    case 'store':
+    case 'accept-batch':
+    case 'replicate-batch':
+      return true;
+    case 'prepare':
+    case 'prepare-batch':
+      return diskQueue.isOverloaded;
+    case 'accept':
+    case 'replicate': {
+      if (diskQueue.isOverloaded) return true;
+      if (request.operation === 'accept' && !request.isDecisive) return true;
+      const { version } = request.operation === 'accept' ? request.proposal : request.record;
+      return storage.proposals.hasAccepted(request.key, version) === false;
+    }
+    default:
+      return false;
+  }
 }
-
-const diskOperations: ReadonlySet<ReplicaRequest['operation']> = new Set([
-  'store',
-  'replicate',
-  'prepare',
-  'accept',
-  'replicate-batch',
-  'prepare-batch',
-  'accept-batch',
-] as const);
 
 function storedKeys(request: ReplicaRequest): readonly Uint8Array[] {
   if (request.operation === 'replicate-batch') return request.records.map(({ key }) => key);

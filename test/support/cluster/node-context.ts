@@ -33,13 +33,14 @@ export function contextOf(
   ring = ringOf('a', 'b', 'c'),
 ): NodeContext & { readonly ring: DurableRing; readonly diskQueue: DiskQueue } {
   const random = new SeededRandom(1);
+  const keeper = keeperOf(ring);
   return {
     node: ring.ownerOf(0),
     clock,
     random,
     logger: silentLogger,
-    ring: keeperOf(ring),
-    diskQueue: new DiskQueue({ clock }, undefined),
+    ring: keeper,
+    diskQueue: new DiskQueue({ clock, ring: keeper }, undefined),
   };
 }
 

@@ -91,7 +91,15 @@ export interface RecordStore {
 export interface ProposalStore {
   readonly proposals: Pick<
     Proposals,
-    'count' | 'list' | 'doubtedCount' | 'doubtedKeys' | 'isDoubted' | 'doubt' | 'onDoubt' | 'trust'
+    | 'count'
+    | 'list'
+    | 'doubtedCount'
+    | 'doubtedKeys'
+    | 'isDoubted'
+    | 'hasAccepted'
+    | 'doubt'
+    | 'onDoubt'
+    | 'trust'
   >;
   /** @throws QuorateError RECORD_DAMAGED. */
   proposalOf(key: Uint8Array): Proposal | undefined;

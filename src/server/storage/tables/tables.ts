@@ -1,7 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { SpaceAlarm } from './disk-reserve.ts';
-import type { CommitQueue } from './group-commit.ts';
 import type { StorageError } from './storage-error.ts';
 
 /**
@@ -88,6 +87,14 @@ export type TablesState = 'open' | 'read-only' | 'failed';
 
 /** Receives the new state and the error that caused it. */
 export type StateListener = (state: TablesState, error: StorageError | undefined) => void;
+
+/** The writes that the tables have yet to complete. */
+export interface CommitQueue {
+  /** The memory that they hold. */
+  readonly queuedBytes: number;
+  /** Calls the listener whenever a transaction has succeeded or failed. */
+  onCommit(listener: () => void): void;
+}
 
 export interface Entry {
   readonly key: Uint8Array;
