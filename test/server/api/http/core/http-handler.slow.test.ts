@@ -231,6 +231,9 @@ it('pipelined HTTP requests run in order', async () => {
     `PUT /v1/keys/turn HTTP/1.1\r\nHost: 1.1.1.1\r\nContent-Length: 1\r\n\r\n${value}`;
   const get = 'GET /v1/keys/turn HTTP/1.1\r\nHost: 1.1.1.1\r\nConnection: close\r\n\r\n';
   assert.match(await api.send(put('1') + put('2') + get), /\r\n\r\n2$/);
+  // Node's HTTP/1 parser also accepts this version in a request line.
+  const mislabelled = get.replace('HTTP/1.1', 'HTTP/2.0');
+  assert.match(await api.send(put('3') + mislabelled), /\r\n\r\n3$/);
 });
 
 it('a client disconnect cancels its read', async () => {
