@@ -56,6 +56,7 @@ function select(
  * on an overloaded disk, where they could retain their frames for many seconds.
  */
 function mustWait({ diskQueue, storage }: ReplicaContext, request: ReplicaRequest): boolean {
+  const { proposals } = storage;
   switch (request.operation) {
     case 'store':
     case 'accept-batch':
@@ -64,13 +65,17 @@ function mustWait({ diskQueue, storage }: ReplicaContext, request: ReplicaReques
     case 'prepare':
     case 'prepare-batch':
       return diskQueue.isOverloaded;
-    case 'accept':
-    case 'replicate': {
-      if (diskQueue.isOverloaded) return true;
-      if (request.operation === 'accept' && !request.isDecisive) return true;
-      const { version } = request.operation === 'accept' ? request.proposal : request.record;
-      return storage.proposals.hasAccepted(request.key, version) === false;
+    case 'accept': {
+      // A decisive request may repeat a plain one, and then shares its flush.
+      const isRepeated =
+        request.isDecisive && proposals.hasAccepted(request.key, request.proposal.version);
+      return diskQueue.isOverloaded || !isRepeated;
     }
+    case 'replicate':
+      return (
+        diskQueue.isOverloaded ||
+        proposals.hasAccepted(request.key, request.record.version) !== true
+      );
     default:
       return false;
   }

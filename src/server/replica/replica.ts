@@ -129,8 +129,16 @@ export class Replica {
   #afterAcceptance(request: ReplicaRequest): Promise<ReplicaReply> | undefined {
     if (!isWrite(request)) return undefined;
     const accepted = this.#context.storage.accepting(request.key, request.record.version);
-    const retry = () => this.#handleOne(request);
-    return accepted?.then(retry, retry);
+    if (accepted === undefined) return undefined;
+    const { diskQueue } = this.#context;
+    const bytes = heldBytes([request]);
+    const retry = () => {
+      const reply = this.#handleOne(request);
+      diskQueue.release(bytes);
+      return reply;
+    };
+    diskQueue.retain(bytes);
+    return accepted.then(retry, retry);
   }
 
   /**
