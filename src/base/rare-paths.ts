@@ -34,7 +34,7 @@ export const rarePaths = [
   'gc: round commits while another node is down',
   'gc: round leaves out a blocked token',
   'gc: round waits for a lease',
-  'get: postponed read restarts',
+  'get: postponing replica is asked again',
   'hints: burst is delayed',
   'hints: dropped by an operator',
   'hints: only ZooKeeper announces the target',

@@ -40,7 +40,7 @@ export const livenessMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/coordinator/quorum/read-operation.js',
-        find: 'this.#isPostponed = true;',
+        find: 'this.#retriesEndMs = (this.#startMs + this.#deadlineMs) / 2;',
         replace: '',
       },
     ],

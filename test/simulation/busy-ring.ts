@@ -7,6 +7,8 @@ import { encodeText } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { everything, rangeOfPrefix } from '../../src/model/key-range.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../src/model/partitioner.ts';
+import type { Ring } from '../../src/model/ring.ts';
+import { abortChange } from '../../src/server/ring/ring-change.ts';
 import { planJoin } from '../../src/server/ring/ring-plan.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 import { SimulatedConnection } from '../support/simulated-connection.ts';
@@ -16,6 +18,7 @@ import { rethrowUnlessFailedRequest } from './backups.ts';
 /** The ring changes in which a quorum needs the copying replica, and two in which it does not. */
 const ringChanges = {
   'from 1 to 2 nodes': { nodes: 1, action: 'join' },
+  'from 1 to 2 nodes and back': { nodes: 1, action: 'join', isAborted: true },
   'from 2 to 3 nodes': { nodes: 2, action: 'join' },
   'from 3 to 4 nodes while one is down': { nodes: 3, action: 'join', isOneDown: true },
   'from 4 to 3 nodes': { nodes: 4, action: 'leave' },
@@ -76,13 +79,27 @@ export async function probeBusyRing(
     await time.settle(cluster.stopNode(last));
     await time.advance(jointMs);
   } else {
-    const isMoving = () => cluster.ring.places.some(({ next }) => next !== undefined);
-    await time.until(isMoving, changeMsMax, 20);
-    await time.until(() => !isMoving(), changeMsMax, 100);
+    await time.until(() => isMoving(cluster.ring), changeMsMax, 20);
+    if ('isAborted' in change) await abortAtFirstDoubt(cluster, newcomer);
+    await time.until(() => !isMoving(cluster.ring), changeMsMax, 100);
   }
   await time.settle(load.stop());
   const failures = [...load.failures].map(([call, count]) => `${count} × ${call}`);
   return failures.length === 0 ? [] : [`${JSON.stringify(settings)}: ${failures.join(', ')}`];
+}
+
+function isMoving({ places }: Ring): boolean {
+  return places.some(({ next }) => next !== undefined);
+}
+
+/** Moves the tokens back while reads wait for the new replica. */
+async function abortAtFirstDoubt(cluster: SimulatedCluster, newcomer: string): Promise<void> {
+  const { proposals } = cluster.engine(newcomer).parts.storage;
+  await cluster.time.until(() => proposals.doubtedCount > 0, 2_000, 2).catch(() => undefined);
+  const { ringChanges } = cluster.engine('replica0').parts;
+  await cluster.time.settle(
+    ringChanges.decide((ring) => (isMoving(ring) ? abortChange(ring) : undefined)),
+  );
 }
 
 /** Callers of every kind that reads. Each key has one writer, so that no call times out by contention. */

@@ -210,7 +210,7 @@ export const rarePathGroups: readonly Group[] = [
   {
     name: 'a ring change under busy keys',
     run: liveness({ profile: { situation: 'busy ring', faults: 0, outageMs: 0 } }),
-    paths: ['get: postponed read restarts'],
+    paths: ['get: postponing replica is asked again'],
   },
   {
     name: 'large responses',

@@ -21,6 +21,10 @@ export class NodeSet {
   add(node: string): void {
     this.#bits |= bitOf(node, this.#candidates);
   }
+
+  delete(node: string): void {
+    this.#bits &= ~bitOf(node, this.#candidates);
+  }
 }
 
 /** A small map keyed by node, backed by an array to keep allocation cheap. */

@@ -11,12 +11,16 @@ const other = Uint8Array.of(7, 1);
 async function withDoubt(doubtMs: number, value = 'stored', nodes = 2) {
   const cluster = await SimulatedCluster.start({ nodes, isDurable: true });
   await cluster.put('replica0', 7, value);
+  doubtFor(cluster, doubtMs);
+  return cluster;
+}
+
+function doubtFor(cluster: SimulatedCluster, doubtMs: number): void {
   const endMs = cluster.time.nowMs + doubtMs;
   const isInDoubt = () => cluster.time.nowMs < endMs;
   const { proposals } = cluster.engine('replica1').parts.storage;
   proposals.isDoubted = (asked) => isInDoubt() && Buffer.compare(asked, key) === 0;
   proposals.doubtedKeys = () => (isInDoubt() ? [key] : []);
-  return cluster;
 }
 
 async function countKeys(cluster: SimulatedCluster, range = everything): Promise<number> {
@@ -42,6 +46,25 @@ describe('while a replica that the quorum needs is briefly in doubt', () => {
     const cluster = await withDoubt(150, 'stored', 3);
     cluster.host('replica2').pause();
     assert.equal(await cluster.get('replica0', 7), 'stored');
+  });
+
+  it('a get succeeds although the third replica cannot store its write-back', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
+    cluster.disk('replica2').fileSystem.stall();
+    await cluster.put('replica0', 7, 'stored');
+    doubtFor(cluster, 150);
+    assert.equal(await cluster.get('replica0', 7), 'stored');
+  });
+
+  it('a get succeeds if that replica leaves the ring meanwhile', async () => {
+    const cluster = await withDoubt(0);
+    cluster.engine('replica1').parts.storage.proposals.isDoubted = () => true;
+    const read = cluster.startRead('replica0', 7, 'QUORUM', 30_000);
+    await cluster.time.settle(cluster.leave('replica0', 'replica1'));
+    assert.equal(
+      textOf((await cluster.time.settle(read)).record?.value ?? assert.fail()),
+      'stored',
+    );
   });
 
   it('an Expire succeeds', async () => {

@@ -51,8 +51,8 @@ export type ReadStep =
  * For an absent key, a replica reports its GC threshold (the clock below which it may have purged
  * tombstones) as the version. The read treats such a threshold version as a tombstone.
  *
- * A failed replica no longer counts. The other replies stay valid, because all were given during
- * this read.
+ * A failed replica no longer counts, unless it is reinstated. The other replies stay valid, because all
+ * were given during this read.
  */
 export class ReadCore {
   readonly #plan: ReplicaPlan;
@@ -127,6 +127,12 @@ export class ReadCore {
     }
     // If no remaining replica holds that record, an older value must be fetched.
     if (this.newestRecord() === undefined) this.#newestRecord = undefined;
+  }
+
+  /** Lets a failed replica count again, because its refusal was temporary. The caller must ask it. */
+  reinstate(node: string): void {
+    this.#failed.delete(node);
+    this.#writtenBack.delete(node);
   }
 
   /** Notes that the value is being fetched from a replica. */
