@@ -67,7 +67,7 @@ export const frameBytesMax = mebibyte;
 /** Memory limit for the writes that storage has started. Further writes wait until their deadline. */
 export const startedWriteBytesMax = 32 * mebibyte;
 /** Waiting writes may take as much as their senders' quotas: one share per peer, and two for the node itself. */
-export const waitingWriteShareBytes = linkBytesMax;
+export const waitingWriteShareBytes = Math.max(linkBytesMax, requestBytesInFlightMax / 2);
 /** The objects and promises of a queued request or table change, beside its key and value. */
 export const queuedWriteOverheadBytes = 1_536;
 
