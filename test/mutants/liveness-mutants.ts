@@ -91,6 +91,17 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
     test: ['test/scenarios/watches/resumed-watches.test.js', 'restarts once GC'],
   },
   {
+    name: 'ends a doubt while its own record is still behind',
+    edits: [
+      {
+        file: 'src/server/repair/paxos-repair.js',
+        find: 'isBehind && compareVersions(held, storage.proposalOf(key)?.record.version) < 0',
+        replace: 'false',
+      },
+    ],
+    test: ['test/scenarios/quorum/keys-in-doubt.slow.test.js', 'while its full disk'],
+  },
+  {
     name: 'drops a write for a slow disk without marking its token',
     edits: [
       {

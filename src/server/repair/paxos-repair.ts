@@ -44,7 +44,8 @@ const smallBytesMax = 16 * 1024;
  *
  * Proposals found at startup or copied from a peer are in doubt and are resolved immediately. A replica
  * serves a committed record from memory while its disk still holds only the proposal, so readers may already
- * have seen such a proposal. The replica serves no reads of its key until it is resolved.
+ * have seen such a proposal. The replica serves no reads of its key until it is resolved and, if it
+ * may have been chosen, until the replica stores that record or a newer one.
  */
 export class PaxosRepair {
   readonly #context: PaxosRepairContext;
@@ -160,7 +161,10 @@ export class PaxosRepair {
       // mark makes this node stream the token from the other replicas instead.
       const isBehind = storage.proposals.isDoubted(key) && compareVersions(held, newest) < 0;
       if (isBehind) await backlog.dirty.mark(node, TokenSet.of([token]));
-      // A majority holds the outcome now, so a stale local record is safe to serve, as on any replica.
+      // A majority holds the outcome now, but a read in progress may have older replies from that majority.
+      // It relies on this replica for a write that it has acknowledged, so the doubt lasts until that is stored.
+      if (isBehind && compareVersions(held, storage.proposalOf(key)?.record.version) < 0)
+        return false;
       storage.proposals.trust(key);
       // The record was withheld from watches while it was in doubt.
       const stored = storage.versionOf(key);

@@ -126,6 +126,63 @@ describe('while that replica stays in doubt', () => {
   });
 });
 
+describe('a replica that crashes before it applies an acknowledged conditional write', () => {
+  /** Only replica1 connects replica0 to replica2, so replica0 misses the write and reads depend on replica1. */
+  async function crashed(): Promise<SimulatedCluster> {
+    const cluster = await SimulatedCluster.start({
+      nodes: 3,
+      mode: 'BOTH',
+      isDurable: true,
+      seed: 1,
+    });
+    const { version } = await cluster.put('replica2', 7, 'replaced', 'ALL');
+    await cluster.time.advance(1_500);
+    cluster.network.cut('replica0', 'replica2');
+    cluster.network.cut('replica2', 'replica0');
+    await cluster.time.advance(6_000);
+    const condition = { kind: 'version', version } as const;
+    await cluster.writeIf('replica2', 7, { kind: 'write', condition, value: textValue('new') });
+    cluster.kill('replica1');
+    return cluster;
+  }
+
+  async function valuesDuringRestart(cluster: SimulatedCluster): Promise<readonly string[]> {
+    await cluster.time.advance(500);
+    const booted = cluster.boot('replica1');
+    const reads: Promise<string>[] = [];
+    for (let count = 0; count < 400; count++) {
+      const read = cluster.startRead('replica0', 7, 'QUORUM', 2_000);
+      reads.push(
+        read.then(
+          ({ record }) => (record?.value ? textOf(record.value) : 'absent'),
+          () => 'failed',
+        ),
+      );
+      await cluster.time.advance(5);
+    }
+    await cluster.time.settle(booted);
+    return cluster.time.settle(Promise.all(reads));
+  }
+
+  it('never serves the replaced value while its full disk cannot store the new one', async () => {
+    const cluster = await crashed();
+    const { fileSystem } = cluster.disk('replica1');
+    fileSystem.spaceLevel = 'exhausted';
+    assert.equal((await valuesDuringRestart(cluster)).includes('replaced'), false);
+    fileSystem.spaceLevel = 'ample';
+    await cluster.time.advance(5_000);
+    assert.equal(await cluster.get('replica0', 7), 'new');
+  });
+
+  it('never serves the replaced value while its slow disk stores a later one', async () => {
+    const cluster = await crashed();
+    await cluster.put('replica2', 7, 'later', 'ONE');
+    cluster.disk('replica1').fileSystem.slownessMs = 40;
+    const values = await valuesDuringRestart(cluster);
+    assert.deepEqual([values.includes('replaced'), values.at(-1)], [false, 'later']);
+  });
+});
+
 describe('a replica that copies proposals', () => {
   it('has no doubt about one that its own record supersedes', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 2, isDurable: true });
