@@ -111,7 +111,8 @@ for (const { name, open } of kinds) {
         [1, v2],
       ]);
       const [first, second] = backlog.hints.hintsFor('b');
-      assert.deepEqual(first?.record, textRecord(v1, 'one'));
+      // The clone turns the decoded Buffer into a plain Uint8Array, like that of the expected record.
+      assert.deepEqual(structuredClone(first?.record), textRecord(v1, 'one'));
       assert.equal(second?.record.value, undefined);
     });
 
