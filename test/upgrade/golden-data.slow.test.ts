@@ -52,7 +52,7 @@ const isLegacy = (name: string) => name.startsWith('format-1');
 const expectedOf = (name: string, readings: Readings) =>
   isLegacy(name) ? migratedReadings(readings) : readings;
 
-describe('data written by earlier programs', { concurrency: 2 }, () => {
+describe('data written by earlier programs', () => {
   for (const name of all) {
     it(`${name}: directories open whole with hints pending`, {
       skip: skipIfSuperseded(name),
@@ -189,7 +189,7 @@ function testAdditions(name: string): void {
 
 const skip = skipWithoutZookeeper();
 
-describe('ZooKeeper roots of earlier releases', { skip, concurrency: 2 }, () => {
+describe('ZooKeeper roots of earlier releases', { skip }, () => {
   let server: LocalZookeeper;
   before(async () => {
     server = (await startZookeeper()) ?? assert.fail();

@@ -109,7 +109,12 @@ export async function readSnapshotTimeMs(client: NodeClient): Promise<number | u
   return undefined;
 }
 
-/** An unpacked fixture, and the nodes of this program that run on it until the test ends. */
+/**
+ * An unpacked fixture, and the nodes of this program that run on it until the test ends.
+ *
+ * Use one fixture at a time. The nodes run in the test's process, where unpacking, opening or removing
+ * another fixture can block the event loop until they miss each other's heartbeats.
+ */
 export class GoldenFixture {
   readonly #folder = temporaryFolder();
   readonly #nodes: QuorateNode[] = [];

@@ -58,7 +58,7 @@ function hint(key: string, writtenMs: number): TableChange {
   return { table: 'hints', key: row, value: encodeHint(row, encodeText(key), writtenMs, record) };
 }
 
-describe('migration from data format 1', { concurrency: 2 }, () => {
+describe('migration from data format 1', () => {
   it('survives an interruption at each step and keeps the originals', async (t) => {
     const fixture = new GoldenFixture(t, 'format-1');
     const files = (folder: string) =>
