@@ -28,3 +28,13 @@ it('an unread stderr pipe does not block after another process has shared it', {
   });
   assert.equal(status, 0);
 });
+
+it('a process exits cleanly after it has closed its input', () => {
+  const script = `
+    import { closeSync } from 'node:fs';
+    import { openStderrQueue } from ${JSON.stringify(import.meta.resolve('../../src/runtime/stderr-queue.js'))};
+    openStderrQueue(String);
+    closeSync(0);`;
+  const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '--eval', script]);
+  assert.deepEqual([status, stderr.toString()], [0, '']);
+});
