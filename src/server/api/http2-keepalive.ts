@@ -1,5 +1,6 @@
 import type { Http2Session, Http2Stream } from 'node:http2';
 import type { Clock, Timer } from '../../runtime/clock.ts';
+import { connectionOf, SocketConnection } from './request/socket-connection.ts';
 
 /**
  * How long an idle HTTP connection stays open. It exceeds the idle timeouts of common load balancers,
@@ -81,12 +82,21 @@ export class Http2Keepalive {
   /** Counts checks, not elapsed time: after an event loop stall, timers fire before sockets are read. */
   #closeIfSilent(timeoutMs: number, silentMs: number): void {
     const session = this.#session;
-    if (silentMs + checkEveryMs > timeoutMs) return session.destroy();
+    if (silentMs + checkEveryMs > timeoutMs) return this.#destroy();
     const { bytesRead } = session.socket;
     this.#timer = this.#clock.schedule(checkEveryMs, () => {
       if (session.destroyed) return;
       const isSilent = session.socket.bytesRead === bytesRead;
       this.#closeIfSilent(timeoutMs, isSilent ? silentMs + checkEveryMs : 0);
     });
+  }
+
+  /** A destroyed session closes its socket only after its last write, which may never complete. */
+  #destroy(): void {
+    const connection = connectionOf(this.#session.socket);
+    // A worker's tunnel is bound to the client's connection, which is not the silent one.
+    if (connection instanceof SocketConnection)
+      this.#timer = this.#clock.schedule(checkEveryMs, () => connection.close());
+    this.#session.destroy();
   }
 }

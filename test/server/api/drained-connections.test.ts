@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, constants, createServer as createHttp2Server } from 'node:http2';
-import type { AddressInfo, Socket } from 'node:net';
+import { type AddressInfo, createConnection, type Socket } from 'node:net';
 import { it, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
@@ -87,6 +87,29 @@ it('keeps a draining connection open while its client acknowledges probes', asyn
   await until('the probe is acknowledged', () => !session.pendingSettingsAck);
   await time.advance(9_000);
   assert.equal(session.destroyed, false);
+});
+
+it('closes the socket of a silent HTTP/2 client, although its shutdown never completes', async (context) => {
+  const time = new SimulatedTime();
+  let served: Socket | undefined;
+  const listener = new ClientListener({
+    ...{ clock: new SimulatedHost(time), server: createServer({}), logger },
+    onConnection: (socket) => {
+      served = Object.assign(socket, { _final: ignore });
+    },
+    onRequest: ignore,
+  });
+  const client = createConnection(await listener.listen('127.0.0.1', 0, ''), '127.0.0.1');
+  context.after(() => {
+    client.destroy();
+    listener.kill();
+  });
+  client.on('error', ignore).write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+  await once(client, 'data');
+  await time.advance(12_000);
+  assert.equal(served?.destroyed, false);
+  await time.advance(3_000);
+  await until('the socket is closed', () => listener.connections === 0);
 });
 
 it('closes a TLS connection whose client has left, although its last write never completes', async (context) => {
