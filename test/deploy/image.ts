@@ -28,6 +28,8 @@ export function buildImage(folder: string): Image {
   for (const path of allowed.map((line) => line.slice('!'.length))) {
     cpSync(join(checkout, path), join(folder, 'context', path), { recursive: true });
   }
+  // As in a checkout made under umask 077.
+  execFileSync('chmod', ['-R', 'go=', join(folder, 'context')]);
   let stage: Image | undefined;
   for (const line of linesOf('Dockerfile')) {
     process.stdout.write(`${line}\n`);
