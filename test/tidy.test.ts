@@ -474,6 +474,12 @@ describe('the source', () => {
   }
 });
 
+it('the lock file has an integrity hash for every package, whatever its platform', () => {
+  const { packages } = JSON.parse(lock[0]?.text ?? '');
+  const unverified = Object.keys(packages).filter((path) => path && !packages[path].integrity);
+  assert.deepEqual(unverified, []);
+});
+
 describe('the style checker', () => {
   for (const { name, check, planted } of rules) {
     it(`detects violations of "${name}"`, () => {
