@@ -30,6 +30,12 @@ export const stages = [
   { ...tests('timing'), lane: 'alone', tools: ['java', 'grpcurl'] },
   { ...tests('nemesis'), lane: 'alone' },
   {
+    name: 'arm64',
+    lane: 'parallel',
+    tools: ['qemu-aarch64-static'],
+    command: () => check('arm64/mixed-cluster.check'),
+  },
+  {
     ...tests('integration'),
     lane: 'parallel',
     needsRoot: true,

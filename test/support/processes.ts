@@ -33,6 +33,8 @@ export interface Exit {
 export interface CliOptions {
   /** The entry point of another release; this build's by default. */
   readonly program?: string | undefined;
+  /** The Node.js executable; that of this process by default. */
+  readonly execPath?: string | undefined;
   readonly cwd?: string;
   /**
    * On top of this process's environment, from which all `QUORATE_*` are removed. Nodes keep their
@@ -58,7 +60,8 @@ export class CliProcess {
   constructor(args: readonly string[], options: CliOptions = {}) {
     const isPlaced = args.some((word) => /^--(data-dir|in-memory)/.test(word));
     const place = runsNodes(args) && !isPlaced ? { QUORATE_IN_MEMORY: 'true' } : {};
-    this.#child = spawn(process.execPath, [options.program ?? mainPath, ...args], {
+    const { execPath = process.execPath, program = mainPath } = options;
+    this.#child = spawn(execPath, [program, ...args], {
       cwd: options.cwd,
       env: { ...environment(), ...place, ...options.env },
       stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
@@ -289,6 +292,7 @@ export interface StartClusterOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Selects the program each time a node starts; see {@link CliOptions.program}. */
   readonly programOf?: (node: string) => string | undefined;
+  readonly execPathOf?: (node: string) => string | undefined;
   /** Overrides the port through which one node reaches another. */
   readonly peerPort?: (from: string, to: string) => number | undefined;
 }
@@ -466,6 +470,7 @@ export class ProcessCluster {
     const words = ['replica', name, ...given, ...(this.#options.argsOf?.(name) ?? [])];
     return new CliProcess(words, {
       program: this.#options.programOf?.(name),
+      execPath: this.#options.execPathOf?.(name),
       env: { ...this.#environmentOf(name), ...env },
     });
   }
