@@ -1,9 +1,13 @@
-/** Explains the WSL requirement before cmd.exe fails on the `exec` in an npm script. */
-import { fail } from './process.js';
+/**
+ * Checks the platform before an npm script fails obscurely: cmd.exe on its `exec`, or an old Node.js on
+ * its syntax. Like node-version.js, this file must load on Node.js 12.
+ */
+import { requireNode } from './node-version.js';
 
+requireNode();
 if (process.platform === 'win32') {
-  fail(
-    'this command needs Linux or macOS. On Windows, install WSL with "wsl --install" and run it there. The client library does not need WSL.',
-    2,
+  process.stderr.write(
+    'quorate: this command needs Linux or macOS. On Windows, install WSL with "wsl --install" and run it there. The client library does not need WSL.\n',
   );
+  process.exit(2);
 }

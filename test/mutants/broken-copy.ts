@@ -1,13 +1,4 @@
-import {
-  copyFileSync,
-  linkSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { linkSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Edit } from './mutant.ts';
@@ -27,10 +18,6 @@ export function brokenCopy(name: string, edits: readonly Edit[]): string {
   rmSync(folder, { recursive: true, force: true });
   for (const part of ['src', 'generated', 'test'])
     linkAll(join(compiled, part), join(folder, part));
-  // The code reads its version from the manifest above the compiled folder. Other copies may be
-  // reading that file, so it is replaced atomically.
-  copyFileSync(join(compiled, '..', 'package.json'), join(folder, 'package.json'));
-  renameSync(join(folder, 'package.json'), join(copies, 'package.json'));
   for (const { file, find, replace } of edits) {
     const path = join(folder, file);
     const text = readFileSync(path, 'utf8');

@@ -1,0 +1,45 @@
+/** Keeps two processes from installing or compiling in one checkout at the same time. */
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { root } from './process.js';
+
+const lockPath = join(root, 'dist', '.lock');
+
+/** Runs `action` under the lock, taking over a lock left by a dead process. */
+export async function withBuildLock(action) {
+  mkdirSync(dirname(lockPath), { recursive: true });
+  for (let attempt = 1; !tryLock(); attempt++) {
+    // After a reboot or in a new container, the holder's ID may belong to an unrelated process.
+    if (attempt === 2) {
+      process.stderr.write(`Waiting for another build. If none is running, delete ${lockPath}\n`);
+    }
+    await sleep(100);
+  }
+  try {
+    return await action();
+  } finally {
+    rmSync(lockPath, { force: true });
+  }
+}
+
+function tryLock() {
+  try {
+    writeFileSync(lockPath, String(process.pid), { flag: 'wx' });
+    return true;
+  } catch (error) {
+    if (error.code !== 'EEXIST') throw error;
+    if (!isHolderRunning()) rmSync(lockPath, { force: true });
+    return false;
+  }
+}
+
+function isHolderRunning() {
+  try {
+    const pid = Number(readFileSync(lockPath, 'utf8'));
+    process.kill(pid, 0);
+    return pid !== process.pid;
+  } catch (error) {
+    return error.code === 'EPERM';
+  }
+}

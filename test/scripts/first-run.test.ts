@@ -1,0 +1,109 @@
+/** The build scripts and the `quorate` launcher in a checkout without sources, with a stub for npm. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { describe, it, type TestContext } from 'node:test';
+import { programVersion } from '../../src/server/process/program-version.ts';
+import { checkout, execute } from '../support/cli/installation.ts';
+import { temporaryFolder, until } from '../support/processes.ts';
+
+const versionModules = ['program', 'built'].map(
+  (name) => `dist/src/server/process/${name}-version.js`,
+);
+
+function createCheckout(context: TestContext, files: Record<string, string> = {}) {
+  const { path, remove } = temporaryFolder();
+  context.after(remove);
+  for (const name of ['bin', 'scripts', ...versionModules])
+    cpSync(join(checkout, name), join(path, name), { recursive: true });
+  const contents = {
+    'package.json': '{ "type": "module", "version": "99.0.0" }',
+    'package-lock.json': '{ "packages": {} }',
+    'tsconfig.json': '{}',
+    'npm-cli.js': 'process.exit(1);',
+    'preload.cjs': '',
+    'dist/src/cli/main.js': `import { programVersion } from '../server/process/program-version.js';
+      console.log(programVersion());`,
+    ...files,
+  };
+  for (const [name, text] of Object.entries(contents)) {
+    mkdirSync(dirname(join(path, name)), { recursive: true });
+    writeFileSync(join(path, name), text);
+  }
+  const env = { npm_execpath: join(path, 'npm-cli.js') };
+  const run = (script: string) =>
+    execute(path, [process.execPath, '--require', './preload.cjs', script], env);
+  return { path, env, run };
+}
+
+const onNode = (version: string) => ({
+  'preload.cjs': `Object.defineProperty(process.versions, 'node', { value: '${version}' });`,
+});
+
+describe('the build', () => {
+  it('takes over an old lock that holds its own process ID', async (context) => {
+    const preload = `require('node:fs').writeFileSync('dist/.lock', String(process.pid));`;
+    const { run } = createCheckout(context, { 'preload.cjs': preload });
+    assert.match((await run('scripts/prepare.js')).stderr, /^Installing dependencies/);
+  });
+
+  it('names the lock that it waits for, and continues once that is deleted', async (context) => {
+    const { path, env } = createCheckout(context, { 'dist/.lock': String(process.pid) });
+    const child = spawn(process.execPath, ['scripts/prepare.js'], { cwd: path, env });
+    context.after(() => child.kill());
+    let stderr = '';
+    child.stderr.on('data', (text) => {
+      stderr += text;
+    });
+    await until('the build waits', () => stderr.endsWith('\n'), 60_000);
+    rmSync(/^Waiting .* delete (.*)\n$/.exec(stderr)?.[1] ?? assert.fail(stderr));
+    await once(child, 'close');
+    assert.match(stderr, /Installing dependencies/);
+  });
+
+  for (const [state, text] of Object.entries({ cut: '{ "pack', empty: '{ "packages": {} }' })) {
+    it(`names the remedy for a broken installation whose index is ${state}`, async (context) => {
+      const { run } = createCheckout(context, { 'node_modules/.package-lock.json': text });
+      const { code, stderr } = await run('scripts/prepare.js');
+      assert.equal(code, 1);
+      assert.match(stderr, /cannot build: .*\nDelete .*node_modules.*\n$/);
+    });
+  }
+});
+
+describe('the reported version', () => {
+  it('is that of the build, even if package.json is newer', async (context) => {
+    const { stdout } = await createCheckout(context).run('bin/quorate.js');
+    assert.equal(stdout, `${programVersion()}\n`);
+  });
+
+  it('never comes from a build that would read the newer package.json', async (context) => {
+    const { path, run } = createCheckout(context);
+    rmSync(join(path, 'dist/src/server/process/built-version.js'));
+    const { code, stderr } = await run('bin/quorate.js');
+    assert.equal(code, 2);
+    assert.match(stderr, /earlier release; run `npm run build`/);
+  });
+});
+
+describe('an unsupported Node.js', () => {
+  for (const script of ['scripts/require-posix.js', 'scripts/prepare.js', 'bin/quorate.js']) {
+    it(`stops ${script} with the supported versions`, async (context) => {
+      const { code, stderr } = await createCheckout(context, onNode('18.20.4')).run(script);
+      assert.equal(code, 2);
+      assert.match(stderr, /^quorate: Node\.js 18\.20\.4 .* 20\.19\+ or 22\.12\+\.\n$/);
+    });
+  }
+
+  it('draws only a warning if it may work', async (context) => {
+    const warned: string[] = [];
+    for (const version of ['20.18.3', '20.19.0', '21.7.3', '22.11.0', '22.12.0', '24.0.0']) {
+      const { code, stderr } = await createCheckout(context, onNode(version)).run('bin/quorate.js');
+      assert.equal(code, 0);
+      if (stderr.includes('warning')) warned.push(version);
+    }
+    assert.deepEqual(warned, ['20.18.3', '21.7.3', '22.11.0']);
+  });
+});
