@@ -12,19 +12,18 @@ import type { UsersView } from './auth/users.ts';
 import { ClientListener } from './client-listener.ts';
 import type { CallStreams } from './grpc/call-streams.ts';
 import { GrpcServer, type GrpcServerComponents } from './grpc/grpc-server.ts';
+import { handlerChain } from './handler-chain.ts';
 import { httpHandler } from './http/core/http-handler.ts';
 import { KnownHosts } from './http/core/known-hosts.ts';
 import { httpRoutes } from './http/routes/routes.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { ClientPacer } from './request/client-pacer.ts';
 import { cutOff } from './request/cut-off.ts';
-import { preemptStalled } from './request/preempt-stalled.ts';
-import { recordTraffic, type TrafficRecorder } from './request/record-traffic.ts';
-import { type JoinError, rejectUntilJoined } from './request/reject-until-joined.ts';
+import type { TrafficRecorder } from './request/record-traffic.ts';
+import type { JoinError } from './request/reject-until-joined.ts';
 import { RequestQuota } from './request/request-quota.ts';
 import { ResponseQuota } from './request/response-quota.ts';
 import type { PortTls } from './request/tls-sockets.ts';
-import { trackExecution } from './request/track-execution.ts';
 import { WaiterStreams } from './request/waiter-streams.ts';
 import { WorkerPool, type WorkerPoolComponents } from './workers/worker-pool.ts';
 
@@ -39,10 +38,8 @@ interface ApiServerComponents extends Omit<GrpcServerComponents, 'responseQuota'
  * A node's client API: gRPC and HTTP on one port. Every protocol calls the same chain of handlers and
  * shares the same request and response memory quotas.
  *
- * The constructor builds the chain from the inside out. A call passes, in order: metrics, traffic
- * sampling, authorization, the check that the node has joined its cluster, the count of lock waiters,
- * preemption of stalled streams, pacing of results, and the tracking of whether a write may have been
- * applied. It then reaches the **engine**, the part of the node that executes requests.
+ * A call passes through {@link Metrics} and {@link handlerChain}. It then reaches the **engine**, the
+ * part of the node that executes requests.
  */
 export class ApiServer {
   readonly #metrics: Metrics;
@@ -54,7 +51,7 @@ export class ApiServer {
 
   constructor(given: ApiServerComponents, options: ApiServerOptions) {
     const { hosts, tls, processes = 0 } = options;
-    const { transportClock: clock, logger, random } = given;
+    const { transportClock: clock, logger, random, traffic, joinError } = given;
     const onOverload = this.#countingOverloads(options);
     const responseBytesMax = memoryBudget(responseQuotaBytesMax, given.memoryBytes);
     const responseQuota = new ResponseQuota(clock, {
@@ -65,12 +62,11 @@ export class ApiServer {
     const guard = this.#createAuthorizer(given, options);
     this.#guard = guard;
     const pacer = new ClientPacer(clock, onOverload);
-    const paced = preemptStalled(clock, pacer.paceResults(trackExecution(given.engine.handlers)));
     const waiterStreams = new WaiterStreams();
-    const guarded = guard.guarded(
-      rejectUntilJoined(waiterStreams.counting(paced), given.joinError),
+    const handlers = handlerChain(
+      { clock, traffic, guard, joinError, waiterStreams, pacer },
+      given.engine.handlers,
     );
-    const handlers = recordTraffic(guarded, given.traffic, (context) => guard.userOf(context));
     const metrics = new Metrics(given.clock, given.engine, handlers, () => ({
       connections: this.#listener.connections + (this.#workers?.connections ?? 0),
       unreadBytes: responseQuota.bytes,
