@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 
-/** For tests that use /proc, /dev/full or loopback addresses other than 127.0.0.1. */
+/** For tests that use /proc, Linux devices, GNU flags or loopback addresses other than 127.0.0.1. */
 export const skipWithoutLinux = process.platform !== 'linux' && 'needs Linux';
 
 /**
@@ -17,6 +17,11 @@ export function skipWithoutTool(tool: string, isInstalled = isOnPath(tool)): str
   if (isInstalled) return false;
   assert(!process.env['QUORATE_TEST_REQUIRE_TOOLS'], `the required tool ${tool} is not installed`);
   return `needs ${tool}`;
+}
+
+/** Debian has no package for grpcurl, so it is optional even in CI. */
+export function skipWithoutGrpcurl(): string | false {
+  return !isOnPath('grpcurl') && 'needs grpcurl';
 }
 
 /** Whether the shell can find a program. */

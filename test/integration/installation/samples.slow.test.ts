@@ -24,7 +24,7 @@ import {
 import { deploymentPages, readPages } from '../../support/docs/pages.ts';
 import { type Printed, SampleRunner } from '../../support/docs/sample-runner.ts';
 import { freePorts } from '../../support/processes.ts';
-import { isOnPath, skipWithoutTool } from '../../support/requirements.ts';
+import { skipWithoutGrpcurl, skipWithoutTool } from '../../support/requirements.ts';
 
 /** Pages whose `sh` and `python` blocks need other machines, containers or toolchains, and have their own tests. */
 const testedElsewhere = [
@@ -52,9 +52,12 @@ const samples = readPages()
   );
 
 function skipWithoutToolsOf({ text }: Sample): string | false {
-  // Debian has no package for grpcurl, so it is optional even in CI.
-  if (text.includes('$ grpcurl') && !isOnPath('grpcurl')) return 'needs grpcurl';
-  return text.includes('$ curl') && skipWithoutTool('curl');
+  const runs = (tool: string) => text.includes(`$ ${tool} `) || text.includes(`| ${tool} `);
+  return (
+    (runs('grpcurl') && skipWithoutGrpcurl()) ||
+    (runs('curl') && skipWithoutTool('curl')) ||
+    (runs('jq') && skipWithoutTool('jq'))
+  );
 }
 
 function assertShown(shown: string, { output }: Printed): void {
