@@ -7,7 +7,7 @@ const moduleUrl = new URL('../../src/runtime/heap-growth.js', import.meta.url);
 
 /** Applies the settings of a node. */
 const settings = `
-  import * as heap from '${moduleUrl.href}';
+  import * as heap from ${JSON.stringify(moduleUrl)};
   heap.limitHeapGrowth();
   heap.limitYoungGeneration();
   heap.scavengeBuffersEarly();`;

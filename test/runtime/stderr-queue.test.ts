@@ -16,7 +16,7 @@ it('an unread stderr pipe does not block after another process has shared it', {
   test.after(() => closeSync(pipe));
   const script = `
     import { spawnSync } from 'node:child_process';
-    import { openStderrQueue } from '${import.meta.resolve('../../src/runtime/stderr-queue.js')}';
+    import { openStderrQueue } from "${import.meta.resolve('../../src/runtime/stderr-queue.js')}";
     const queue = openStderrQueue(String);
     spawnSync(process.execPath, ['--version'], { stdio: ['ignore', 'ignore', 'inherit'] });
     queue.write('x'.repeat(2_000_000));

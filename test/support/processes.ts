@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -237,7 +237,8 @@ export function isRunning(pid: number): boolean {
 
 /** Creates a temporary folder and returns it with a cleanup function. */
 export function temporaryFolder() {
-  const path = mkdtempSync(join(tmpdir(), 'quorate-test-'));
+  // On macOS the temporary directory is behind a symbolic link, which a child's `cwd()` resolves.
+  const path = mkdtempSync(join(realpathSync(tmpdir()), 'quorate-test-'));
   return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
 }
 

@@ -30,7 +30,7 @@ describe('the console on a terminal', { skip }, () => {
 
   /** A console of ten rows whose history is in the cluster's folder. */
   async function openConsole(): Promise<Terminal> {
-    const command = `stty rows 10 cols 120; ${process.execPath} ${main} console ${cluster.address('replica0')}`;
+    const command = `stty rows 10 cols 120; "${process.execPath}" "${main}" console ${cluster.address('replica0')}`;
     const terminal = new Terminal(command, cluster.folder.path);
     terminals.push(terminal);
     await terminal.press('', 'replica0@');

@@ -28,7 +28,7 @@ function withoutModule(name: string, message: string) {
       throw Object.assign(new Error(${JSON.stringify(message)}), { code: 'ERR_DLOPEN_FAILED' });
     };`,
   );
-  return { cwd: folder.path, env: { NODE_OPTIONS: `--require ${preload}` } };
+  return { cwd: folder.path, env: { NODE_OPTIONS: `--require ${JSON.stringify(preload)}` } };
 }
 
 describe('an old glibc', () => {
