@@ -2,8 +2,12 @@ import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
 import { checkout } from '../support/cli/installation.ts';
 import { runCli } from '../support/processes.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 import { observeBehaviour } from './observe-behaviour.ts';
 import { assertCompatible, recordedFacts, releases } from './releases.ts';
+
+/** The metrics that prom-client reads from /proc. */
+const linuxMetric = /^metric process_(open_fds|max_fds|heap_bytes|virtual_memory_bytes) /;
 
 /** Recognizes an alias that the help omits: the parser complains about the first unknown flag. */
 async function isAcceptedFlag(fact: string): Promise<boolean> {
@@ -22,10 +26,18 @@ describe('commands, flags, JSON output, routes and metrics', () => {
   for (const release of releases) {
     it(`include those of ${release}`, async () => {
       const missing: string[] = [];
-      for (const fact of recordedFacts(release)) {
+      for (const fact of recordedFacts(release).filter((each) => !linuxMetric.test(each))) {
         if (!observed.has(fact) && !(await isAcceptedFlag(fact))) missing.push(fact);
       }
       assertCompatible(release, missing);
+    });
+
+    it(`include the Linux metrics of ${release}`, { skip: skipWithoutLinux }, () => {
+      const facts = recordedFacts(release).filter((fact) => linuxMetric.test(fact));
+      assertCompatible(
+        release,
+        facts.filter((fact) => !observed.has(fact)),
+      );
     });
   }
 

@@ -534,7 +534,8 @@ describe('a node', () => {
     assert.equal(node.stdout, '');
   });
 
-  it('exits with 2 when the open file limit is too low', () => {
+  // A node reads its open file limit from /proc.
+  it('exits with 2 when the open file limit is too low', { skip: skipWithoutLinux }, () => {
     const bin = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
     for (const max of [30, 64, 100]) {
       const replica = `"${process.execPath}" "${bin}" replica a 9 replicas.txt BOTH`;

@@ -6,10 +6,14 @@ import { fileURLToPath } from 'node:url';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { summarizeHealth } from '../../../src/server/status/health-summary.ts';
 import { freePorts, temporaryFolder, until, writeReplicas } from '../../support/processes.ts';
+import { skipWithoutLinux } from '../../support/requirements.ts';
 
 const mainPath = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url));
 
-it('reports the refusals of a worker process in status and metrics', async (context) => {
+// A node reads its open file limit from /proc.
+it('reports the refusals of a worker process in status and metrics', {
+  skip: skipWithoutLinux,
+}, async (context) => {
   const folder = temporaryFolder();
   const [port = 0] = await freePorts(1);
   const replicas = writeReplicas(folder.path, [port]);

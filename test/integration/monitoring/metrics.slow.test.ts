@@ -16,7 +16,7 @@ import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { QuorateNode } from '../../../src/server/node/quorate-node.ts';
 import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
 import { freePorts, runCli, temporaryFolder, until } from '../../support/processes.ts';
-import { skipWithoutTool } from '../../support/requirements.ts';
+import { skipWithoutLinux, skipWithoutTool } from '../../support/requirements.ts';
 
 const root = fileURLToPath(new URL('../../../..', import.meta.url));
 const alerts = 'deploy/prometheus/alerts.yml';
@@ -155,7 +155,10 @@ describe('the metrics of a node', () => {
     });
   });
 
-  it('include every metric used by the alerts and the Grafana dashboard', async () => {
+  // An alert uses the file descriptor metrics, which come from /proc.
+  it('include every metric used by the alerts and the Grafana dashboard', {
+    skip: skipWithoutLinux,
+  }, async () => {
     const expressions = readFileSync(join(root, alerts), 'utf8').replace(/^ *#.*/gm, '');
     const { panels } = JSON.parse(readFileSync(join(root, board), 'utf8')) as {
       readonly panels: readonly { readonly targets: readonly { readonly expr: string }[] }[];

@@ -26,6 +26,7 @@ import {
   startSharedPortProxy,
 } from '../../support/network/shared-port-proxy.ts';
 import { until } from '../../support/processes.ts';
+import { skipWithoutLinux } from '../../support/requirements.ts';
 import { clusterName, SecureCluster } from '../../support/security/secure-cluster.ts';
 
 let users = `
@@ -63,7 +64,7 @@ before(async () => {
     ['writer', 'replica1', 'stranger', 'ops'],
   );
   const ports = cluster.nodes.slice(0, 2).map(({ port }) => port);
-  proxies = await Promise.all(ports.map(startSharedPortProxy));
+  proxies = skipWithoutLinux ? [] : await Promise.all(ports.map(startSharedPortProxy));
   targets = [...ports.map((port) => `127.0.0.1:${port}`), ...proxies.map(({ address }) => address)];
   const certificate = cluster.certificate('users/ops');
   neighbours = proxies.map(({ address }) => new NodeClient(address, { certificate }));
@@ -154,6 +155,9 @@ async function refusalBy(target: string, name: string, credentials: Credentials,
   }
   return undefined;
 }
+
+if (skipWithoutLinux)
+  it('permissions hold on connections that share a source port', { skip: skipWithoutLinux });
 
 describe('each method', () => {
   for (const [who, credentials] of Object.entries(callers)) {

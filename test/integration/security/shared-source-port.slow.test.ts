@@ -20,6 +20,7 @@ import { envelope, headBytes } from '../../../src/server/api/request/envelopes.t
 import { methods } from '../../../src/wire/schema/methods.ts';
 import { startSharedPortProxy } from '../../support/network/shared-port-proxy.ts';
 import { until } from '../../support/processes.ts';
+import { skipWithoutLinux } from '../../support/requirements.ts';
 import { SecureCluster } from '../../support/security/secure-cluster.ts';
 
 const users = 'role carts read cart:\nuser ops admin\nuser ada carts\n';
@@ -123,7 +124,7 @@ function openHttp1(address: string, holder: string) {
 }
 
 for (const [index, setting] of ['with a worker', 'without a worker'].entries()) {
-  describe(`the client port of a node ${setting}`, () => {
+  describe(`the client port of a node ${setting}`, { skip: skipWithoutLinux }, () => {
     const port = () => cluster.nodes[index]?.port ?? assert.fail();
 
     for (const order of [holders, holders.toReversed()]) {
@@ -166,7 +167,9 @@ for (const [index, setting] of ['with a worker', 'without a worker'].entries()) 
   });
 }
 
-it('the peer port audits a join under the certificate of its own connection', async (context) => {
+it('the peer port audits a join under the certificate of its own connection', {
+  skip: skipWithoutLinux,
+}, async (context) => {
   const proxy = await proxyTo(context, peerPortOf(cluster.nodes[0] ?? assert.fail()));
   const first = await openHttp2(proxy.address, 'nodes/replica1');
   const second = await openHttp2(proxy.address, 'nodes/replica2');

@@ -5,6 +5,7 @@ import { freePorts } from '../processes.ts';
 /**
  * Starts a TCP proxy whose connections all have the same source address and port. TCP allows that
  * because each goes to another loopback address, so the server must listen on 0.0.0.0.
+ * Only Linux has those addresses by default.
  */
 export async function startSharedPortProxy(port: number) {
   const [localPort] = await freePorts(1);

@@ -1,9 +1,13 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { skipWithoutTool } from '../requirements.ts';
 
-export const skipWithoutOpenssl = skipWithoutTool('openssl');
+const { stdout: version } = spawnSync('openssl', ['version'], { encoding: 'utf8' });
+const major = Number(/^OpenSSL (\d+)/.exec(version)?.[1]);
+
+/** Neither OpenSSL 1 nor LibreSSL, which macOS ships as `openssl`, has `req -CA`. */
+export const skipWithoutOpenssl = skipWithoutTool('OpenSSL 3 or later', major >= 3);
 
 /** A company CA built with openssl: an RSA root `root`, and an intermediate `issuing`. */
 export class ExternalCa {
