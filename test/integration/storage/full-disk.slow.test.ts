@@ -25,16 +25,19 @@ import {
 describe('a node that was killed on a full disk', () => {
   let cluster: ProcessCluster;
   let directory = '';
+  let skip: string | false = false;
   after(async () => {
-    await Promise.all(cluster.names.map((name) => cluster.kill(name)));
-    unmount(directory);
+    if (!skip) {
+      await Promise.all(cluster.names.map((name) => cluster.kill(name)));
+      unmount(directory);
+    }
     await cluster.stop();
   });
 
   it('starts read-only and accepts writes once space is freed', async (context) => {
     cluster = new ProcessCluster({ nodes: 3, isDurable: true }, await freePorts(3));
     directory = cluster.directory('replica0');
-    const skip = whyNotMounted(directory);
+    skip = whyNotMounted(directory);
     if (skip !== false) return context.skip(skip);
     await cluster.start();
     const consistency = 'ALL';
