@@ -4,13 +4,18 @@
  * the long suite.
  */
 import assert from 'node:assert/strict';
+import { statSync } from 'node:fs';
 import { after, before, it } from 'node:test';
 import { canMakeMachines, Machines } from '../../support/cluster/machines.ts';
 import { samplesOf } from '../../support/docs/page-samples.ts';
 import { deploymentPages, readPages } from '../../support/docs/pages.ts';
 import { skipUnlessLong } from '../../support/long-suite.ts';
 
-const skip = canMakeMachines ? false : 'NOT TESTED: this process may not make namespaces';
+/** The services run as their own user, who cannot read a checkout that was built under umask 077. */
+const isReadableByOthers = (statSync(new URL(import.meta.url)).mode & 0o004) !== 0;
+const skip =
+  (!canMakeMachines && 'needs permission to create namespaces') ||
+  (!isReadableByOthers && 'needs a checkout that other users can read');
 
 /** Samples that no recipe includes yet. */
 const pending = new Set(

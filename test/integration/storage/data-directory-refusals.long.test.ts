@@ -148,9 +148,10 @@ describe('quorate replica with a data directory', () => {
     if (code !== 0) return context.skip('needs a checkout that other users can read');
     const own = temporaryFolder();
     context.after(own.remove);
-    if (user !== undefined) chownSync(own.path, user, user);
     const [port = 0] = await freePorts(1);
-    const words = ['replica', 'replica0', String(port), writeReplicas(own.path, [port]), 'NONE'];
+    const replicas = writeReplicas(own.path, [port]);
+    if (user !== undefined) for (const path of [own.path, replicas]) chownSync(path, user, user);
+    const words = ['replica', 'replica0', String(port), replicas, 'NONE'];
     const data = join(own.path, 'data');
     const startAs = () => {
       const node = new CliProcess([...words, '--data-dir', data], { user, cwd: own.path });

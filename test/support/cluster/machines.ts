@@ -5,12 +5,15 @@
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { temporaryFolder, until } from '../processes.ts';
 import { skipWithoutLinux, skipWithoutTool } from '../requirements.ts';
 
 const root = fileURLToPath(new URL('../../../..', import.meta.url));
+/** Each machine mounts this folder elsewhere, because its own /usr/local/bin may hide Node.js. */
+const nodePrefix = join(process.execPath, '../..');
+const mountedNode = join('/var/lib/program/node', relative(nodePrefix, process.execPath));
 
 /** Whether this process can create the namespaces. */
 export const canMakeMachines =
@@ -18,7 +21,7 @@ export const canMakeMachines =
   spawnSync('unshare', ['--net', '--uts', '--mount', 'true']).status === 0;
 
 const programs = (machines: string): Readonly<Record<string, string>> => ({
-  quorate: `exec ${process.execPath} /var/lib/program/quorate/bin/quorate.js "$@"`,
+  quorate: `exec "${mountedNode}" /var/lib/program/quorate/bin/quorate.js "$@"`,
   npm: `case $1 in
   pack) : > quorate-0.1.0.tgz ;;
   root) echo /var/lib/program ;;
@@ -115,7 +118,7 @@ export class Machines {
         output += chunk;
       });
     }
-    shell.stdin.end(`cd; ${lines}\n`);
+    shell.stdin.end(`umask 022; cd; ${lines}\n`);
     return new Promise((resolve, reject) => {
       shell.on('close', (code) => {
         if (code === 0) resolve(output);
@@ -149,14 +152,17 @@ export class Machines {
     const own = join(path, name);
     const begin = `
       hostname ${name}
-      mkdir -p ${own}/lib/program/quorate ${own}/lib/home ${own}/run ${own}/cache
+      umask 022
+      chmod -R a+rX ${path}/bin
+      mkdir -p ${own}/lib/program/quorate ${own}/lib/program/node ${own}/lib/home ${own}/run ${own}/cache
       cp -a /etc ${own}/etc
       mount --bind ${own}/etc /etc
       mount --bind ${own}/lib /var/lib
       mount --bind ${own}/cache /var/cache
       mount --bind ${own}/run /run
+      mount --bind -o ro "${nodePrefix}" /var/lib/program/node
       mount --bind ${path}/bin /usr/local/bin
-      mount --bind ${root} /var/lib/program/quorate
+      mount --bind "${root}" /var/lib/program/quorate
       echo $$ > ${path}/${name}.pid
       exec sleep 900`;
     const holder = spawn('unshare', ['--net', '--uts', '--mount', 'sh', '-ec', begin], {
