@@ -42,7 +42,7 @@ for (const partitioner of partitionerNames.map(partitionerNamed)) {
       fc.assert(
         fc.property(keys, keys, keys, tokens, (one, two, three, others) => {
           const [start, key, end] = [one, two, three].sort(compareBytes);
-          if (start === undefined || key === undefined || end === undefined) return;
+          assert.ok(start !== undefined && key !== undefined && end !== undefined);
           const range = { start, end };
           const wanted = [...others, partitioner.tokenOf(key)];
           const parts = partsOf(partitioner, wanted, range);

@@ -29,22 +29,26 @@ async function curl(node: string, ...args: readonly string[]): Promise<string> {
 }
 
 describe('curl', { skip }, () => {
-  it('stores a file, and gets the same bytes from any node over either version of HTTP', async () => {
+  it('stores a file, and gets the same bytes from any node over either version of HTTP', async (context) => {
     const folder = temporaryFolder();
     try {
       const [photo, copy] = ['photo.jpg', 'copy.jpg'].map((name) => join(folder.path, name));
       assert.ok(photo !== undefined && copy !== undefined);
       writeFileSync(photo, seededBytes(1024 * 1024));
-      const versions = ['--http1.1'];
+      const hasHttp2 = (await run('curl', ['--version'])).stdout.includes('HTTP2');
+      const versions = [
+        ['--http1.1', false],
+        ['--http2-prior-knowledge', skipWithoutTool('curl with HTTP/2', hasHttp2)],
+      ] as const;
       // curl waits for 100 Continue before sending a file this large.
-      if ((await run('curl', ['--version'])).stdout.includes('HTTP2'))
-        versions.push('--http2-prior-knowledge');
-      for (const [index, version] of versions.entries()) {
-        const path = `URL/v1/keys/photo${index}?consistency=ALL`;
-        const put = await curl('replica0', version, '-w', '%{http_code}', '-T', photo, path);
-        assert.equal(put, '204');
-        await curl('replica1', version, '-o', copy, path);
-        assert.deepEqual(readFileSync(copy), readFileSync(photo), version);
+      for (const [index, [version, skipVersion]] of versions.entries()) {
+        await context.test(version, { skip: skipVersion }, async () => {
+          const path = `URL/v1/keys/photo${index}?consistency=ALL`;
+          const put = await curl('replica0', version, '-w', '%{http_code}', '-T', photo, path);
+          assert.equal(put, '204');
+          await curl('replica1', version, '-o', copy, path);
+          assert.deepEqual(readFileSync(copy), readFileSync(photo), version);
+        });
       }
       writeFileSync(photo, 'x', { flag: 'a' });
       assert.match(

@@ -253,8 +253,8 @@ describe('a pipeline', () => {
       await until('it has ended', () => pipeline.endedWith !== undefined);
       assert.deepEqual([pipeline.endedWith, pipeline.answers.size], [0, 200]);
       assert.equal((await exit).code, 0);
-      if (!isLong) return;
-      assert.ok(performance.now() - startMs < 3_000, 'it waited for the 3 s grace period');
+      if (isLong)
+        assert.ok(performance.now() - startMs < 3_000, 'it waited for the 3 s grace period');
     }));
 });
 

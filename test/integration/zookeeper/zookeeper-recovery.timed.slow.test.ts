@@ -110,9 +110,10 @@ describe('a node that comes back', { skip }, () => {
     );
     t.diagnostic(`${watcher.looks} looks at its registration, missing in ${watcher.gaps}`);
     assert.equal(watcher.gaps, 0);
-    if (!isLong) return;
-    assert.ok(times.every(({ noticedMs }) => noticedMs <= 1_000));
-    assert.ok(times.every(({ seenAfterReadyMs }) => seenAfterReadyMs <= 1_000));
+    if (isLong) {
+      assert.ok(times.every(({ noticedMs }) => noticedMs <= 1_000));
+      assert.ok(times.every(({ seenAfterReadyMs }) => seenAfterReadyMs <= 1_000));
+    }
   });
 
   it('is detected by observers that were blocked during its restart', async (t) => {
