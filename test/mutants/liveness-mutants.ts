@@ -102,6 +102,17 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
     test: ['test/scenarios/quorum/keys-in-doubt.slow.test.js', 'while its full disk'],
   },
   {
+    name: 'keeps a key in doubt while it has space only for deletes',
+    edits: [
+      {
+        file: 'src/server/replica/replica-writes.js',
+        find: 'this.#context.storage.proposals.isDoubted(key)',
+        replace: 'false',
+      },
+    ],
+    test: ['test/scenarios/quorum/keys-in-doubt.slow.test.js', 'so that GC continues'],
+  },
+  {
     name: 'drops a write for a slow disk without marking its token',
     edits: [
       {
