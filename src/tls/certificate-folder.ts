@@ -157,6 +157,10 @@ export class CertificateFolder {
     isRevoked: (path: string) => boolean,
   ): CertificateStatus {
     const path = this.pathOf(kind, name);
+    if (existsSync(path) && !this.namesOf(kind).includes(name)) {
+      const message = `${path} is another ${kind}'s certificate, because this file system ignores case: choose another name`;
+      throw new QuorateError('CONFIGURATION', { path }, message);
+    }
     const existing = existsSync(path) ? this.#readOwn(path, authority) : undefined;
     if (existing !== undefined && this.#isReusable(existing, hosts))
       return this.#describe(kind, name, existing.toString(), false);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import fs, { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
@@ -41,6 +42,20 @@ describe('a folder of certificates', () => {
     const { own } = parseIdentity(readFileSync(path('users/ada.pem'), 'utf8'), 'ada.pem');
     assert.deepEqual(own?.name, { cluster: 'shop', kind: 'user', name: 'ada' });
     assert.equal(own.certificate.ca, false);
+  });
+
+  it('is not shared by two names on a file system that ignores case', (context) => {
+    complete(['ada']);
+    const exists = fs.existsSync;
+    const ignoringCase = (file: string) => exists(file.replace('Ada.pem', 'ada.pem'));
+    context.mock.method(fs, 'existsSync', ignoringCase);
+    syncBuiltinESMExports();
+    try {
+      assert.throws(() => complete(['Ada']), /another user's certificate/);
+    } finally {
+      context.mock.restoreAll();
+      syncBuiltinESMExports();
+    }
   });
 
   it('passes strict openssl verification', { skip: skipWithoutTool('openssl') }, () => {
