@@ -1,6 +1,6 @@
 /** Subprocess helpers shared by the scripts in this folder. */
 import { spawn, spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -52,6 +52,12 @@ export function interruptSignal() {
   const interrupt = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interrupt.abort());
   return interrupt.signal;
+}
+
+/** Whether Node.js was started with this module, possibly through a symbolic link. */
+export function isMain({ filename }) {
+  const [, script = ''] = process.argv;
+  return existsSync(script) && realpathSync(script) === filename;
 }
 
 export function readJson(path) {

@@ -19,6 +19,9 @@ export function chooseTestSeed(fallback = '1') {
 /** Names the code under test. A seed draws the same schedule only on the same code. */
 export function describeCommit() {
   const args = ['describe', '--always', '--exclude=*', '--dirty= with uncommitted changes'];
-  const { status, stdout } = spawnSync('git', args, { cwd: root, encoding: 'utf8' });
+  const { status, stdout } = spawnSync('git', ['--git-dir=.git', ...args], {
+    cwd: root,
+    encoding: 'utf8',
+  });
   return status === 0 ? `commit ${stdout.trim()}` : 'an unknown commit';
 }

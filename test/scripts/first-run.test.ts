@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { programVersion } from '../../src/server/process/program-version.ts';
@@ -47,6 +47,12 @@ describe('the build', () => {
     const preload = `require('node:fs').writeFileSync('dist/.lock', String(process.pid));`;
     const { run } = createCheckout(context, { 'preload.cjs': preload });
     assert.match((await run('scripts/prepare.js')).stderr, /^Installing dependencies/);
+  });
+
+  it('runs when it is started through a symbolic link', async (context) => {
+    const { path, run } = createCheckout(context);
+    symlinkSync('scripts', join(path, 'link'));
+    assert.match((await run('link/prepare.js')).stderr, /^Installing dependencies/);
   });
 
   it('names the lock that it waits for, and continues once that is deleted', async (context) => {
