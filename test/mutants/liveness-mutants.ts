@@ -95,7 +95,7 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
     edits: [
       {
         file: 'src/server/repair/paxos-repair.js',
-        find: 'isBehind && compareVersions(held, storage.proposalOf(key)?.record.version) < 0',
+        find: 'this.#mayMisleadRead(key, held)',
         replace: 'false',
       },
     ],
@@ -105,9 +105,9 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
     name: 'keeps a key in doubt while it has space only for deletes',
     edits: [
       {
-        file: 'src/server/replica/replica-writes.js',
-        find: 'this.#context.storage.proposals.isDoubted(key)',
-        replace: 'false',
+        file: 'src/server/repair/paxos-repair.js',
+        find: 'clock.monotonicMs() - sinceMs < requestLifeMsMax',
+        replace: 'true',
       },
     ],
     test: ['test/scenarios/quorum/keys-in-doubt.slow.test.js', 'so that GC continues'],

@@ -45,12 +45,14 @@ const smallBytesMax = 16 * 1024;
  * Proposals found at startup or copied from a peer are in doubt and are resolved immediately. A replica
  * serves a committed record from memory while its disk still holds only the proposal, so readers may already
  * have seen such a proposal. The replica serves no reads of its key until it is resolved and, if it
- * may have been chosen, until the replica stores that record or a newer one.
+ * may have been chosen, until the replica stores that record or all earlier reads have ended.
  */
 export class PaxosRepair {
   readonly #context: PaxosRepairContext;
   /** When each proposal was first seen, by version and key. */
   #seen = new Map<string, number>();
+  /** Since when each proposal in doubt is known to be resolved, by version and key. */
+  readonly #resolved = new Map<string, number>();
   readonly #task: BackgroundTask;
   #isWaitingForScan = false;
 
@@ -87,6 +89,7 @@ export class PaxosRepair {
   async #repairDue(): Promise<void> {
     const { logger, storage } = this.#context;
     const doubted = storage.proposals.doubtedKeys();
+    if (doubted.length === 0) this.#resolved.clear();
     const due = doubted.length > 0 ? doubted : this.#findAbandoned();
     const creates =
       due.length > createConcurrency ? due.filter((key) => this.#isSmallCreate(key)) : [];
@@ -140,7 +143,7 @@ export class PaxosRepair {
     for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
       const { found, next } = storage.proposals.list(start, pageSize);
       for (const { key, record } of found) {
-        const name = `${formatVersion(record.version)} ${bytesToMapKey(key)}`;
+        const name = nameOf(key, record.version);
         const sinceMs = this.#seen.get(name) ?? clock.monotonicMs();
         seen.set(name, sinceMs);
         if (clock.monotonicMs() - sinceMs >= requestLifeMsMax) abandoned.push(key);
@@ -161,10 +164,7 @@ export class PaxosRepair {
       // mark makes this node stream the token from the other replicas instead.
       const isBehind = storage.proposals.isDoubted(key) && compareVersions(held, newest) < 0;
       if (isBehind) await backlog.dirty.mark(node, TokenSet.of([token]));
-      // A majority holds the outcome now, but a read in progress may have older replies from that majority.
-      // It relies on this replica for a write that it has acknowledged, so the doubt lasts until that is stored.
-      if (isBehind && compareVersions(held, storage.proposalOf(key)?.record.version) < 0)
-        return false;
+      if (isBehind && this.#mayMisleadRead(key, held)) return false;
       storage.proposals.trust(key);
       // The record was withheld from watches while it was in doubt.
       const stored = storage.versionOf(key);
@@ -181,4 +181,25 @@ export class PaxosRepair {
       return false;
     }
   }
+
+  /**
+   * Call after a completed round. A majority holds the outcome now, but a read in progress may have older
+   * replies from that majority, and relies on this replica for a write that it has acknowledged. A full
+   * disk may never store that write, and a doubt blocks GC, so the wait ends with the last such read.
+   */
+  #mayMisleadRead(key: Uint8Array, held: Version | undefined): boolean {
+    const { clock, storage } = this.#context;
+    const proposed = storage.proposalOf(key)?.record.version;
+    if (proposed === undefined || compareVersions(held, proposed) >= 0) return false;
+    const name = nameOf(key, proposed);
+    const earlierMs = this.#resolved.get(name);
+    // Only the second round counts, because the first may have begun before the proposal arrived.
+    const sinceMs = earlierMs === undefined ? Infinity : Math.min(earlierMs, clock.monotonicMs());
+    this.#resolved.set(name, sinceMs);
+    return clock.monotonicMs() - sinceMs < requestLifeMsMax;
+  }
+}
+
+function nameOf(key: Uint8Array, version: Version): string {
+  return `${formatVersion(version)} ${bytesToMapKey(key)}`;
 }

@@ -152,10 +152,8 @@ export class ReplicaWrites {
     if (!ring.holds(this.#context.node, token)) return refused('not-a-replica');
     const isNew = operation === 'store';
     const valueKind = isNew ? 'new' : 'existing';
-    // The record of a key in doubt replaces its proposal, and GC frees no space until the doubt ends.
-    const freesSpace =
-      record.value === undefined || (!isNew && this.#context.storage.proposals.isDoubted(key));
-    if (!this.hasSpace(freesSpace ? 'delete' : valueKind)) return refused('read-only');
+    if (!this.hasSpace(record.value === undefined ? 'delete' : valueKind))
+      return refused('read-only');
     // This node and one that missed a ring change could form a quorum of an obsolete ring.
     if (this.#context.ring.isUncertain) return refused('rebuilding');
     const { version } = record;

@@ -184,42 +184,41 @@ describe('a replica that crashes before it applies an acknowledged conditional w
 });
 
 describe('a replica that restarts in doubt with space only for deletes', () => {
-  for (const value of ['proposed', 'overwritten while it was down']) {
-    it(`stores the value that was ${value}, so that GC continues`, async () => {
-      const cluster = new SimulatedCluster({ nodes: 3, isDurable: true, tombstoneAgeMs: 31_000 });
-      const { fileSystem } = cluster.disk('replica1');
-      // So large that no reserve is preallocated before another program fills the disk.
-      fileSystem.sizeBytes = 20 * 2 ** 30;
-      await cluster.time.settle(Promise.all(cluster.names.map((name) => cluster.boot(name))));
-      await cluster.time.advance(2_000);
-      const { version } = await cluster.put('replica2', 7, 'replaced', 'ALL');
-      await cluster.delete('replica2', 9, 'ALL');
-      await cluster.time.advance(1_500);
-      const condition = { kind: 'version', version } as const;
-      const write = { kind: 'write', condition, value: textValue('proposed') } as const;
-      await cluster.writeIf('replica1', 7, write);
-      await cluster.time.advance(15);
-      cluster.kill('replica1', 'cached');
-      const space = fileSystem.space.bind(fileSystem);
-      const takenBytes = space().freeBytes - 16 * 2 ** 20;
-      fileSystem.space = () => ({
-        ...space(),
-        freeBytes: Math.max(0, space().freeBytes - takenBytes),
-      });
-      await cluster.time.advance(2_000);
-      if (value !== 'proposed') await cluster.put('replica2', 7, value);
-
-      const booted = cluster.boot('replica1');
-      await cluster.time.until(() => cluster.isUp('replica1'), 9_000, 1);
-      const { replica, storage } = cluster.engine('replica1').parts;
-      assert.equal(storage.proposals.doubtedCount, 1);
-      await cluster.time.settle(booted);
-      await cluster.time.advance(300_000);
-      assert.equal(replica.status.takesOnlyDeletes, true);
-      assert.equal(storage.versionOf(Uint8Array.of(9)), undefined);
-      assert.equal(await cluster.get('replica2', 7, 'ALL'), value);
+  it('ends the doubt without the record, so that GC continues', async () => {
+    const cluster = new SimulatedCluster({ nodes: 3, isDurable: true, tombstoneAgeMs: 31_000 });
+    const { fileSystem } = cluster.disk('replica1');
+    // So large that no reserve is preallocated before another program fills the disk.
+    fileSystem.sizeBytes = 20 * 2 ** 30;
+    await cluster.time.settle(Promise.all(cluster.names.map((name) => cluster.boot(name))));
+    await cluster.time.advance(2_000);
+    const { version } = await cluster.putFor(20_000, 'replica2', 7, 'replaced', 'ALL');
+    await cluster.delete('replica2', 9, 'ALL');
+    await cluster.time.advance(1_500);
+    const condition = { kind: 'version', version } as const;
+    const write = { kind: 'write', condition, value: textValue('new'), ttlMs: 20_000 } as const;
+    await cluster.writeIf('replica1', 7, write);
+    await cluster.time.advance(15);
+    cluster.kill('replica1', 'cached');
+    const space = fileSystem.space.bind(fileSystem);
+    const takenBytes = space().freeBytes - 16 * 2 ** 20;
+    fileSystem.space = () => ({
+      ...space(),
+      freeBytes: Math.max(0, space().freeBytes - takenBytes),
     });
-  }
+    await cluster.time.advance(2_000);
+
+    const booted = cluster.boot('replica1');
+    await cluster.time.until(() => cluster.isUp('replica1'), 9_000, 1);
+    const { replica, storage } = cluster.engine('replica1').parts;
+    assert.equal(storage.proposals.doubtedCount, 1);
+    await cluster.time.settle(booted);
+    await cluster.time.advance(29_000);
+    assert.equal(storage.proposals.doubtedCount, 1);
+    await cluster.time.advance(270_000);
+    assert.equal(replica.status.takesOnlyDeletes, true);
+    assert.equal(storage.versionOf(Uint8Array.of(9)), undefined);
+    assert.equal(await cluster.get('replica2', 7, 'ALL'), undefined);
+  });
 });
 
 describe('a replica that copies proposals', () => {

@@ -10,7 +10,7 @@
  *
  * A QUORUM read, a Paxos round or a GC round may have to copy a value from another replica to this
  * one before it can complete. Invariant: such copies may use only half of the reserve; the rest is
- * for deletes and for the records of keys in doubt. See docs/adr/0026-disk-reserve.md.
+ * for deletes. See docs/adr/0026-disk-reserve.md.
  */
 
 import { reached } from '../../../base/rare-paths.ts';
