@@ -1,23 +1,24 @@
 #!/usr/bin/env node
 /** The `quorate` command: starts the compiled command line, which reads `process.argv`. */
+import crypto from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { dirname, isAbsolute } from 'node:path';
-import { requireNode, warnOfUnsupportedNode } from '../scripts/node-version.js';
-
-requireNode(20, 0);
-warnOfUnsupportedNode();
 
 const main = new URL('../dist/src/cli/main.js', import.meta.url);
-/** Builds up to 1.0.0 lack this file, and would report the version in the newer package.json. */
+/** Builds up to 1.0.0 lack this file, and report whatever version package.json has. */
 const builtVersion = new URL('../dist/src/server/process/built-version.js', import.meta.url);
 
-if (!existsSync(main)) {
+// This repeats the check in scripts/require-node.js, which is not installed.
+if (crypto.hash === undefined) {
+  refuse(`Node.js ${process.versions.node} is not supported: use Node.js 20.19+ or 22.12+.`);
+} else if (!existsSync(main)) {
   refuse('not built yet; run `npm run build` first.');
-} else if (!existsSync(builtVersion)) {
-  refuse(
-    'dist/ holds the build of an earlier release; run `npm run build` in the checkout. If you installed a tarball, then pack and install it again.',
-  );
 } else {
+  if (!existsSync(builtVersion)) {
+    process.stderr.write(
+      'quorate: warning: this is a build of 1.0.0 or earlier, whatever version it reports. Run `npm run build` in the checkout, and pack it again if you installed a tarball.\n',
+    );
+  }
   try {
     await import(main.href);
   } catch (error) {

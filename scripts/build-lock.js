@@ -29,17 +29,17 @@ function tryLock() {
     return true;
   } catch (error) {
     if (error.code !== 'EEXIST') throw error;
-    if (!isHolderRunning()) rmSync(lockPath, { force: true });
+    if (isStale()) rmSync(lockPath, { force: true });
     return false;
   }
 }
 
-function isHolderRunning() {
+function isStale() {
   try {
     const pid = Number(readFileSync(lockPath, 'utf8'));
     process.kill(pid, 0);
-    return pid !== process.pid;
+    return pid === process.pid;
   } catch (error) {
-    return error.code === 'EPERM';
+    return !['EPERM', 'ENOENT'].includes(error.code);
   }
 }

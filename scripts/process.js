@@ -10,7 +10,7 @@ export const root = fileURLToPath(new URL('..', import.meta.url));
 /**
  * Runs a program in the repository root and captures its output.
  *
- * @returns the exit code (127 if the program cannot start) and the output, with `stdout` as bytes.
+ * @returns the exit code (127 if the program cannot start), any fatal signal, and the output, with `stdout` as bytes.
  */
 export function capture(command, args) {
   return new Promise((resolve) => {
@@ -22,9 +22,10 @@ export function capture(command, args) {
     child.on('error', (error) =>
       resolve({ code: 127, stdout: Buffer.alloc(0), stderr: `${error.message}\n` }),
     );
-    child.on('close', (code) =>
+    child.on('close', (code, signal) =>
       resolve({
         code: code ?? 1,
+        signal,
         stdout: Buffer.concat(stdout),
         stderr: Buffer.concat(stderr).toString(),
       }),
@@ -55,9 +56,9 @@ export function interruptSignal() {
 }
 
 /** Whether Node.js was started with this module, possibly through a symbolic link. */
-export function isMain({ filename }) {
+export function isMain({ url }) {
   const [, script = ''] = process.argv;
-  return existsSync(script) && realpathSync(script) === filename;
+  return existsSync(script) && realpathSync(script) === fileURLToPath(url);
 }
 
 export function readJson(path) {

@@ -39,7 +39,8 @@ function createCheckout(context: TestContext, files: Record<string, string> = {}
 }
 
 const onNode = (version: string) => ({
-  'preload.cjs': `Object.defineProperty(process.versions, 'node', { value: '${version}' });`,
+  'preload.cjs': `Object.defineProperty(process.versions, 'node', { value: '${version}' });
+    if (${Number.parseInt(version, 10)} < 20) delete require('node:crypto').hash;`,
 });
 
 describe('the build', () => {
@@ -85,19 +86,20 @@ describe('the reported version', () => {
     assert.equal(stdout, `${programVersion()}\n`);
   });
 
-  it('never comes from a build that would read the newer package.json', async (context) => {
-    const { path, run } = createCheckout(context);
+  it('comes with a warning from a build that reads package.json', async (context) => {
+    const { path, run } = createCheckout(context, { 'dist/src/cli/main.js': '' });
     rmSync(join(path, 'dist/src/server/process/built-version.js'));
     const { code, stderr } = await run('bin/quorate.js');
-    assert.equal(code, 2);
-    assert.match(stderr, /earlier release; run `npm run build`/);
+    assert.equal(code, 0);
+    assert.match(stderr, /1\.0\.0 or earlier.*Run `npm run build`/);
   });
 });
 
 describe('an unsupported Node.js', () => {
   for (const script of ['scripts/require-posix.js', 'scripts/prepare.js', 'bin/quorate.js']) {
     it(`stops ${script} with the supported versions`, async (context) => {
-      const { code, stderr } = await createCheckout(context, onNode('18.20.4')).run(script);
+      const files = { ...onNode('18.20.4'), 'node_modules/.package-lock.json': '' };
+      const { code, stderr } = await createCheckout(context, files).run(script);
       assert.equal(code, 2);
       assert.match(stderr, /^quorate: Node\.js 18\.20\.4 .* 20\.19\+ or 22\.12\+\.\n$/);
     });
@@ -106,9 +108,10 @@ describe('an unsupported Node.js', () => {
   it('draws only a warning if it may work', async (context) => {
     const warned: string[] = [];
     for (const version of ['20.18.3', '20.19.0', '21.7.3', '22.11.0', '22.12.0', '24.0.0']) {
-      const { code, stderr } = await createCheckout(context, onNode(version)).run('bin/quorate.js');
+      const { run } = createCheckout(context, onNode(version));
+      const { code, stderr } = await run('scripts/require-node.js');
       assert.equal(code, 0);
-      if (stderr.includes('warning')) warned.push(version);
+      if (stderr.includes('not supported')) warned.push(version);
     }
     assert.deepEqual(warned, ['20.18.3', '21.7.3', '22.11.0']);
   });
