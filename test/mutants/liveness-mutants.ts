@@ -95,7 +95,7 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
     edits: [
       {
         file: 'src/server/repair/paxos-repair.js',
-        find: 'this.#mayMisleadRead(key, held)',
+        find: 'this.#mayMisleadRead(current, held)',
         replace: 'false',
       },
     ],
@@ -106,7 +106,7 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
     edits: [
       {
         file: 'src/server/repair/paxos-repair.js',
-        find: 'clock.monotonicMs() - sinceMs < requestLifeMsMax',
+        find: 'nowMs - resolvedAtMs < requestLifeMsMax',
         replace: 'true',
       },
     ],

@@ -7,6 +7,7 @@ import { recordBytes } from '../../model/versioned-value.ts';
 import { BackgroundTask } from '../process/background-task.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { DirtyTokenSink } from '../protocol/ports.ts';
+import type { Doubt } from '../storage/records/proposals.ts';
 import type { ProposalStore, RecordStore } from '../storage/records/storage.ts';
 import { visibleVersion } from '../storage/records/visible-version.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
@@ -51,8 +52,8 @@ export class PaxosRepair {
   readonly #context: PaxosRepairContext;
   /** When each proposal was first seen, by version and key. */
   #seen = new Map<string, number>();
-  /** Since when each proposal in doubt is known to be resolved, by version and key. */
-  readonly #resolved = new Map<string, number>();
+  /** When the first Paxos round for each doubt completed. */
+  readonly #resolvedAtMs = new WeakMap<Doubt, number>();
   readonly #task: BackgroundTask;
   #isWaitingForScan = false;
 
@@ -89,7 +90,6 @@ export class PaxosRepair {
   async #repairDue(): Promise<void> {
     const { logger, storage } = this.#context;
     const doubted = storage.proposals.doubtedKeys();
-    if (doubted.length === 0) this.#resolved.clear();
     const due = doubted.length > 0 ? doubted : this.#findAbandoned();
     const creates =
       due.length > createConcurrency ? due.filter((key) => this.#isSmallCreate(key)) : [];
@@ -143,7 +143,7 @@ export class PaxosRepair {
     for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
       const { found, next } = storage.proposals.list(start, pageSize);
       for (const { key, record } of found) {
-        const name = nameOf(key, record.version);
+        const name = `${formatVersion(record.version)} ${bytesToMapKey(key)}`;
         const sinceMs = this.#seen.get(name) ?? clock.monotonicMs();
         seen.set(name, sinceMs);
         if (clock.monotonicMs() - sinceMs >= requestLifeMsMax) abandoned.push(key);
@@ -157,6 +157,7 @@ export class PaxosRepair {
   async #finish(key: Uint8Array): Promise<boolean> {
     const { changes, finish, gcThresholds, backlog, node, ring, storage } = this.#context;
     const token = ring.current.partitioner.tokenOf(key);
+    const doubt = storage.proposals.doubtOf(key);
     try {
       const newest = await finish(key);
       const held = visibleVersion(storage, key, gcThresholds.gcThresholdOf(token));
@@ -164,7 +165,10 @@ export class PaxosRepair {
       // mark makes this node stream the token from the other replicas instead.
       const isBehind = storage.proposals.isDoubted(key) && compareVersions(held, newest) < 0;
       if (isBehind) await backlog.dirty.mark(node, TokenSet.of([token]));
-      if (isBehind && this.#mayMisleadRead(key, held)) return false;
+      const current = storage.proposals.doubtOf(key);
+      // The round proves nothing about a proposal that was copied after it began.
+      if (current !== undefined && current !== doubt) return false;
+      if (current !== undefined && isBehind && this.#mayMisleadRead(current, held)) return false;
       storage.proposals.trust(key);
       // The record was withheld from watches while it was in doubt.
       const stored = storage.versionOf(key);
@@ -187,19 +191,11 @@ export class PaxosRepair {
    * replies from that majority, and relies on this replica for a write that it has acknowledged. A full
    * disk may never store that write, and a doubt blocks GC, so the wait ends with the last such read.
    */
-  #mayMisleadRead(key: Uint8Array, held: Version | undefined): boolean {
-    const { clock, storage } = this.#context;
-    const proposed = storage.proposalOf(key)?.record.version;
-    if (proposed === undefined || compareVersions(held, proposed) >= 0) return false;
-    const name = nameOf(key, proposed);
-    const earlierMs = this.#resolved.get(name);
-    // Only the second round counts, because the first may have begun before the proposal arrived.
-    const sinceMs = earlierMs === undefined ? Infinity : Math.min(earlierMs, clock.monotonicMs());
-    this.#resolved.set(name, sinceMs);
-    return clock.monotonicMs() - sinceMs < requestLifeMsMax;
+  #mayMisleadRead(doubt: Doubt, held: Version | undefined): boolean {
+    if (doubt.version !== undefined && compareVersions(held, doubt.version) >= 0) return false;
+    const nowMs = this.#context.clock.monotonicMs();
+    const resolvedAtMs = this.#resolvedAtMs.get(doubt) ?? nowMs;
+    this.#resolvedAtMs.set(doubt, resolvedAtMs);
+    return nowMs - resolvedAtMs < requestLifeMsMax;
   }
-}
-
-function nameOf(key: Uint8Array, version: Version): string {
-  return `${formatVersion(version)} ${bytesToMapKey(key)}`;
 }

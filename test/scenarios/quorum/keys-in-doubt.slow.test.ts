@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { everything, rangeOfKey } from '../../../src/model/key-range.ts';
 import { allTokens } from '../../../src/model/token-set.ts';
+import { sleep } from '../../../src/runtime/clock.ts';
 import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
 
 const key = Uint8Array.of(7);
@@ -243,5 +244,45 @@ describe('a replica that copies proposals', () => {
       [[...other]],
     );
     assert.equal(textOf(copier.storage.get(key)?.value ?? assert.fail()), 'new');
+  });
+});
+
+describe('Paxos repair', () => {
+  it('ends the doubt about a busy key on a replica that always lags', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, seed: 1 });
+    cluster.disk('replica1').fileSystem.slownessMs = 40;
+    const endMs = cluster.time.nowMs + 4_000;
+    const writers = ['replica0', 'replica2'].map(async (node) => {
+      while (cluster.time.nowMs < endMs) {
+        await cluster.startWriteIf(node, 7, { kind: 'add', by: 1n });
+        await sleep(cluster.host(node), 10);
+      }
+    });
+    await cluster.time.advance(1_000);
+    const { proposals } = cluster.engine('replica1').parts.storage;
+    proposals.doubt(key);
+    assert.equal(proposals.doubtedCount, 1);
+    await cluster.time.advance(2_000);
+    assert.equal(proposals.doubtedCount, 0);
+    await cluster.time.settle(Promise.all(writers));
+  });
+
+  it('keeps the doubt about a proposal that was copied during its round', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
+    const { version } = await cluster.put('replica0', 7, 'old', 'ALL');
+    const { coordinator, storage } = cluster.engine('replica1').parts;
+    const copy = async (number: number) => {
+      const record = { version: { ...version, number }, value: textValue('new') };
+      await storage.propose([{ key, ballot: version, record }]);
+      storage.proposals.doubt(key);
+    };
+    const wasInDoubt: boolean[] = [];
+    coordinator.completePaxosRound = async () => {
+      if (wasInDoubt.push(storage.proposals.isDoubted(key)) === 1) await copy(2);
+      return version;
+    };
+    await cluster.time.settle(copy(1));
+    await cluster.time.advance(1_000);
+    assert.deepEqual([wasInDoubt, storage.proposals.doubtedCount], [[true, true], 0]);
   });
 });

@@ -95,6 +95,7 @@ export interface ProposalStore {
     | 'list'
     | 'doubtedCount'
     | 'doubtedKeys'
+    | 'doubtOf'
     | 'isDoubted'
     | 'hasAccepted'
     | 'doubt'
