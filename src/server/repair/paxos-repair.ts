@@ -163,10 +163,13 @@ export class PaxosRepair {
       const held = visibleVersion(storage, key, gcThresholds.gcThresholdOf(token));
       // If this replica acknowledged the write before it crashed, no coordinator has a hint for it. A dirty
       // mark makes this node stream the token from the other replicas instead.
-      const isBehind = storage.proposals.isDoubted(key) && compareVersions(held, newest) < 0;
+      const isBehind =
+        ring.current.holds(node, token) &&
+        storage.proposals.isDoubted(key) &&
+        compareVersions(held, newest) < 0;
       if (isBehind) await backlog.dirty.mark(node, TokenSet.of([token]));
       const current = storage.proposals.doubtOf(key);
-      // The round proves nothing about a proposal that was copied after it began.
+      // The round proves nothing about a newer proposal that was copied after it began.
       if (current !== undefined && current !== doubt) return false;
       if (current !== undefined && isBehind && this.#mayMisleadRead(current, held)) return false;
       storage.proposals.trust(key);

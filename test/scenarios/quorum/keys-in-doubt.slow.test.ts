@@ -267,6 +267,17 @@ describe('Paxos repair', () => {
     await cluster.time.settle(Promise.all(writers));
   });
 
+  it('does not wait for the record of a key whose token has moved away', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 4, isDurable: true });
+    const { version } = await cluster.put('replica0', 7, 'new', 'ALL');
+    const { storage } = cluster.engine('replica3').parts;
+    const record = { version, value: textValue('new') };
+    await cluster.time.settle(storage.propose([{ key, ballot: version, record }]));
+    storage.proposals.doubt(key);
+    await cluster.time.advance(1_000);
+    assert.equal(storage.proposals.doubtedCount, 0);
+  });
+
   it('keeps the doubt about a proposal that was copied during its round', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
     const { version } = await cluster.put('replica0', 7, 'old', 'ALL');
