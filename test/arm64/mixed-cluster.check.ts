@@ -61,7 +61,11 @@ describe('an arm64 node beside two x64 nodes', { skip, timeout: 300_000 }, () =>
         await put(node, `${node}:${length}`, 'é'.repeat(length));
       const client = clientOf(node);
       const { version } = await client.get('shared');
-      const outcome = await client.putIf('shared', { kind: 'text', text: node }, version);
+      const outcome = await client.putIf(
+        'shared',
+        { kind: 'text', text: node },
+        version || undefined,
+      );
       assert.equal(outcome.applied, true);
       written.set('shared', node);
     }
