@@ -42,7 +42,12 @@ export class Http2Tunnel {
       if ([...this.#upstreams].some(({ closed }) => !closed)) onLost();
     };
     socket.on('error', onEnd).on('close', onEnd);
-    this.#session = connect('http://engine', { createConnection: () => socket });
+    this.#session = connect('http://engine', {
+      createConnection: () => socket,
+      // With 10 MB of unread responses, Node.js would stop reading the socket and so block every other
+      // stream. The worker's response quota bounds that memory instead.
+      maxSessionMemory: Number.MAX_SAFE_INTEGER,
+    });
     this.#session.on('error', ignore).on('close', onClose);
     this.#session.on('remoteSettings', ({ maxConcurrentStreams = 0 }) => {
       this.#extraStreams = Math.max(0, maxConcurrentStreams - streamsPerConnectionMax);

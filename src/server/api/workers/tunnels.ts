@@ -6,6 +6,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
+import { getDefaultHighWaterMark } from 'node:stream';
 import { streamsPerConnectionMax } from '../../../base/limits.ts';
 import type { ClientConnection } from '../../../model/client-connection.ts';
 import { Delivery, type ResponseQuota } from '../request/response-quota.ts';
@@ -13,8 +14,11 @@ import { connectionOf, connectionOfStream } from '../request/socket-connection.t
 import { Http2Tunnel } from './http2-tunnel.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 
-/** What a paused relay buffers: the tunnel's flow control window and the client's write buffer. */
-const pausedBytesMax = (64 + 16) * 1024;
+/**
+ * What a paused relay buffers: the rest of the tunnel's flow control window, the read buffer and the
+ * client's write buffer. Each buffer holds 16 KiB on Node.js 20, and 64 KiB on later versions.
+ */
+const pausedBytesMax = 48 * 1024 + 2 * getDefaultHighWaterMark(false);
 
 /**
  * Runs in a worker process, and proxies the traffic that the worker does not handle itself to the
