@@ -1,6 +1,7 @@
 /** Accepted differences between the working tree and the public surface of a release. */
 interface Exception {
-  readonly releases: readonly string[];
+  /** All by default. */
+  readonly releases?: readonly string[];
   readonly reason: string;
   /** The reported differences that it covers; empty if only the meaning of an input changed. */
   readonly matches: readonly RegExp[];
@@ -44,7 +45,6 @@ export const exceptions: readonly Exception[] = [
     matches: [/^type \S+ QuorateClient extended view\.(exists|expire|ttl)$/],
   },
   {
-    releases: ['6d6c023', 'f59b9b3', 'fbc268d', '93f88da'],
     reason: 'This metric has samples only while a libuv request is pending during the scrape.',
     matches: [/^metric nodejs_active_requests label type$/],
   },

@@ -21,7 +21,7 @@ export function recordedFacts(release: string): readonly string[] {
 /** Fails on each difference from a release that the exception list does not cover. */
 export function assertCompatible(release: string, differences: readonly string[]): void {
   const accepted = exceptions
-    .filter((exception) => exception.releases.includes(release))
+    .filter((exception) => exception.releases?.includes(release) ?? true)
     .flatMap(({ matches }) => matches);
   const broken = differences.filter((line) => !accepted.some((pattern) => pattern.test(line)));
   assert.ok(
