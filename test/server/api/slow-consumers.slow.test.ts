@@ -25,7 +25,7 @@ import { SingleReplicaEngine } from '../../support/network/http-test-server.ts';
 import { until } from '../../support/processes.ts';
 import { SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 
-/** Together, more than clients and sockets buffer. */
+/** Together, more than an HTTP/2 client buffers. */
 const messages = 40;
 const value = 'x'.repeat(512 * 1024);
 /** This many stalled streams hold half of the smallest response quota. */
@@ -38,6 +38,7 @@ class StreamingEngine extends SingleReplicaEngine {
   readonly #scans = new RecordScans();
   open = 0;
   sent = 0;
+  watchMessages = messages;
 
   override get handlers(): Handlers {
     const keyed = { key: numberKey(1), record: textRecord(versionAt(1), value) };
@@ -51,7 +52,7 @@ class StreamingEngine extends SingleReplicaEngine {
     return {
       ...super.handlers,
       list: () => this.stream(() => part),
-      watch: () => this.stream(() => events),
+      watch: () => this.stream(() => events, messages - this.watchMessages),
       exportEntries: ({ keyForm }) =>
         this.#scans.run(this.stream(page, Number(keyForm?.value ?? -1) + 1)),
     };
@@ -177,8 +178,11 @@ for (const processes of [0, 1]) {
 
     it('ends only the longest-stalled streams when it needs their memory', async (context) => {
       const { engine, client, session, stall, abandon, openAll } = await setUp(context, processes);
+      // Only TCP holds back HTTP/1.1, and Linux may buffer 36 MiB on each connection along the way.
+      engine.watchMessages = 200;
       const { http1, http2, list, exported } = await openAll();
       await stall();
+      engine.watchMessages = messages;
       // Buffers on the way through a worker can still grow, which counts as progress. These lists
       // give them time for that, so that the first streams are older than all later ones.
       await abandon(stalledMax / 2, methods.list);
