@@ -66,10 +66,11 @@ export async function probeSlowDisks(
   if (hasDropped && !isNamed) problems.add('status never named a slow disk');
   const keys = stored.map(({ key }) => key);
   await cluster.time.advance(requestLifeMsMax);
+  const hasProposals = (node: string) => cluster.engine(node).parts.storage.proposals.count > 0;
   await cluster.time
-    .until(() => cluster.owesNothing(), convergeMsMax, 1_000)
+    .until(() => cluster.owesNothing() && !cluster.names.some(hasProposals), convergeMsMax, 1_000)
     .catch(() => {
-      problems.add('the repair backlog does not drain');
+      problems.add('the repair backlog or the abandoned proposals do not drain');
     });
   // Without hints, a replica may repair a token before its equally slow peers have stored the write.
   const isTracked = keepsHints(mode) || !isEveryDisk;

@@ -105,12 +105,16 @@ export class PaxosRepair {
   }
 
   /** @returns how many keys were resolved. */
-  async #finishAll(keys: readonly Uint8Array[], batchSize: number): Promise<number> {
+  async #finishAll(keys: readonly Uint8Array[], batchSizeMax: number): Promise<number> {
     let finished = 0;
-    for (let from = 0; from < keys.length && !this.#task.isStopped; from += batchSize) {
+    for (let from = 0, batchSize = concurrency; from < keys.length && !this.#task.isStopped; ) {
       const batch = keys.slice(from, from + batchSize);
       const areDone = await Promise.all(batch.map((key) => this.#finish(key)));
-      finished += areDone.filter(Boolean).length;
+      const done = areDone.filter(Boolean).length;
+      finished += done;
+      from += batch.length;
+      // A batch that the disks cannot take in time would fail as a whole, and again on every retry.
+      batchSize = Math.min(batchSizeMax, Math.max(concurrency, 2 * done));
     }
     return finished;
   }
