@@ -36,9 +36,9 @@ function tryLock() {
 
 function isStale() {
   try {
-    const pid = Number(readFileSync(lockPath, 'utf8'));
-    process.kill(pid, 0);
-    return pid === process.pid;
+    // Even this process's own ID may be a live holder: containers that share a checkout get the same IDs.
+    process.kill(Number(readFileSync(lockPath, 'utf8')), 0);
+    return false;
   } catch (error) {
     return !['EPERM', 'ENOENT'].includes(error.code);
   }

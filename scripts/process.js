@@ -58,7 +58,7 @@ export function interruptSignal() {
 /** Whether Node.js was started with this module, possibly through a symbolic link. */
 export function isMain({ url }) {
   const [, script = ''] = process.argv;
-  return existsSync(script) && realpathSync(script) === fileURLToPath(url);
+  return existsSync(script) && realpathSync(script) === realpathSync(fileURLToPath(url));
 }
 
 export function readJson(path) {

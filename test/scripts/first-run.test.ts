@@ -33,8 +33,8 @@ function createCheckout(context: TestContext, files: Record<string, string> = {}
     writeFileSync(join(path, name), text);
   }
   const env = { npm_execpath: join(path, 'npm-cli.js') };
-  const run = (script: string) =>
-    execute(path, [process.execPath, '--require', './preload.cjs', script], env);
+  const run = (...args: string[]) =>
+    execute(path, [process.execPath, '--require', './preload.cjs', ...args], env);
   return { path, env, run };
 }
 
@@ -44,31 +44,40 @@ const onNode = (version: string) => ({
 });
 
 describe('the build', () => {
-  it('takes over an old lock that holds its own process ID', async (context) => {
-    const preload = `require('node:fs').writeFileSync('dist/.lock', String(process.pid));`;
-    const { run } = createCheckout(context, { 'preload.cjs': preload });
+  it('takes over the lock of a process that has ended', async (context) => {
+    const { run } = createCheckout(context, { 'dist/.lock': '99999999' });
     assert.match((await run('scripts/prepare.js')).stderr, /^Installing dependencies/);
   });
 
-  it('runs when it is started through a symbolic link', async (context) => {
-    const { path, run } = createCheckout(context);
-    symlinkSync('scripts', join(path, 'link'));
-    assert.match((await run('link/prepare.js')).stderr, /^Installing dependencies/);
-  });
-
-  it('names the lock that it waits for, and continues once that is deleted', async (context) => {
-    const { path, env } = createCheckout(context, { 'dist/.lock': String(process.pid) });
-    const child = spawn(process.execPath, ['scripts/prepare.js'], { cwd: path, env });
-    context.after(() => child.kill());
-    let stderr = '';
-    child.stderr.on('data', (text) => {
-      stderr += text;
+  for (const flags of [[], ['--preserve-symlinks-main']]) {
+    it(`runs as "${['node', ...flags].join(' ')}" through a symbolic link`, async (context) => {
+      const { path, run } = createCheckout(context);
+      symlinkSync('scripts', join(path, 'link'));
+      assert.match((await run(...flags, 'link/prepare.js')).stderr, /^Installing dependencies/);
     });
-    await until('the build waits', () => stderr.endsWith('\n'), 60_000);
-    rmSync(/^Waiting .* delete (.*)\n$/.exec(stderr)?.[1] ?? assert.fail(stderr));
-    await once(child, 'close');
-    assert.match(stderr, /Installing dependencies/);
-  });
+  }
+
+  const holders = {
+    'another process': process.pid,
+    'its own ID in another container': 'process.pid',
+  };
+  for (const [holder, id] of Object.entries(holders)) {
+    it(`names a lock of ${holder}, and continues once it is deleted`, async (context) => {
+      const preload = `require('node:fs').writeFileSync('dist/.lock', String(${id}));`;
+      const { path, env } = createCheckout(context, { 'preload.cjs': preload });
+      const args = ['--require', './preload.cjs', 'scripts/prepare.js'];
+      const child = spawn(process.execPath, args, { cwd: path, env });
+      context.after(() => child.kill());
+      let stderr = '';
+      child.stderr.on('data', (text) => {
+        stderr += text;
+      });
+      await until('the build waits', () => stderr.endsWith('\n'), 60_000);
+      rmSync(/^Waiting .* delete (.*)\n$/.exec(stderr)?.[1] ?? assert.fail(stderr));
+      await once(child, 'close');
+      assert.match(stderr, /Installing dependencies/);
+    });
+  }
 
   for (const [state, text] of Object.entries({ cut: '{ "pack', empty: '{ "packages": {} }' })) {
     it(`names the remedy for a broken installation whose index is ${state}`, async (context) => {
