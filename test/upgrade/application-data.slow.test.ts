@@ -36,6 +36,7 @@ const fixtures = [
   'format-5-moved-address',
   'format-5-clock-confirmation',
   'format-5-0.7.0',
+  'format-5-1.0.0',
 ];
 
 const openers: Readonly<Record<string, (fixture: GoldenFixture) => Promise<unknown>>> = {

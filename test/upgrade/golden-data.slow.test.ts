@@ -38,6 +38,7 @@ const releases = [
   'format-5-moved-address',
   'format-5-clock-confirmation',
   'format-5-0.7.0',
+  'format-5-1.0.0',
 ];
 const all = [
   ...releases,

@@ -74,6 +74,15 @@ export const releases: readonly Release[] = [
     hasSocketLinks: true,
     rejectedCertificateCode: /UNAUTHENTICATED/,
   },
+  {
+    commit: '20cbb41',
+    version: '1.0.0',
+    client: '../client/index.js',
+    rejectsAgedKeys: false,
+    hasLockService: true,
+    hasSocketLinks: true,
+    rejectedCertificateCode: /UNAUTHENTICATED/,
+  },
 ];
 
 /** Durable nodes that each run an earlier release, until they are restarted as this build. */
