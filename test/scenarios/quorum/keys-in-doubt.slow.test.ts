@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { everything, rangeOfKey } from '../../../src/model/key-range.ts';
 import { allTokens } from '../../../src/model/token-set.ts';
 import { sleep } from '../../../src/runtime/clock.ts';
+import { refused } from '../../../src/server/protocol/replica-messages.ts';
 import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
 
 const key = Uint8Array.of(7);
@@ -87,6 +88,21 @@ describe('while a replica that the quorum needs is briefly in doubt', () => {
   it('a list succeeds', async () => {
     const cluster = await withDoubt(700);
     assert.equal(await cluster.time.settle(countKeys(cluster)), 1);
+  });
+
+  it('a list succeeds although a ring change refuses it once after the wait', async () => {
+    const cluster = await withDoubt(700);
+    const { replica, storage } = cluster.engine('replica1').parts;
+    const handle = replica.handle.bind(replica);
+    let refusals = 0;
+    replica.handle = (requests, respond, deadlineMs) => {
+      const isRefused =
+        requests[0]?.operation === 'read-slice' && !storage.proposals.isDoubted(key);
+      if (isRefused && refusals++ === 0) respond(0, refused('stale-ring'));
+      else handle(requests, respond, deadlineMs);
+    };
+    assert.equal(await cluster.time.settle(countKeys(cluster)), 1);
+    assert.ok(refusals > 1);
   });
 });
 
