@@ -17,8 +17,9 @@ export class ScaledCapacity {
   }
 
   /** Divides only the limits of the disk queue. */
-  limitDiskQueue(divisor: number): void {
+  limitDiskQueue(divisor: number, limitsLinks = false): void {
     this.#divide(['startedWriteBytesMax', 'waitingWriteShareBytes'], divisor);
+    if (limitsLinks) this.#divide(['linkBytesMax'], divisor);
   }
 
   #divide(names: readonly (keyof CapacityLimits)[], divisor: number): void {

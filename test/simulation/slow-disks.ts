@@ -25,6 +25,8 @@ export interface SlowDisks {
   readonly timeoutMs: number;
   /** The load as a multiple of the disk's throughput. */
   readonly overload: number;
+  /** Whether one coordinator takes all writes, so that the quota of its link fills before the disk's queue. */
+  readonly hasOneCoordinator: boolean;
 }
 
 const divisor = 32;
@@ -49,10 +51,11 @@ export async function probeSlowDisks(
     valueBytes: random.pick([8_000, 30_000]),
     timeoutMs: random.pick([500, 2_000, 2_000, 30_000]),
     overload: random.pick([2.5, 5]),
+    hasOneCoordinator: random.fraction() < 0.3,
     ...wanted,
   };
   const capacity = new ScaledCapacity();
-  capacity.limitDiskQueue(divisor);
+  capacity.limitDiskQueue(divisor, settings.hasOneCoordinator);
   const { mode, isEveryDisk } = settings;
   const options = { seed, nodes: 3, mode, isDurable: true, isAudited: true };
   const cluster = await SimulatedCluster.start({ ...options, capacity: capacity.limits });
@@ -63,7 +66,9 @@ export async function probeSlowDisks(
   const hasDropped = meters.some(
     ({ refusedBytes }) => refusedBytes > capacity.limits.startedWriteBytesMax,
   );
-  if (hasDropped && !isNamed) problems.add('status never named a slow disk');
+  // Creates and the writes of one key may wait at their coordinator instead of the disk.
+  if ((hasDropped || settings.write === 'put') && !isNamed)
+    problems.add('status never named a slow disk');
   const keys = stored.map(({ key }) => key);
   await cluster.time.advance(requestLifeMsMax);
   const hasProposals = (node: string) => cluster.engine(node).parts.storage.proposals.count > 0;
@@ -118,7 +123,7 @@ function throttle(cluster: SimulatedCluster, node: string, problems: Set<string>
   return meter;
 }
 
-/** Writes at a fixed rate, through every node. */
+/** Writes at a fixed rate. */
 async function runLoad(
   cluster: SimulatedCluster,
   random: SeededRandom,
@@ -145,9 +150,10 @@ async function runLoad(
   };
   const calls: Promise<unknown>[] = [];
   const everyMs = (1_000 * valueBytes) / (settings.overload * bytesPerSecond);
+  const healthy = cluster.names.find((name) => !slow.includes(name)) ?? 'replica0';
   let isNamed = false;
   for (let index = 0; index * everyMs < loadMs; index++) {
-    const node = random.pick(cluster.names);
+    const node = settings.hasOneCoordinator ? healthy : random.pick(cluster.names);
     const onError = (error: unknown) => {
       rethrowUnlessFailedRequest(error);
       if (!slow.includes(node)) problems.add(`a write through a healthy node failed: ${error}`);
@@ -155,8 +161,11 @@ async function runLoad(
     calls.push(write(index, node).catch(onError));
     await time.advance(everyMs);
     if (isNamed || (index * everyMs) % 1_000 >= everyMs) continue;
-    const { state, advice } = summarizeHealth(await time.settle(statusOf(cluster, node)));
-    isNamed = slow.some((name) => `${state} ${advice}`.includes(`disk of ${name}`));
+    // Simulated heartbeats carry no warnings, so only the slow node shows its own.
+    const status = await time.settle(statusOf(cluster, random.pick(cluster.names)));
+    const { state, advice } = summarizeHealth(status);
+    const shown = `${state} ${advice} ${status.warnings}`;
+    isNamed = slow.some((name) => shown.includes(`disk of ${name}`));
   }
   await time.settle(Promise.all(calls));
   return { stored, isNamed };

@@ -18,5 +18,6 @@ export function engineWarnings({ context, parts }: Engine): readonly Warning[] {
     ...warningsOf('data', [...splits.warnings(), corrupt]),
     ...warningsOf('clock', [skew]),
     ...healthMonitor.overloadWarnings(),
+    ...healthMonitor.diskLagWarnings(),
   ];
 }
