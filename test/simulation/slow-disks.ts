@@ -162,7 +162,8 @@ async function runLoad(
     await time.advance(everyMs);
     if (isNamed || (index * everyMs) % 1_000 >= everyMs) continue;
     // Simulated heartbeats carry no warnings, so only the slow node shows its own.
-    const status = await time.settle(statusOf(cluster, random.pick(cluster.names)));
+    const asked = Math.floor((index * everyMs) / 1_000) % 2 === 0 ? node : random.pick(slow);
+    const status = await time.settle(statusOf(cluster, asked));
     const { state, advice } = summarizeHealth(status);
     const shown = `${state} ${advice} ${status.warnings}`;
     isNamed = slow.some((name) => shown.includes(`disk of ${name}`));
