@@ -1,5 +1,5 @@
 import { capacityOf } from '../../base/capacity-limits.ts';
-import { decisiveMsMax } from '../../base/limits.ts';
+import { decisiveMsMax, queuedWriteOverheadBytes } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { holds } from '../../model/condition.ts';
 import type { Token } from '../../model/partitioner.ts';
@@ -80,6 +80,8 @@ export class KeyAcceptor {
   readonly #reads: ReplicaReads;
   readonly #admission: WriteAdmission;
   readonly #store: (request: StoreRequest) => Promise<ReplicaReply>;
+  /** The memory of the promises that wait for a flush. Prepares bypass the disk queue, which would bound it. */
+  #unflushedBytes = 0;
 
   /** @param store stores a record at the local replica. */
   constructor(
@@ -124,13 +126,24 @@ export class KeyAcceptor {
     const proposal = storage.proposalOf(key);
     const promised = this.#promisedOf(key, proposal);
     if (!mayPromise(promised, ballot)) return { outcome: 'preempted', promised };
+    // A coordinator may repeat its prepare many times during one flush of a slow disk.
+    if (this.#unflushedBytes >= capacityOf(this.#context).startedWriteBytesMax)
+      return refused('not-now');
     const isPassed = compareVersions(proposal?.record.version, version) < 0;
     const isForgone = isPassed && isThresholdVersion(version) && isOfAttempt(proposal, attempt);
     const history = isForgone ? neverAccepted : attempt && this.#historyOf(key, attempt, record);
     const pending = proposal && restamped(proposal, version, gcThresholds.gcThresholdOf(token));
     const promise = { ...reply, isPromised: true, proposal: pending, ...history };
     const durable = promises.promise(key, ballot);
-    return durable === undefined ? promise : durable.then(() => promise, failure);
+    if (durable === undefined) return promise;
+    const bytes =
+      queuedWriteOverheadBytes + recordBytes(key, reply.record) + recordBytes(key, pending?.record);
+    this.#unflushedBytes += bytes;
+    const release = () => {
+      this.#unflushedBytes -= bytes;
+    };
+    durable.then(release, release);
+    return durable.then(() => promise, failure);
   }
 
   /**
