@@ -61,7 +61,7 @@ export async function probeSlowDisks(
   const cluster = await SimulatedCluster.start({ ...options, capacity: capacity.limits });
   const slow = isEveryDisk ? cluster.names : [random.pick(cluster.names)];
   const problems = new Set<string>();
-  const meters = slow.map((node) => throttle(cluster, node, problems));
+  const meters = slow.map((node) => throttle(cluster, node, settings, problems));
   const { stored, isNamed } = await runLoad(cluster, random, { ...settings, slow }, problems);
   const hasDropped = meters.some(
     ({ refusedBytes }) => refusedBytes > capacity.limits.startedWriteBytesMax,
@@ -77,8 +77,9 @@ export async function probeSlowDisks(
     .catch(() => {
       problems.add('the repair backlog or the abandoned proposals do not drain');
     });
-  // Without hints, a replica may repair a token before its equally slow peers have stored the write.
-  const isTracked = keepsHints(mode) || !isEveryDisk;
+  // Without hints, only anti-entropy finds a write that a full link never sent, or that a replica's equally
+  // slow peers stored after it had repaired the token.
+  const isTracked = keepsHints(mode) || !(isEveryDisk || settings.hasOneCoordinator);
   if (isTracked && differences(cluster, keys).length > 0)
     problems.add('replicas differ, and no hint or dirty token tells of it');
   for (const { key, version } of stored) {
@@ -95,8 +96,15 @@ export async function probeSlowDisks(
 }
 
 /** Slows a disk, and measures what waits for it without relying on the node's own accounting. */
-function throttle(cluster: SimulatedCluster, node: string, problems: Set<string>) {
+function throttle(
+  cluster: SimulatedCluster,
+  node: string,
+  { write }: SlowDisks,
+  problems: Set<string>,
+) {
   const { startedWriteBytesMax, waitingWriteShareBytes } = cluster.capacity;
+  // After its proposal is flushed, an accept may wait one more commit for its promise.
+  const startedBytesMax = (write === 'create' ? 2 : 1) * startedWriteBytesMax;
   const { fileSystem } = cluster.disk(node);
   fileSystem.bytesPerSecond = bytesPerSecond;
   fileSystem.onCommit = (changes) => {
@@ -117,7 +125,7 @@ function throttle(cluster: SimulatedCluster, node: string, problems: Set<string>
       respond(index, reply);
     };
     handle(requests, onReply, deadlineMs);
-    if (openBytes > startedWriteBytesMax + 4 * waitingWriteShareBytes + 2 * batchBytesMax)
+    if (openBytes > startedBytesMax + 4 * waitingWriteShareBytes + 2 * batchBytesMax)
       problems.add(`the unanswered requests of ${node} exceed its limit`);
   };
   return meter;

@@ -127,8 +127,8 @@ export class KeyAcceptor {
     const promised = this.#promisedOf(key, proposal);
     if (!mayPromise(promised, ballot)) return { outcome: 'preempted', promised };
     // A coordinator may repeat its prepare many times during one flush of a slow disk.
-    if (this.#unflushedBytes >= capacityOf(this.#context).startedWriteBytesMax)
-      return refused('not-now');
+    const { startedWriteBytesMax } = capacityOf(this.#context);
+    if (this.#unflushedBytes >= 2 * startedWriteBytesMax) return refused('not-now');
     const isPassed = compareVersions(proposal?.record.version, version) < 0;
     const isForgone = isPassed && isThresholdVersion(version) && isOfAttempt(proposal, attempt);
     const history = isForgone ? neverAccepted : attempt && this.#historyOf(key, attempt, record);
@@ -136,14 +136,17 @@ export class KeyAcceptor {
     const promise = { ...reply, isPromised: true, proposal: pending, ...history };
     const durable = promises.promise(key, ballot);
     if (durable === undefined) return promise;
+    // Few writes need the old value, and a burst of large ones must leave room for other keys.
+    const held =
+      this.#unflushedBytes < startedWriteBytesMax ? promise : { ...promise, ...abridged(record) };
     const bytes =
-      queuedWriteOverheadBytes + recordBytes(key, reply.record) + recordBytes(key, pending?.record);
+      queuedWriteOverheadBytes + recordBytes(key, held.record) + recordBytes(key, pending?.record);
     this.#unflushedBytes += bytes;
     const release = () => {
       this.#unflushedBytes -= bytes;
     };
     durable.then(release, release);
-    return durable.then(() => promise, failure);
+    return durable.then(() => held, failure);
   }
 
   /**
