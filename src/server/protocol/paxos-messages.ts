@@ -16,7 +16,7 @@ export type VoteRequest =
       readonly condition: Condition | undefined;
       /** Wall time for evaluating expiry; `undefined` if the coordinator's clock is not trusted. */
       readonly judgedAtMs: number | undefined;
-      /** Whether the reply must include the value regardless of its size. */
+      /** Asks for the value regardless of its size. A replica may still omit it; see `hasFullValue`. */
       readonly isValueWanted: boolean;
       /** An earlier attempt of this request, whose outcome the replica reports. */
       readonly attempt: EarlierAttempt | undefined;

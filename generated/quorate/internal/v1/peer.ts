@@ -785,7 +785,7 @@ export interface Vote {
     | undefined;
   /** Time at which to evaluate expiry, in Unix milliseconds; 0 if the proposer cannot determine it. */
   judgedAtMs: bigint;
-  /** Whether the reply must include the value regardless of its size. */
+  /** Asks for the value regardless of its size. An overloaded replica may still omit it. */
   wantsValue: boolean;
   /** The version that an earlier attempt of the same request proposed. */
   attempted:

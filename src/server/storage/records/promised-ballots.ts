@@ -119,7 +119,9 @@ export class PromisedBallots {
   /** Raises the mark unless it is well ahead of a clock. @returns the write in progress, if needed. */
   #renew(clock: bigint): MarkWrite | undefined {
     const hasHeadroom = clock + aheadBy / 2n < this.#durable;
-    return hasHeadroom ? undefined : (this.#writing ?? this.#write(clock + aheadBy));
+    if (hasHeadroom) return undefined;
+    // One write serves every waiter. If it served only the oldest, the mark would fall behind on a slow disk.
+    return this.#writing ?? this.#write(laterClock(clock, this.#latest) + aheadBy);
   }
 
   #write(clock: bigint): MarkWrite {
