@@ -61,7 +61,7 @@ export async function probeSlowDisks(
   const cluster = await SimulatedCluster.start({ ...options, capacity: capacity.limits });
   const slow = isEveryDisk ? cluster.names : [random.pick(cluster.names)];
   const problems = new Set<string>();
-  const meters = slow.map((node) => throttle(cluster, node, problems));
+  const meters = slow.map((node) => throttle(cluster, node, settings, problems));
   const { stored, isNamed } = await runLoad(cluster, random, { ...settings, slow }, problems);
   const hasDropped = meters.some(
     ({ refusedBytes }) => refusedBytes > capacity.limits.startedWriteBytesMax,
@@ -96,8 +96,16 @@ export async function probeSlowDisks(
 }
 
 /** Slows a disk, and measures what waits for it without relying on the node's own accounting. */
-function throttle(cluster: SimulatedCluster, node: string, problems: Set<string>) {
+function throttle(
+  cluster: SimulatedCluster,
+  node: string,
+  { write }: SlowDisks,
+  problems: Set<string>,
+) {
   const { startedWriteBytesMax, waitingWriteShareBytes } = cluster.capacity;
+  // After its proposal is flushed, an accept may wait two more commits for its promise. The queue
+  // admits one limit of new writes meanwhile.
+  const startedBytesMax = (write === 'create' ? 2 : 1) * startedWriteBytesMax;
   const { fileSystem } = cluster.disk(node);
   fileSystem.bytesPerSecond = bytesPerSecond;
   fileSystem.onCommit = (changes) => {
@@ -118,7 +126,7 @@ function throttle(cluster: SimulatedCluster, node: string, problems: Set<string>
       respond(index, reply);
     };
     handle(requests, onReply, deadlineMs);
-    if (openBytes > startedWriteBytesMax + 4 * waitingWriteShareBytes + 2 * batchBytesMax)
+    if (openBytes > startedBytesMax + 4 * waitingWriteShareBytes + 2 * batchBytesMax)
       problems.add(`the unanswered requests of ${node} exceed its limit`);
   };
   return meter;

@@ -5,7 +5,7 @@ import { PromisedBallots } from '../../../../src/server/storage/records/promised
 import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
-it('a promise waits for at most two flushes, however long they take', async () => {
+it('a promise waits for at most two writes of the mark, however long they take', async () => {
   const time = new SimulatedTime();
   const clock = new SimulatedHost(time);
   const tables = new MemoryTables({ clock });
