@@ -7,7 +7,7 @@ import { encodeText } from '../../src/base/bytes.ts';
 import { requestLifeMsMax } from '../../src/base/limits.ts';
 import { keepsHints, repairModes } from '../../src/model/repair-mode.ts';
 import { compareVersions, type Version } from '../../src/model/version.ts';
-import { isPostponed } from '../../src/server/protocol/replica-messages.ts';
+import { isPostponed, type ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
 import { requestBytes } from '../../src/server/protocol/request-bytes.ts';
 import { summarizeHealth } from '../../src/server/status/health-summary.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
@@ -113,20 +113,30 @@ function throttle(
     if (bytes > 2 * startedWriteBytesMax + memtableBytesMax + batchBytesMax)
       problems.add(`a transaction of ${node} exceeds its limit`);
   };
-  const { replica } = cluster.engine(node).parts;
+  const { replica, storage } = cluster.engine(node).parts;
   const handle = replica.handle.bind(replica);
   const meter = { refusedBytes: 0 };
-  let openBytes = 0;
+  // A decisive accept that repeats a started one bypasses the queue, so only their number bounds it.
+  const openBytes = { repeated: 0, other: 0 };
+  const kindOf = (request: ReplicaRequest) =>
+    request.operation === 'accept' &&
+    request.isDecisive &&
+    storage.proposals.hasAccepted(request.key, request.proposal.version)
+      ? 'repeated'
+      : 'other';
   replica.handle = (requests, respond, deadlineMs) => {
     const sizes = requests.map(requestBytes);
-    for (const bytes of sizes) openBytes += bytes;
+    const kinds = requests.map(kindOf);
+    for (const [index, kind] of kinds.entries()) openBytes[kind] += sizes[index] ?? 0;
     const onReply: typeof respond = (index, reply) => {
-      openBytes -= sizes[index] ?? 0;
+      openBytes[kinds[index] ?? 'other'] -= sizes[index] ?? 0;
       if (isPostponed(reply)) meter.refusedBytes += sizes[index] ?? 0;
       respond(index, reply);
     };
     handle(requests, onReply, deadlineMs);
-    if (openBytes > startedBytesMax + 4 * waitingWriteShareBytes + 2 * batchBytesMax)
+    if (openBytes.repeated > startedBytesMax + batchBytesMax)
+      problems.add(`the repeated accepts of ${node} exceed its limit`);
+    if (openBytes.other > startedBytesMax + 4 * waitingWriteShareBytes + 2 * batchBytesMax)
       problems.add(`the unanswered requests of ${node} exceed its limit`);
   };
   return meter;
