@@ -48,6 +48,7 @@ export const rarePaths = [
   'lease: timer survives a restart',
   'limit: coordinator refuses a request',
   'limit: disk queue is full',
+  'limit: higher ballot supersedes a waiting accept',
   'limit: peer link is full',
   'limit: queue of a key is full',
   'limit: response quota refuses a call',

@@ -3,6 +3,7 @@ import { TokenSet } from '../../model/token-set.ts';
 import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
 import { requestBytes } from '../protocol/request-bytes.ts';
 import type { ReplicaContext } from './replica-context.ts';
+import type { WaitingAccepts } from './waiting-accepts.ts';
 
 /** Receives the reply to the request at an index of its batch. */
 export type Respond = (index: number, reply: ReplicaReply) => void;
@@ -16,6 +17,7 @@ export type Respond = (index: number, reply: ReplicaReply) => void;
  */
 export function queueForDisk(
   context: ReplicaContext,
+  accepts: WaitingAccepts,
   batch: { readonly requests: readonly ReplicaRequest[]; readonly deadlineMs: number },
   respond: Respond,
   handle: (requests: readonly ReplicaRequest[], respond: Respond) => void,
@@ -35,7 +37,10 @@ export function queueForDisk(
       0,
     );
     const start = () => handle(writes.requests, writes.respond);
-    diskQueue.wait({ bytes, deadlineMs: batch.deadlineMs, start, drop });
+    const waiting = { bytes, deadlineMs: batch.deadlineMs, start, drop };
+    const only = writes.requests.length === 1 ? writes.requests[0] : undefined;
+    if (only?.operation === 'accept') accepts.wait(only.key, only.ballot, waiting);
+    else diskQueue.wait(waiting);
   }
   handle(others.requests, others.respond);
 }
