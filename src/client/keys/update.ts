@@ -40,10 +40,12 @@ export async function update<T>(
   const deadlineMs = startMs + options.timeoutMs;
   const queue = queues.get(machine) ?? new UpdateQueue(clock);
   queues.set(machine, queue);
+  // The outage may have begun while the update was queued, before any request of its own.
+  const withOutage = (error: QuorateError) => withLastFailure(error, machine.problem?.(startMs));
   const head = await queue
     .enter(queueId, options.timeoutMs * waitFractionMax, options.signal)
     .catch((thrown: unknown) => {
-      throw withLastFailure(QuorateError.from(thrown), machine.problem?.(startMs));
+      throw withOutage(QuorateError.from(thrown));
     });
   const startRequest = (tries: number) => {
     const timeoutMs = deadlineMs - clock.monotonicMs();
@@ -54,8 +56,9 @@ export async function update<T>(
   try {
     const read = async (): Promise<KeyEntry<T>> => view.getEntry(key, startRequest(0));
     let current = await read().catch((thrown: unknown) => {
-      const isLate = head === undefined && QuorateError.from(thrown).code.endsWith('_TIMEOUT');
-      throw isLate ? withLastFailure(overloaded(), machine.problem?.(startMs)) : thrown;
+      const error = QuorateError.from(thrown);
+      if (head === undefined && error.code.endsWith('_TIMEOUT')) throw withOutage(overloaded());
+      throw error.code === 'CANCELLED' ? withOutage(error) : thrown;
     });
     for (let tries = 0; ; tries++) {
       head?.leaveAfter(callbackMsMax);

@@ -75,6 +75,18 @@ describe('a refusal whose retry has no response yet', () => {
   }
 });
 
+describe('a refusal of the update at the head of a queue', () => {
+  it('is named by the queued updates, if each is aborted just after its turn has come', async () => {
+    const { client, time, delayResponses, abortAfter } = await withoutQuorum();
+    delayResponses(20);
+    const calls = Array.from({ length: 20 }, (_, index) =>
+      client.update('a', work, { signal: abortAfter(150 + index) }),
+    );
+    for (const cause of await time.settle(Promise.all(calls.map(causeOf))))
+      assert.deepEqual(cause, ['CANCELLED', refusal]);
+  });
+});
+
 describe('a refusal of an outage that is over', () => {
   type Scene = Awaited<ReturnType<typeof withoutQuorum>>;
 
