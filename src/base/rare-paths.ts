@@ -51,6 +51,7 @@ export const rarePaths = [
   'limit: higher ballot supersedes a waiting accept',
   'limit: peer link is full',
   'limit: queue of a key is full',
+  'limit: repeated write-back is postponed',
   'limit: response quota refuses a call',
   'limit: write expires in the disk queue',
   'limit: write waits for the disk',

@@ -204,6 +204,7 @@ export const rarePathGroups: readonly Group[] = [
     paths: [
       'limit: disk queue is full',
       'limit: higher ballot supersedes a waiting accept',
+      'limit: repeated write-back is postponed',
       'limit: write expires in the disk queue',
       'limit: write waits for the disk',
     ],

@@ -223,7 +223,7 @@ function createClusterParts(
     heartbeatStats,
     onHeartbeatStats: (stats) => clocks.advanceVersionClock(stats.versionTimeMsMin ?? 0),
   });
-  const replicas = new NodeReplicaDirectory(context.node, replica, links);
+  const replicas = new NodeReplicaDirectory(context.node, replica, links, context.capacity);
   const watchdog = new StorageWatchdog(context, disk);
   const healthMonitor = new HealthMonitor({
     ...context,

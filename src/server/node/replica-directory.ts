@@ -1,3 +1,4 @@
+import type { CapacityLimits } from '../../base/capacity-limits.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { ReplicaService } from '../peers/peer-session.ts';
 import type { ReplicaClient, ReplicaDirectory } from '../protocol/ports.ts';
@@ -10,10 +11,10 @@ export class NodeReplicaDirectory implements ReplicaDirectory {
   readonly #own: ReplicaClient;
   readonly #links: LinkSet;
 
-  constructor(node: string, replica: ReplicaService, links: LinkSet) {
+  constructor(node: string, replica: ReplicaService, links: LinkSet, capacity?: CapacityLimits) {
     this.#node = node;
     this.#links = links;
-    this.#own = new OwnReplica(replica);
+    this.#own = new OwnReplica(replica, capacity);
   }
 
   clientOf(node: string): ReplicaClient {

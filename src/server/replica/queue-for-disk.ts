@@ -22,9 +22,10 @@ export function queueForDisk(
   respond: Respond,
   handle: (requests: readonly ReplicaRequest[], respond: Respond) => void,
 ): void {
-  const { diskQueue, dirty, node, ring } = context;
-  const writes = select(batch.requests, (request) => mustWait(context, request), respond);
-  const others = select(batch.requests, (request) => !mustWait(context, request), respond);
+  const { dirty, node, ring } = context;
+  const waits = (request: ReplicaRequest) => mustWait(context, accepts, request);
+  const writes = select(batch.requests, waits, respond);
+  const others = select(batch.requests, (request) => !waits(request), respond);
   const drop = () => {
     const { partitioner } = ring.current;
     const tokens = writes.requests.flatMap(storedKeys).map((key) => partitioner.tokenOf(key));
@@ -37,10 +38,7 @@ export function queueForDisk(
       0,
     );
     const start = () => handle(writes.requests, writes.respond);
-    const waiting = { bytes, deadlineMs: batch.deadlineMs, start, drop };
-    const only = writes.requests.length === 1 ? writes.requests[0] : undefined;
-    if (only?.operation === 'accept') accepts.wait(only.key, only.ballot, waiting);
-    else diskQueue.wait(waiting);
+    accepts.wait(writes.requests, { bytes, deadlineMs: batch.deadlineMs, start, drop });
   }
   handle(others.requests, others.respond);
 }
@@ -60,7 +58,11 @@ function select(
  * A conditional write waits only once, to be accepted: its other phases bring no new record. They wait too
  * on an overloaded disk, where they could retain their frames for many seconds.
  */
-function mustWait({ diskQueue, storage }: ReplicaContext, request: ReplicaRequest): boolean {
+function mustWait(
+  { diskQueue, storage }: ReplicaContext,
+  accepts: WaitingAccepts,
+  request: ReplicaRequest,
+): boolean {
   const { proposals } = storage;
   switch (request.operation) {
     case 'store':
@@ -68,6 +70,8 @@ function mustWait({ diskQueue, storage }: ReplicaContext, request: ReplicaReques
     case 'replicate-batch':
       return true;
     case 'prepare':
+      // If it overtook the key's accept, each retry would preempt that accept before its turn.
+      return diskQueue.isOverloaded || accepts.has(request.key);
     case 'prepare-batch':
       return diskQueue.isOverloaded;
     case 'accept': {
