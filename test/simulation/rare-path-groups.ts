@@ -205,6 +205,7 @@ export const rarePathGroups: readonly Group[] = [
       'limit: disk queue is full',
       'limit: higher ballot supersedes a waiting accept',
       'limit: repeated write-back is postponed',
+      'limit: waiting record supersedes an accept',
       'limit: write expires in the disk queue',
       'limit: write waits for the disk',
     ],

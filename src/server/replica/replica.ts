@@ -20,7 +20,7 @@ import { ReplicaReads } from './replica-reads.ts';
 import { heldBytes, ReplicaWrites } from './replica-writes.ts';
 import { RequestRouter, type RouteResult } from './request-router.ts';
 import { isFencedOff, tokensOf } from './ring-fence.ts';
-import { WaitingAccepts } from './waiting-accepts.ts';
+import { WaitingKeys } from './waiting-keys.ts';
 import { WriteAdmission } from './write-admission.ts';
 
 /**
@@ -35,7 +35,7 @@ export class Replica {
   readonly #writes: ReplicaWrites;
   readonly #router: RequestRouter;
   readonly #leases: AdvisoryLeaseTable;
-  readonly #waitingAccepts: WaitingAccepts;
+  readonly #waitingKeys: WaitingKeys;
   /** Resolves when the writes that were in flight at the last token move are durable. */
   #flushBarrier: Promise<void> | undefined;
   #status: ReplicaStatus = { servesReads: true, takesWrites: true };
@@ -50,7 +50,7 @@ export class Replica {
     this.#writes = writes;
     this.#router = new RequestRouter(context, { reads, writes, acceptor }, status);
     this.#leases = new AdvisoryLeaseTable(context.clock, context.failures, context.capacity);
-    this.#waitingAccepts = new WaitingAccepts(context.diskQueue);
+    this.#waitingKeys = new WaitingKeys(context.diskQueue);
     context.ring.onChange((ring, before) => {
       if (ring.lastMove !== before.lastMove) this.#raiseFlushBarrier();
     });
@@ -73,7 +73,7 @@ export class Replica {
   handle(requests: readonly ReplicaRequest[], respond: Respond, deadlineMs = Infinity): void {
     if (!this.#context.diskQueue.isFull) return this.#handleNow(requests, respond);
     const batch = { requests, deadlineMs };
-    queueForDisk(this.#context, this.#waitingAccepts, batch, respond, this.#handleNow.bind(this));
+    queueForDisk(this.#context, this.#waitingKeys, batch, respond, this.#handleNow.bind(this));
   }
 
   #handleNow(requests: readonly ReplicaRequest[], respond: Respond): void {
