@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { everything, rangeOfKey } from '../../../src/model/key-range.ts';
 import { allTokens } from '../../../src/model/token-set.ts';
+import { type Version, versionAfter } from '../../../src/model/version.ts';
 import { sleep } from '../../../src/runtime/clock.ts';
 import { refused } from '../../../src/server/protocol/replica-messages.ts';
 import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
@@ -103,6 +104,38 @@ describe('while a replica that the quorum needs is briefly in doubt', () => {
     };
     assert.equal(await cluster.time.settle(countKeys(cluster)), 1);
     assert.ok(refusals > 1);
+  });
+});
+
+describe('a conditional write that starts before Paxos repair of its key', () => {
+  /** replica1 has copied a proposal that replaces `stored`. Every quorum needs replica1. */
+  async function withCopiedProposal() {
+    const cluster = await SimulatedCluster.start({ nodes: 2, isDurable: true });
+    const { version } = await cluster.put('replica0', 7, 'stored');
+    const origin = { madeAt: version.clock + 1n, requestId: 'other', keyAbsentSince: undefined };
+    const record = { version: versionAfter(version), value: textValue('proposed'), origin };
+    const { storage } = cluster.engine('replica1').parts;
+    await cluster.time.settle(storage.propose([{ key, ballot: version, record }]));
+    storage.proposals.doubt(key);
+    const write = (expected: Version) =>
+      cluster.writeIf('replica1', 7, {
+        kind: 'write',
+        condition: { kind: 'version', version: expected },
+        value: textValue('new'),
+      });
+    return { cluster, write, stored: version, proposed: record.version };
+  }
+
+  it('is applied if its condition holds on the proposal', async () => {
+    const { cluster, write, proposed } = await withCopiedProposal();
+    assert.equal((await write(proposed)).isApplied, true);
+    assert.equal(await cluster.get('replica0', 7), 'new');
+  });
+
+  it('fails its condition on the record that the proposal replaces', async () => {
+    const { cluster, write, stored } = await withCopiedProposal();
+    assert.equal((await write(stored)).isApplied, false);
+    assert.equal(await cluster.get('replica0', 7), 'proposed');
   });
 });
 

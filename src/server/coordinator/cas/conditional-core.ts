@@ -96,6 +96,11 @@ export class ConditionalCore {
     return this.#forcesPromise;
   }
 
+  /** Omits the condition from later prepares. */
+  forcePromise(): void {
+    this.#forcesPromise = true;
+  }
+
   /** Whether the request's proposal still waits for an acceptor's reply. */
   get isUndecided(): boolean {
     return this.#ownBallots.fate() === 'open';
