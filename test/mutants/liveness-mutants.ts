@@ -124,7 +124,7 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
     test: [slowDisks, 'with no hints'],
   },
   {
-    name: 'queues hints for a slow disk without limit',
+    name: 'keeps hints on an overloaded disk',
     edits: [
       {
         file: 'src/server/hinted-handoff/hint-store.js',
@@ -132,6 +132,6 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
         replace: 'false',
       },
     ],
-    test: [slowDisks, 'marks tokens dirty instead'],
+    test: [slowDisks, 'keeps no hints once'],
   },
 ];

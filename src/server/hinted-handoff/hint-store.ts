@@ -14,6 +14,7 @@
 
 import { createHash } from 'node:crypto';
 import { bytesToMapKey } from '../../base/bytes.ts';
+import { queuedWriteOverheadBytes } from '../../base/limits.ts';
 import { allTokens, noTokens, TokenSet } from '../../model/token-set.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import { madeAt, recordBytes, type VersionedValue } from '../../model/versioned-value.ts';
@@ -25,7 +26,7 @@ import type { DirtyTokens } from './dirty-tokens.ts';
 
 export interface HintStoreContext extends NodeContext {
   readonly tables: Tables;
-  readonly diskQueue: Pick<DiskQueue, 'admitsHints'>;
+  readonly diskQueue: Pick<DiskQueue, 'admitsHints' | 'isFull' | 'wait'>;
   readonly limits: HintLimits;
 }
 
@@ -108,7 +109,9 @@ export class HintStore {
     const rowKey = hintRowKey(target, hint.sequence);
     hint.unflushed = encodeHint(rowKey, key, hint.storedAtMs, record);
     index.hints.set(mapKey, hint);
-    this.#track(this.#flush(target, mapKey, hint, rowKey));
+    const flush = () => this.#flush(target, mapKey, hint, rowKey);
+    const { isFull: mustWait } = this.#context.diskQueue;
+    this.#track(mustWait ? this.#flushInTurn(target, mapKey, hint, flush) : flush());
   }
 
   /** Iterates over a target's hints, oldest first, including those added during iteration. */
@@ -194,6 +197,25 @@ export class HintStore {
 
   #ageMs(hint: IndexedHint): number {
     return Math.max(0, this.#context.clock.realtimeMs() - hint.storedAtMs);
+  }
+
+  /** Waits in the disk queue, so that hints do not overtake the writes that clients wait for. */
+  #flushInTurn(
+    target: string,
+    mapKey: string,
+    hint: IndexedHint,
+    flush: () => Promise<void>,
+  ): Promise<void> {
+    return new Promise((resolve) => {
+      // Meanwhile the hint may be delivered, dropped or replaced.
+      const isCurrent = () => this.#indexOf(target).hints.get(mapKey) === hint;
+      this.#context.diskQueue.wait({
+        bytes: queuedWriteOverheadBytes + hint.bytes,
+        deadlineMs: Infinity,
+        start: () => resolve(isCurrent() ? flush() : undefined),
+        drop: () => resolve(isCurrent() ? this.#drop(target, [mapKey]) : undefined),
+      });
+    });
   }
 
   async #flush(
