@@ -178,7 +178,7 @@ describe('while that replica stays in doubt', () => {
 
 describe('a replica that crashes before it applies an acknowledged conditional write', () => {
   /** Only replica1 connects replica0 to replica2, so replica0 misses the write and reads depend on replica1. */
-  async function crashed(): Promise<SimulatedCluster> {
+  async function crashed(value = 'new'): Promise<SimulatedCluster> {
     const cluster = await SimulatedCluster.start({
       nodes: 3,
       mode: 'BOTH',
@@ -191,10 +191,44 @@ describe('a replica that crashes before it applies an acknowledged conditional w
     cluster.network.cut('replica2', 'replica0');
     await cluster.time.advance(6_000);
     const condition = { kind: 'version', version } as const;
-    await cluster.writeIf('replica2', 7, { kind: 'write', condition, value: textValue('new') });
+    await cluster.writeIf('replica2', 7, { kind: 'write', condition, value: textValue(value) });
     cluster.kill('replica1');
     return cluster;
   }
+
+  it('reports no stale record for a failed condition, if the holder of the new value fails too', async () => {
+    const large = 'new'.padEnd(20_000);
+    const cluster = await crashed(large);
+    await cluster.time.advance(500);
+    const booted = cluster.boot('replica1');
+    await cluster.time.until(() => cluster.isUp('replica1'), 9_000, 1);
+    const { coordinator, links, storage } = cluster.engine('replica1').parts;
+    // The client's write takes the key's latch before Paxos repair does.
+    coordinator.completePaxosRound = () => new Promise(() => {});
+    await cluster.time.settle(booted);
+    await cluster.time.until(() => links.isLive('replica0') && links.isLive('replica2'), 9_000, 1);
+    assert.ok(storage.proposals.isDoubted(key));
+    let prepares = 0;
+    for (const node of ['replica0', 'replica2']) {
+      const { replica } = cluster.engine(node).parts;
+      const handle = replica.handle.bind(replica);
+      replica.handle = (requests, respond, deadlineMs) => {
+        const step = `${node} ${requests[0]?.operation}`;
+        if (step === 'replica2 read-value') void Promise.resolve().then(() => cluster.kill(node));
+        else if (step !== 'replica0 prepare') handle(requests, respond, deadlineMs);
+        else if (prepares++ === 0) respond(0, refused('not-now'));
+        else cluster.host(node).schedule(30, () => handle(requests, respond, deadlineMs));
+      };
+    }
+    const condition = { kind: 'absent' } as const;
+    const result = await cluster.writeIf('replica1', 7, {
+      kind: 'write',
+      condition,
+      value: textValue('x'),
+    });
+    assert.ok(!result.isApplied && !cluster.isUp('replica2'));
+    assert.equal(textOf(result.current.record?.value ?? assert.fail()), large);
+  });
 
   async function valuesDuringRestart(cluster: SimulatedCluster): Promise<readonly string[]> {
     await cluster.time.advance(500);

@@ -217,6 +217,8 @@ export class ConditionalCore {
     const { change } = this.#request;
     if ('applied' in phase) return applied(phase.applied, explanation);
     if (this.isOwn(record)) return applied(record, explanation);
+    // The read lost the replica that had the base, and may have counted the stale record of a replica in doubt.
+    if (compareVersions(record?.version, phase.unmet.version) < 0) return prepare;
     if (isBlockedByLease(this.#request, phase.unmet, current))
       return this.#awaitLease(phase.unmet, current);
     // The read has already evaluated expiry.
