@@ -76,8 +76,12 @@ export class HintStore {
     this.#load();
   }
 
-  /** Stores a hint or, if that is impossible, marks its token dirty. Never throws. */
-  keep(target: string, key: Uint8Array, record: VersionedValue): void {
+  /**
+   * Stores a hint or, if that is impossible, marks its token dirty. Never throws.
+   *
+   * @param mayWait `false` if the hint must be durable no later than a deletion that follows.
+   */
+  keep(target: string, key: Uint8Array, record: VersionedValue, mayWait = true): void {
     const { hintsPerTargetMax, hintBytesPerTargetMax } = this.#context.limits;
     const index = this.#indexOf(target);
     const mapKey = indexKeyOf(key);
@@ -110,7 +114,7 @@ export class HintStore {
     hint.unflushed = encodeHint(rowKey, key, hint.storedAtMs, record);
     index.hints.set(mapKey, hint);
     const flush = () => this.#flush(target, mapKey, hint, rowKey);
-    const { isFull: mustWait } = this.#context.diskQueue;
+    const mustWait = mayWait && this.#context.diskQueue.isFull;
     this.#track(mustWait ? this.#flushInTurn(target, mapKey, hint, flush) : flush());
   }
 
@@ -207,13 +211,16 @@ export class HintStore {
     flush: () => Promise<void>,
   ): Promise<void> {
     return new Promise((resolve) => {
-      // Meanwhile the hint may be delivered, dropped or replaced.
-      const isCurrent = () => this.#indexOf(target).hints.get(mapKey) === hint;
+      const end = (mayWrite: boolean) => {
+        // Meanwhile the hint may have been delivered, dropped or replaced.
+        if (this.#indexOf(target).hints.get(mapKey) !== hint) resolve();
+        else resolve(mayWrite ? flush() : this.#drop(target, [mapKey]));
+      };
       this.#context.diskQueue.wait({
         bytes: queuedWriteOverheadBytes + hint.bytes,
         deadlineMs: Infinity,
-        start: () => resolve(isCurrent() ? flush() : undefined),
-        drop: () => resolve(isCurrent() ? this.#drop(target, [mapKey]) : undefined),
+        start: () => end(!this.#context.tables.reserve?.isRaised),
+        drop: () => end(false),
       });
     });
   }
