@@ -125,6 +125,17 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
     test: [conditionalTest, 'responds only once a majority has stored'],
   },
   {
+    name: 'trusts a confirming read that has lost the newest record',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/conditional-core.js',
+        find: 'compareVersions(record?.version, version) < 0',
+        replace: 'false',
+      },
+    ],
+    test: ['test/scenarios/quorum/keys-in-doubt.slow.test.js', 'is visible at QUORUM once'],
+  },
+  {
     name: 'marks a vote as decisive although the coordinator has not accepted',
     edits: [
       {

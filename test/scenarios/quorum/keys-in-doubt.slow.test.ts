@@ -4,7 +4,7 @@ import { everything, rangeOfKey } from '../../../src/model/key-range.ts';
 import { allTokens } from '../../../src/model/token-set.ts';
 import { type Version, versionAfter } from '../../../src/model/version.ts';
 import { sleep } from '../../../src/runtime/clock.ts';
-import { refused } from '../../../src/server/protocol/replica-messages.ts';
+import { failedReply, refused } from '../../../src/server/protocol/replica-messages.ts';
 import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
 
 const key = Uint8Array.of(7);
@@ -378,5 +378,47 @@ describe('Paxos repair', () => {
     await cluster.time.settle(copy(1));
     await cluster.time.advance(1_000);
     assert.deepEqual([wasInDoubt, storage.proposals.doubtedCount], [[true, true], 0]);
+  });
+});
+
+describe('a conditional write whose only stored copy is lost while it is being confirmed', () => {
+  it('is visible at QUORUM once it is acknowledged', async () => {
+    const cluster = await SimulatedCluster.start({
+      nodes: 3,
+      mode: 'BOTH',
+      isDurable: true,
+      seed: 1,
+    });
+    const { version } = await cluster.put('replica0', 7, 'replaced', 'ALL');
+    await cluster.time.advance(1_500);
+    // replica2 stores the record, but its votes are lost. replica1 misses the write.
+    for (const node of ['replica1', 'replica2']) {
+      const { replica } = cluster.engine(node).parts;
+      const handle = replica.handle.bind(replica);
+      replica.handle = (requests, respond, deadlineMs) => {
+        const step = cluster.isUp('replica2') && `${node} ${requests[0]?.operation}`;
+        const fail = (index: number) => respond(index, failedReply);
+        if (step === 'replica1 accept' || step === 'replica1 prepare') fail(0);
+        else if (step === 'replica2 accept')
+          handle(
+            requests,
+            (index) => cluster.host(node).schedule(20, () => fail(index)),
+            deadlineMs,
+          );
+        else if (step === 'replica2 read-value')
+          void Promise.resolve().then(() => cluster.kill(node));
+        else handle(requests, respond, deadlineMs);
+      };
+    }
+    // A prepare reply omits a value of this size, so the coordinator must fetch it.
+    const large = 'new'.padEnd(20_000);
+    const condition = { kind: 'version', version } as const;
+    const result = await cluster.writeIf('replica0', 7, {
+      kind: 'write',
+      condition,
+      value: textValue(large),
+    });
+    assert.ok(result.isApplied && !cluster.isUp('replica2'));
+    assert.equal(await cluster.get('replica1', 7), large);
   });
 });

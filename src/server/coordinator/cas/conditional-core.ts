@@ -215,10 +215,12 @@ export class ConditionalCore {
   afterRead(phase: ReadPhase, current: ReadResult): Phase {
     const { record, explanation } = current;
     const { change } = this.#request;
+    // The read has lost the only replica that reported this version. An applied write may then be stored on
+    // no majority, and the result may rest on the stale record of a replica in doubt.
+    const { version } = 'applied' in phase ? phase.applied : phase.unmet;
+    if (compareVersions(record?.version, version) < 0) return backoff;
     if ('applied' in phase) return applied(phase.applied, explanation);
     if (this.isOwn(record)) return applied(record, explanation);
-    // The read lost the replica that had the base, and may have counted the stale record of a replica in doubt.
-    if (compareVersions(record?.version, phase.unmet.version) < 0) return prepare;
     if (isBlockedByLease(this.#request, phase.unmet, current))
       return this.#awaitLease(phase.unmet, current);
     // The read has already evaluated expiry.
