@@ -40,6 +40,7 @@ const key = fc.constantFrom('a', 'a:b', 'kö 🌍');
 const value = fc.constantFrom<string | number | boolean | object>('', 'text', 0, false, { a: [1] });
 
 type Operations<Host, Input> = Record<string, (host: Host, input: Input) => Promise<unknown>>;
+type Step<Input> = [name: string, input: Input, isAwaited: boolean];
 
 interface Subject<Host, Input> {
   /** Most of these are not awaited before the next step. */
@@ -49,13 +50,15 @@ interface Subject<Host, Input> {
   /** The names of the writes that are always awaited. */
   readonly awaited?: readonly string[];
   readonly state: (host: Host) => Promise<unknown>;
+  /** Rewrites the results of a program in which the stores may differ. */
+  readonly normalize?: (results: unknown[], steps: readonly Step<Input>[]) => unknown[];
 }
 
 /** Runs the same programs on a fresh reference and adapter, and compares results and final state. */
 async function compare<Host, Input>(
   create: (client: QuorateClient, prefix: string) => Promise<[reference: Host, adapter: Host]>,
   input: fc.Arbitrary<Input>,
-  { writes, reads, state, awaited = [] }: Subject<Host, Input>,
+  { writes, reads, state, awaited = [], normalize = (results) => results }: Subject<Host, Input>,
 ): Promise<void> {
   const operations = { ...writes, ...reads };
   const names = [...Object.keys(writes), ...Object.keys(operations)];
@@ -79,7 +82,7 @@ async function compare<Host, Input>(
           ? result
           : new Promise((done) => process.nextTick(done)));
       }
-      return { results: await Promise.all(results), state: await state(host) };
+      return { results: normalize(await Promise.all(results), steps), state: await state(host) };
     };
     const [reference, adapter] = await create(clients[runs % 2] ?? assert.fail(), `run${runs++}:`);
     assert.deepEqual(await run(adapter), await run(reference));
@@ -132,6 +135,23 @@ it('express-session matches MemoryStore', () => {
 const callers = ['', '::1', 'token'.repeat(400)];
 const hitsOf = async (store: Store, key: string) => (await store.get?.(key))?.totalHits ?? 0;
 
+/** An intended difference: concurrent increments of one key may receive their counts in any order. */
+function sortConcurrentCounts(results: unknown[], steps: readonly Step<string>[]): unknown[] {
+  const unfinished = new Map<string, number[]>();
+  const groups = steps.map(([name, key, isAwaited], index) => {
+    if (name !== 'increment') {
+      if (name === 'resetAll') unfinished.clear();
+      else unfinished.delete(key);
+      return undefined;
+    }
+    const group = unfinished.get(key) ?? [];
+    if (!isAwaited) unfinished.set(key, group);
+    group.push(Number(results[index]));
+    return group.sort((a, b) => a - b);
+  });
+  return results.map((result, index) => groups[index]?.shift() ?? result);
+}
+
 it('express-rate-limit matches MemoryStore', () =>
   compare(
     async (client, prefix) => {
@@ -149,6 +169,7 @@ it('express-rate-limit matches MemoryStore', () =>
       },
       reads: { get: hitsOf },
       state: (store) => Promise.all(callers.map((key) => hitsOf(store, key))),
+      normalize: sortConcurrentCounts,
     },
   ));
 
