@@ -6,7 +6,6 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
-import { getDefaultHighWaterMark } from 'node:stream';
 import { streamsPerConnectionMax } from '../../../base/limits.ts';
 import type { ClientConnection } from '../../../model/client-connection.ts';
 import { Delivery, type ResponseQuota } from '../request/response-quota.ts';
@@ -15,10 +14,11 @@ import { Http2Tunnel } from './http2-tunnel.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 
 /**
- * What a paused relay buffers: the rest of the tunnel's flow control window, the read buffer and the
- * client's write buffer. Each buffer holds 16 KiB on Node.js 20, and 64 KiB on later versions.
+ * The charge for a paused relay: the tunnel's flow control window and the client's write buffer. From
+ * Node.js 22 on, larger stream buffers can hold about twice this. Charging for them would reset slow readers
+ * that 1.0.0 serves.
  */
-const pausedBytesMax = 48 * 1024 + 2 * getDefaultHighWaterMark(false);
+const pausedBytes = (64 + 16) * 1024;
 
 /**
  * Runs in a worker process, and proxies the traffic that the worker does not handle itself to the
@@ -72,8 +72,8 @@ export class Tunnels {
   #chargeUnread(stream: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
     const quota = this.#responseQuota;
     const delivery = new Delivery({ connection: connectionOfStream(stream), http2Stream: stream });
-    upstream.on('pause', () => quota.add(delivery, pausedBytesMax));
-    stream.on('drain', () => quota.taken(delivery, pausedBytesMax));
+    upstream.on('pause', () => quota.add(delivery, pausedBytes));
+    stream.on('drain', () => quota.taken(delivery, pausedBytes));
     upstream.on('end', () => quota.add(delivery, stream.writableLength));
     stream.on('close', () => quota.close(delivery));
   }

@@ -9,6 +9,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
+import type { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { it, type TestContext } from 'node:test';
 import { credentials, status } from '@grpc/grpc-js';
@@ -103,6 +104,28 @@ for (const bodyBytes of [15_000, 60_000]) {
     await until('the quota is released', () => quota.bytes === 0);
   });
 }
+
+it('a worker keeps as many paused streams as 1.0.0 did, on every Node.js version', async (context) => {
+  const { time, cut, quota, engine, address } = await start(context);
+  const client = connect(`http://${address}`);
+  context.after(() => settlePromises().then(() => client.destroy()));
+  await new Promise((resolve) => client.settings({ initialWindowSize: 0 }, resolve));
+  const bodyBytes = 500_000;
+  engine.on('stream', (stream) => {
+    stream.respond();
+    stream.end(Buffer.alloc(bodyBytes));
+  });
+  const responses: Readable[] = [];
+  while (responses.length < 6) {
+    const chargedBytes = quota.bytes;
+    responses.push(client.request({ ':path': '/' }));
+    await until('the stream has paused', () => quota.bytes > chargedBytes);
+  }
+  await time.advance(60_000);
+  assert.equal(cut.length, 1, 'half of the quota holds five streams');
+  client.settings({ initialWindowSize: 65_535 });
+  for (const body of await Promise.all(responses.map(buffer))) assert.equal(body.length, bodyBytes);
+});
 
 it('a worker survives a client that disconnects before 100 Continue', async (context) => {
   const { engine, worker, address } = await start(context);
