@@ -137,17 +137,20 @@ const hitsOf = async (store: Store, key: string) => (await store.get?.(key))?.to
 
 /** An intended difference: concurrent increments of one key may receive their counts in any order. */
 function sortConcurrentCounts(results: unknown[], steps: readonly Step<string>[]): unknown[] {
-  const unfinished = new Map<string, number[]>();
+  const unfinished = new Map<string, { counts: number[]; lastAwaited: number }>();
   const groups = steps.map(([name, key, isAwaited], index) => {
     if (name !== 'increment') {
       if (name === 'resetAll') unfinished.clear();
       else unfinished.delete(key);
       return undefined;
     }
-    const group = unfinished.get(key) ?? [];
-    if (!isAwaited) unfinished.set(key, group);
-    group.push(Number(results[index]));
-    return group.sort((a, b) => a - b);
+    const count = results[index] as number;
+    const group = unfinished.get(key) ?? { counts: [], lastAwaited: 0 };
+    assert.ok(count > group.lastAwaited, `step ${index} precedes an increment that had finished`);
+    if (isAwaited) group.lastAwaited = count;
+    else unfinished.set(key, group);
+    group.counts.push(count);
+    return group.counts.sort((a, b) => a - b);
   });
   return results.map((result, index) => groups[index]?.shift() ?? result);
 }

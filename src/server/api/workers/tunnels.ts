@@ -15,8 +15,8 @@ import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 
 /**
  * The charge for a paused relay: the tunnel's flow control window and the client's write buffer. From
- * Node.js 22 on, larger stream buffers can hold about twice this. Charging for them would reset slow readers
- * that 1.0.0 serves.
+ * Node.js 22 on, a paused relay can hold about three times this, but a higher charge would reset slow
+ * readers that 1.0.0 serves.
  */
 const pausedBytes = (64 + 16) * 1024;
 
