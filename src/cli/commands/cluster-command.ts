@@ -161,9 +161,10 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
         storage,
         security,
       });
+      // Opening stdin fails if the terminal closes meanwhile, so it precedes the banner.
+      keyboard = new Keyboard(cluster, announce);
       // One write, so that a program that waits for one line also has the others.
       print(lines.join('\n'));
-      keyboard = new Keyboard(cluster, announce);
       await stopRequested;
     }
     announce('stopping all nodes');

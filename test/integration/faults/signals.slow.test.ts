@@ -20,6 +20,16 @@ function descendantsOf(pid: number | undefined): readonly number[] {
   return children.map(Number).flatMap((child) => [child, ...descendantsOf(child)]);
 }
 
+/** Delays the opening of stdin, which fails if the terminal closes meanwhile. */
+const slowStdin = `
+  import tty from 'node:tty';
+  tty.ReadStream = class extends tty.ReadStream {
+    constructor(fd) {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
+      super(fd);
+    }
+  };`;
+
 /** Runs a command on a terminal, closes the terminal once it shows `ready`, and expects a clean exit. */
 async function closeTerminal(context: TestContext, words: string, ready: RegExp): Promise<void> {
   const folder = temporaryFolder();
@@ -28,7 +38,10 @@ async function closeTerminal(context: TestContext, words: string, ready: RegExp)
   const command = `(trap : HUP; "${process.execPath}" "${mainPath}" ${words}; echo $? > code); :`;
   const terminal = spawn('script', ['-qc', command, '/dev/null'], {
     cwd: folder.path,
-    env: { PATH: process.env['PATH'] },
+    env: {
+      PATH: process.env['PATH'],
+      NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(slowStdin)}`,
+    },
   });
   let shown = '';
   let pids: readonly number[] = [];
