@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { evenOwners, type Ring, type RingView } from '../../../src/model/ring.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import { StaticMembership } from '../../../src/server/membership/membership.ts';
+import { postponedRetryMs } from '../../../src/server/protocol/replica-messages.ts';
 import {
   abortChange,
   canDoWithout,
@@ -381,7 +382,7 @@ describe('an old value of a token being streamed', () => {
     const cluster = await filled();
     const { gcThresholds } = cluster.engine('replica0').parts;
     const { time, network } = cluster;
-    // Simulate a completed GC round: every record is below the closed timestamp.
+    // Simulate a pending GC round: every record is below the closed timestamp.
     const clock = BigInt(Math.floor(cluster.host('replica0').realtimeMs())) << 16n;
     assert.equal(gcThresholds.closedTimestampOf(8), 0n);
     for (const node of cluster.names) {
@@ -394,7 +395,11 @@ describe('an old value of a token being streamed', () => {
     network.cut('replica1', 'replica3');
     network.cut('replica1', 'replica4');
     await time.until(() => cluster.ring.jointTokens.has(8), 10_000, 10);
+    const host = cluster.host('replica2');
+    const startMs = host.monotonicMs();
     assert.equal(await cluster.get('replica2', 8), 'value of 8');
+    // A retry would succeed here too, but only because this short stream has ended by then.
+    assert.ok(host.monotonicMs() - startMs < postponedRetryMs, 'the write-back was postponed');
     network.heal();
     await checkSettled(cluster);
   });
