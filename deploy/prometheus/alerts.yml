@@ -90,7 +90,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The storage of {{ $labels.instance }} is {{ $labels.problem }}, so the node refuses client requests."
+          summary: "The storage of {{ $labels.instance }} is {{ $labels.problem }}, so the node refuses client writes."
           action: Check its log and its disk. The node recovers by itself from a stalled or slow disk. If its file system is read-only or failing, repair it and restart the node; if its data directory was replaced, restore the volume and restart it.
 
       - alert: QuorateDiskFull
@@ -185,6 +185,7 @@ groups:
           action: Run `quorate certificates` and install the new file; the node reloads it automatically.
 
       # Every node reports the warnings of all nodes. The excluded kinds are fully covered by other alerts.
+      # A disk that only falls behind the writes raises this alert, and not QuorateStorageUnhealthy.
       - alert: QuorateStatusWarning
         expr: max by (job, namespace, kind) (quorate_warning{kind!~"certificate|gc|missing-users|overload"}) == 1
         for: 15m
