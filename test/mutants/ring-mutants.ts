@@ -127,6 +127,20 @@ export const ringScenarioMutants: readonly ScenarioMutant[] = [
     ],
     test: ['test/scenarios/quorum/weak-levels.slow.test.js', 'leaving replica alone'],
   },
+  {
+    name: 'raises no doubt about a copied proposal that it has already accepted',
+    edits: [
+      {
+        file: 'src/server/repair/range-streamer.js',
+        find: "? 'proposal' : 'record'",
+        replace: "? 'proposal' : 'nothing'",
+      },
+    ],
+    test: [
+      'test/scenarios/quorum/forgetful-replicas.slow.test.js',
+      'that the proposal has replaced',
+    ],
+  },
 ];
 
 export const ringMutants: readonly Mutant[] = [
