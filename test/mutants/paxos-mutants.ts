@@ -10,6 +10,7 @@ const shortcutsTest = 'test/scenarios/cas/paxos-shortcuts.test.js';
 const prepare = 'src/server/coordinator/cas/prepare-core.js';
 const acceptor = 'src/server/replica/key-acceptor.js';
 const sharedCounters = 'test/scenarios/cas/shared-counters.slow.test.js';
+const queuedConditions = 'test/scenarios/cas/queued-conditions.slow.test.js';
 const leaseTable = 'test/server/replica/advisory-lease-table.test.js';
 
 export const paxosMutants: readonly Mutant[] = [
@@ -51,8 +52,8 @@ export const paxosMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/coordinator/cas/reject-from-last-write.js',
-        find: 'sequence > visibleAfterSequence ||',
-        replace: 'false ||',
+        find: 'const { record, hasFullValue } = base;',
+        replace: 'const { record, hasFullValue } = base; sequence = 0;',
       },
     ],
     profile: voting,
@@ -248,10 +249,32 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
       {
         file: 'src/server/coordinator/cas/cas-scheduler.js',
         find: 'if (!isStored)',
-        replace: 'if (true)',
+        replace: 'beforeAccept = this.#sequence; if (!isStored)',
       },
     ],
     test: [conditionalTest, 'after the last write became visible'],
+  },
+  {
+    name: 'fails a queued write because no acknowledgement of a commit named a newer version',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/cas-scheduler.js',
+        find: 'beforeDecisive = 0;',
+        replace: '[beforeAccept, beforeDecisive] = [this.#sequence, 0];',
+      },
+    ],
+    test: [queuedConditions, 'a replica in doubt acknowledges a late commit'],
+  },
+  {
+    name: 'fails a queued write after a decisive accept without reading the local replica',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/reject-from-last-write.js',
+        find: 'sequence > beforeAccept &&',
+        replace: 'false &&',
+      },
+    ],
+    test: [queuedConditions, 'after a late decisive accept, beside a replica that is in doubt'],
   },
   {
     name: 'answers the loser of a race from the local replica',

@@ -27,6 +27,7 @@ import type { Proposal } from '../../protocol/paxos-messages.ts';
 import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import type { OperationContext } from '../plan/context.ts';
 import { firstLiveReplica } from '../plan/replica-plan.ts';
+import { ReplyHandlers } from '../plan/reply-handlers.ts';
 import type { LastWrite } from './reject-from-last-write.ts';
 
 /** Tracks which keys are contended, and acquires and releases this coordinator's leases on them. */
@@ -113,13 +114,15 @@ export class AdvisoryLeases {
     // Releases the lease, or cancels the request if it is still queued at the grantor.
     const release = (ballot?: BallotHandoff) => {
       const request = { operation: 'release-advisory-lease', ...lease, ...ballot } as const;
-      grantor.send(request, clock.monotonicMs() + releaseTimeoutMs, () => undefined);
+      grantor.send(request, clock.monotonicMs() + releaseTimeoutMs, ignoreReply);
     };
+    const replies = new ReplyHandlers();
     let isWaiting = true;
     // Stops the timer and the failure watch. Returns `true` only for the first of the three events.
     const endWait = (): boolean => {
       if (!isWaiting) return false;
       isWaiting = false;
+      replies.end();
       deadlines.remove(deadline);
       unwatch();
       return true;
@@ -149,7 +152,7 @@ export class AdvisoryLeases {
     };
     let deadline = deadlines.add({ onDeadline: extendOnce }, this.#waitEndMs(applicant));
     const request = { operation: 'acquire-advisory-lease', epoch, sender, ...lease } as const;
-    grantor.send(request, clock.monotonicMs() + requestLifeMsMax, begin);
+    grantor.send(request, clock.monotonicMs() + requestLifeMsMax, replies.add(begin));
   }
 
   /**
@@ -176,8 +179,8 @@ export class AdvisoryLeases {
       this.#markContended(mapKey);
     }
     const base = { version, record: ownedRecord(record), hasFullValue: true };
-    // 0 means that the time of the write is unknown, so its record cannot be used to fail queued writes.
-    this.#lastWrites.set(mapKey, { ballot, epoch, base, visibleAfterSequence: 0 });
+    // The time of the write is unknown, so its record cannot be used to fail queued writes.
+    this.#lastWrites.set(mapKey, { ballot, epoch, base, beforeAccept: 0, beforeDecisive: 0 });
   }
 
   /** Removes and returns the key's cached ballot, if it can be passed on with its whole record. */
@@ -254,3 +257,5 @@ const sharedMsMax = 50;
 /** How long a key counts as contended after a sign of another coordinator. */
 const contendedMs = 5_000;
 const releaseTimeoutMs = 1_000;
+/** Unlike an inline function, this one retains no write while the grantor is slow. */
+const ignoreReply = (): void => undefined;

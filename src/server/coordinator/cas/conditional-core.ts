@@ -83,6 +83,8 @@ export class ConditionalCore {
   /** The record that this request has proposed and that may still take effect. */
   #own: VersionedValue | undefined;
   #ownBallots = new OwnBallots();
+  /** The request's own record as a promise reported it, if that omitted its large value. */
+  #abridged: VersionedValue | undefined;
   #forcesPromise: boolean;
 
   constructor(request: IdentifiedRequest, clocks: WriteClocks) {
@@ -232,7 +234,10 @@ export class ConditionalCore {
 
   #evaluate(base: Base): Phase {
     this.#own = undefined;
-    if (this.isOwn(base.record)) return this.#confirm(base.record);
+    if (this.isOwn(base.record)) {
+      if (!base.hasFullValue) this.#abridged = base.record;
+      return this.#confirm(base.record);
+    }
     const outcome = this.#outcomeOn(base);
     if (outcome.kind === 'write') return this.#write(base, outcome);
     return outcome.kind === 'unmet' ? { kind: 'read', unmet: base } : this.#untrustedClock();
@@ -270,6 +275,8 @@ export class ConditionalCore {
       return this.#evaluate(base);
     const own = this.#own;
     if (own?.origin === undefined) return prepare;
+    // A stored record was chosen, so every later majority reports it, or a successor, as a record or proposal.
+    assert(own !== this.#abridged, 'a record is never proposed without its value');
     const isExpired = isPresent(base.record, this.#clocks.trustedMs) === false;
     // A TTL change must not revive an expired key. A tombstone takes its version, so that no other
     // proposer can complete it.

@@ -1,7 +1,7 @@
-/** Reads of the local replica. They may be stale, so they are only guesses that a Paxos round verifies. */
+/** Reads of the local replica, which alone may be stale. */
 import { isPresent } from '../../../model/condition.ts';
 import type { ReadResult } from '../../../model/request.ts';
-import { compareVersions } from '../../../model/version.ts';
+import { compareVersions, type Version } from '../../../model/version.ts';
 import type { CoordinatorContext } from '../plan/context.ts';
 import { trustedTimeMs } from '../plan/expiry.ts';
 import type { Base } from './prepare-core.ts';
@@ -30,10 +30,28 @@ export function guessLocally(context: CoordinatorContext, key: Uint8Array): Read
   return { record, expireTimeMs: record?.value?.expireTimeMs, explanation: undefined };
 }
 
-function readLocally({ node, replicas }: CoordinatorContext, key: Uint8Array): Base | undefined {
+/**
+ * Whether the local replica reports no version above `version`, in a read that may count toward a quorum
+ * of the ring in `epoch`. The replica refuses such a read if the key is in doubt or its token has moved.
+ */
+export function hasNoNewerLocally(
+  context: CoordinatorContext,
+  key: Uint8Array,
+  epoch: number,
+  version: Version,
+): boolean {
+  const local = readLocally(context, key, epoch);
+  return local !== undefined && compareVersions(local.version, version) <= 0;
+}
+
+function readLocally(
+  { node, replicas }: CoordinatorContext,
+  key: Uint8Array,
+  epoch?: number,
+): Base | undefined {
   let local: Base | undefined;
   // The local replica replies synchronously.
-  replicas.clientOf(node).send({ operation: 'read-value', key }, Infinity, (reply) => {
+  replicas.clientOf(node).send({ operation: 'read-value', epoch, key }, Infinity, (reply) => {
     if (reply.outcome === 'ok') local = { hasFullValue: true, ...reply };
   });
   return local;
