@@ -1,7 +1,25 @@
-import type { Mutant, ScenarioMutant } from './mutant.ts';
+import type { Edit, Mutant, ScenarioMutant } from './mutant.ts';
 
 const dense = { mode: 'dense', profile: {} } as const;
 const outcomeCache = 'src/server/storage/records/outcome-cache.js';
+const overloadedQueues = 'test/scenarios/storage/overloaded-queues.slow.test.js';
+const write = 'src/server/coordinator/quorum/write-operation.js';
+
+/** As in 1.0.1, the disk queue refuses an expired write while that write is queueing its hint. */
+const reentrantQueue: readonly Edit[] = [
+  {
+    file: 'src/server/storage/tables/disk-queue.js',
+    find: 'this.#waitingBytes += writes.bytes;\n        }',
+    replace: `this.#waitingBytes += writes.bytes; }
+      if (!this.isInside) { this.isInside = true; this.#advance(); this.isInside = false; }`,
+  },
+  {
+    file: write,
+    find: "this.#end();\n        this.#hint('all');",
+    replace: "this.#hint('all'); this.#end();",
+  },
+  { file: write, find: "assert(this.#phase !== 'ended', 'a write ends once');", replace: '' },
+];
 
 /** Bugs in the proof that a proposal was never chosen. Release 0.4.0 had the first one. */
 export const outcomeMutants: readonly Mutant[] = [
@@ -70,5 +88,15 @@ export const outcomeScenarioMutants: readonly ScenarioMutant[] = [
     ],
     test: ['test/server/storage/records/votes.test.js', 'accepted again after a restart'],
     isRare: true,
+  },
+  {
+    name: 'reports a put as not applied while it keeps a hint for it',
+    edits: reentrantQueue,
+    test: [overloadedQueues, 'after it was reported as not applied'],
+  },
+  {
+    name: 'ends a put twice, and never becomes idle',
+    edits: reentrantQueue,
+    test: [overloadedQueues, 'ends once'],
   },
 ];
