@@ -237,4 +237,18 @@ export const quorumScenarioMutants: readonly ScenarioMutant[] = [
     ],
     test: ['test/scenarios/faults/degraded-replicas.test.js', 'on a replica whose disk is full'],
   },
+  {
+    name: 'takes the acknowledgement of a write-back for a read',
+    edits: [
+      {
+        file: 'src/server/coordinator/quorum/read-operation.js',
+        find: 'if (!isUnproven)',
+        replace: 'if (true)',
+      },
+    ],
+    test: [
+      'test/scenarios/quorum/forgetful-replicas.slow.test.js',
+      'of a rebuilding replica for a read',
+    ],
+  },
 ];
