@@ -20,7 +20,7 @@ export function releaseRequest(stream: Http2Stream, quota: RequestQuota, giveUp:
     if (head.length < headBytes)
       head = ownedBytes(Buffer.concat([head, chunk.subarray(0, headBytes)]));
   });
-  // Runs before the quota releases the upload, so that the extra byte is released with it.
+  // Runs before grpc-js starts the handler: grpc-js ignores data once the handler has sent a status.
   stream.prependOnceListener('end', () => {
     if (head.length < headBytes) return;
     const extraBytes = receivedBytes - headBytes - head.readUInt32BE(1);
