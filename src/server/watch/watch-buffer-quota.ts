@@ -4,7 +4,7 @@
  *
  * A watcher whose batch exceeds a quarter of the free quota must resume at another node. Stalled
  * clients therefore exhaust the quota only for large batches, and clients that keep reading are
- * unaffected.
+ * unaffected. The quota evicts nothing: a watcher that does not fit ends only itself.
  */
 export class WatchBufferQuota {
   readonly #held = new Map<object, { readonly bytes: number; holders: number }>();

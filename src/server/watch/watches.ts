@@ -151,7 +151,10 @@ export class Watches {
     this.#timer = this.#context.clock.schedule(checkEveryMs, () => this.#check());
   }
 
-  /** Ends ranges until the rest fit, unused ones first. */
+  /**
+   * Ends ranges until the rest fit, unused ones first. A feed that calls this may end its own range, and
+   * must check that before it continues. Ending a range only resolves promises, so no watch runs here.
+   */
   #enforceLimits(): void {
     for (let range = this.#measure(); range !== undefined; range = this.#measure()) {
       if (!this.#endIdle()) this.#end(range, this.#state.refusal(range.feed));

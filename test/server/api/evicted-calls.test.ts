@@ -6,27 +6,39 @@
 import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
-import { PipelineRequest, PutRequest } from '../../../generated/quorate/v1/key_value.ts';
-import { requestBytesInFlightMax } from '../../../src/base/limits.ts';
+import {
+  GetRequest,
+  PipelineRequest,
+  PutRequest,
+} from '../../../generated/quorate/v1/key_value.ts';
+import { requestBytesInFlightMax, responseQuotaBytesMax } from '../../../src/base/limits.ts';
 import { silentLogger as logger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { ClientListener } from '../../../src/server/api/client-listener.ts';
 import { GrpcServer } from '../../../src/server/api/grpc/grpc-server.ts';
 import { ClientPacer } from '../../../src/server/api/request/client-pacer.ts';
+import { cutOff } from '../../../src/server/api/request/cut-off.ts';
 import { envelope } from '../../../src/server/api/request/envelopes.ts';
 import { RequestQuota } from '../../../src/server/api/request/request-quota.ts';
-import { ResponseQuota } from '../../../src/server/api/request/response-quota.ts';
+import { Delivery, ResponseQuota } from '../../../src/server/api/request/response-quota.ts';
 import { methods } from '../../../src/wire/schema/methods.ts';
+import { textRecord, versionAt } from '../../model/samples.ts';
+import { fakeConnection } from '../../support/network/fake-connection.ts';
 import { SingleReplicaEngine } from '../../support/network/http-test-server.ts';
 import { frame, headersFrame, http2Beginning } from '../../support/network/http2-frames.ts';
 import { until } from '../../support/processes.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 async function setUp(context: TestContext) {
   const clock = new SystemClock();
   const engine = new SingleReplicaEngine();
   const requestQuota = new RequestQuota();
   const charges = context.mock.method(requestQuota, 'add').mock;
-  const responseQuota = new ResponseQuota(clock, { cutOff: () => assert.fail('no call stalls') });
+  const time = new SimulatedTime();
+  const quotaClock = new SimulatedHost(time);
+  const responseQuota = new ResponseQuota(quotaClock, {
+    cutOff: (clients) => cutOff({ clock, logger }, clients),
+  });
   const components = { clock, logger, engine, responseQuota, pacer: new ClientPacer(clock) };
   const { server, direct, callStreams } = new GrpcServer({ ...components, transportClock: clock });
   const listener = new ClientListener({
@@ -52,14 +64,15 @@ async function setUp(context: TestContext) {
     requestQuota.add(filler, bytes);
     return () => requestQuota.close(filler);
   };
-  /** Waits for stream 1 to end. @returns the code of its reset, or `status` for a gRPC status. */
+  const endingSoFar = () => endingOf(received);
   const ending = async () => {
-    await until('the call ends', () => endingOf(received) !== undefined);
-    return endingOf(received);
+    await until('the call ends', () => endingSoFar() !== undefined);
+    return endingSoFar();
   };
-  return { engine, responseQuota, socket, upload, fill, ending };
+  return { time, engine, responseQuota, socket, upload, fill, ending, endingSoFar };
 }
 
+/** How stream 1 ended: the code of its reset, or `status` for a gRPC status. */
 function endingOf(frames: Buffer): number | 'status' | undefined {
   for (let rest = frames; rest.length >= 9; rest = rest.subarray(9 + rest.readUIntBE(0, 3))) {
     if (rest.readUInt32BE(5) !== 1) continue;
@@ -130,4 +143,26 @@ describe('a gRPC upload at the limit of the request quota', () => {
     socket.write(data(1, batch.subarray(7, 8)));
     assert.equal(await ending(), enhanceYourCalm);
   });
+});
+
+it('a write that cuts off its own connection gets no status, and leaks no quota', async (context) => {
+  const { time, engine, responseQuota, socket, endingSoFar } = await setUp(context);
+  // The response exceeds the flow control window, which this client never extends.
+  const record = textRecord(versionAt(1), 'x'.repeat(100_000));
+  engine.records.set('a', record);
+  const get = envelope(
+    GetRequest.encode(GetRequest.fromPartial({ keyForm: put.keyForm })).finish(),
+  );
+  socket.write(http2Beginning(headersOf(methods.put)));
+  socket.write(Buffer.concat([headersFrame(3, headersOf(methods.get)), lastData(3, get)]));
+  await until('the response stalls', () => responseQuota.bytes > 0);
+  await time.advance(2_000);
+  const newer = new Delivery({ connection: fakeConnection() });
+  responseQuota.add(newer, responseQuotaBytesMax - responseQuota.bytes);
+  socket.write(lastData(1, message));
+  await until('the connection closes', () => socket.closed);
+  assert.notEqual(engine.records.get('a'), record);
+  assert.equal(endingSoFar(), undefined);
+  responseQuota.close(newer);
+  await until('the quota is released', () => responseQuota.bytes === 0);
 });

@@ -2,7 +2,8 @@
  * Keeps stalled streams from locking other clients out. Watches and scans have node-wide limits
  * besides the response quota, and may be read arbitrarily slowly. Whenever one fails as OVERLOADED,
  * the longest-stalled stream under the same limits is therefore ended. Its client receives the reason
- * after the responses that were already sent.
+ * after the responses that were already sent. Only a stream that is suspended at an unread response can
+ * be ended, so a failing stream never preempts itself.
  */
 import { ChurnMap } from '../../../base/churn-map.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';

@@ -69,7 +69,10 @@ export class Delivery {
 export interface ResponseQuotaOptions {
   readonly bytesMax?: number;
   readonly onOverload?: OverloadListener;
-  /** Ends the calls of these clients and discards their unsent responses. */
+  /**
+   * Ends the calls of these clients, whose quota is already released, and discards their unsent
+   * responses. It may run inside another call, so it must send no status and run no callback of a call.
+   */
   readonly cutOff: (clients: readonly Client[]) => void;
 }
 
@@ -114,6 +117,9 @@ export class ResponseQuota {
 
   /**
    * Checks the quota before a handler runs, so that a rejected call allocates no response.
+   *
+   * This may cut off a stalled call. That is never the caller, which has no response yet, but the two
+   * may share a connection: the caller then learns of the close in a later turn, as of any disconnect.
    *
    * @throws QuorateError OVERLOADED
    */

@@ -1,5 +1,6 @@
 /** Tests the time and memory limits on request bodies. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { PassThrough } from 'node:stream';
 import { describe, it } from 'node:test';
@@ -55,6 +56,24 @@ describe('a body', () => {
     assert.equal(refused.status, 429);
     for (const { body } of slow) body.end();
     for (const reading of readings.slice(1)) assert.ok(Buffer.isBuffer(await reading));
+  });
+
+  it('is refused, and never returned, if its own last chunk aborts it', async () => {
+    const quota = new RequestQuota();
+    const bodies = new Bodies(new SimulatedHost(new SimulatedTime()), quota);
+    const { body, request } = requestOf();
+    const reading = bodies.read(request, mebibyte, () => undefined);
+    const arrived = once(body, 'data');
+    body.write('x');
+    await arrived;
+    const newer = { bytes: 0, giveUp: () => assert.fail('the quota has room') };
+    quota.add(newer, 64 * mebibyte - 1);
+    body.end('y');
+    const refused = await reading;
+    assert.ok(refused !== undefined && 'status' in refused);
+    assert.equal(refused.status, 429);
+    quota.add(newer, 1);
+    assert.throws(() => quota.add(newer, 1), /has room/, 'the body was released only once');
   });
 
   it('gets no response if its sender disconnects', async () => {
