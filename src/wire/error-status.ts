@@ -13,6 +13,7 @@ import {
   isBrokenStream,
   isOversizedMessage,
   isRefusedStream,
+  isShedDuringWrite,
 } from './transport-failure.ts';
 import { durationToMs } from './version-proto.ts';
 
@@ -134,7 +135,8 @@ export function errorFromWire(
     const all = retryDelayMs === undefined ? details : { ...details, retryDelayMs };
     return withStatedOutcome(new QuorateError(info.reason, all, message), isWrite);
   }
-  if (code === statusCodes.RESOURCE_EXHAUSTED && !isOversizedMessage(message)) {
+  const isExhausted = code === statusCodes.RESOURCE_EXHAUSTED && !isOversizedMessage(message);
+  if (isExhausted || isShedDuringWrite(message)) {
     // ENHANCE_YOUR_CALM, unlike REFUSED_STREAM, does not promise that nothing was processed.
     const details = { mayHaveApplied: isWrite, reason: message, retryDelayMs: overloadRetryMs };
     return new QuorateError('OVERLOADED', details);
