@@ -41,7 +41,8 @@ for (const release of releases) {
   const skip = (release !== releases.at(-1) && skipUnlessLong) || skipWithoutRelease(commit);
   describe(`release ${commit}`, { skip }, () => {
     const load = () => import(new URL(client, pathToFileURL(releaseProgram(commit))).href);
-    describeLapsedCertificates({ version, load, rejectedCode });
+    const failsRefusedWrites = /^(0\.|1\.0\.[01]$)/.test(version);
+    describeLapsedCertificates({ version, load, rejectedCode, failsRefusedWrites });
   });
 }
 

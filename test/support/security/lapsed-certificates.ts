@@ -4,6 +4,7 @@ import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { QuorateError } from '../../../src/base/quorate-error.ts';
 import { userCommand } from '../../../src/cli/commands/user-command.ts';
 import type { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { runLine } from '../cli/run-line.ts';
@@ -16,8 +17,11 @@ export interface ClientRelease {
   readonly load: () => Promise<{ readonly QuorateClient: typeof QuorateClient }>;
   /** The code of a call while the nodes reject the certificate. */
   readonly rejectedCode: RegExp;
+  /** A known defect: on Node.js 24 and later, it does not resend a pending write that was refused. */
+  readonly failsRefusedWrites?: boolean | undefined;
 }
 
+const refusedWriteReason = 'Write error: Stream closed with error code NGHTTP2_REFUSED_STREAM';
 const hourMs = 3_600_000;
 const cases = ['expired', 'revoked'].flatMap((cause) =>
   [true, false].flatMap((pipelining) =>
@@ -62,7 +66,7 @@ const usersFileOf = ({ folder }: SecureCluster): string => join(folder.path, 'us
 async function run(
   context: TestContext,
   cluster: SecureCluster,
-  { load, rejectedCode }: ClientRelease,
+  { load, rejectedCode, failsRefusedWrites }: ClientRelease,
   { cause, pipelining, isReplaced, user }: Case,
 ): Promise<void> {
   const nowMs = Date.now();
@@ -78,10 +82,15 @@ async function run(
   const events = client.watch({ prefix: `${user}/last` })[Symbol.asyncIterator]();
   await events.next();
   const change = events.next();
+  const put = (key: string): Promise<unknown> =>
+    client.put(key, 'value').catch((error: QuorateError) => {
+      if (failsRefusedWrites && error.details['reason'] === refusedWriteReason) return put(key);
+      throw error;
+    });
   let isOver = false;
   const writers = Array.from({ length: isReplaced ? 8 : 1 }, async (_, index) => {
     // The pause leaves CPU time for the other cases to connect.
-    for (; !isOver; await sleep(10)) await client.put(`${user}/${index}`, 'value');
+    for (; !isOver; await sleep(10)) await put(`${user}/${index}`);
   });
   const lapse = async (): Promise<void> => {
     if (isReplaced)
@@ -97,7 +106,7 @@ async function run(
     await until('the old certificate is rejected', isRejected, 20_000);
   };
   if (isReplaced) {
-    const written = lapse().then(() => client.put(`${user}/last`, 'value'));
+    const written = lapse().then(() => put(`${user}/last`));
     const stop = () => {
       isOver = true;
     };
