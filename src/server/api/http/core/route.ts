@@ -9,7 +9,7 @@ import type { Query } from './query.ts';
  * enforces limits and cross-site protection, and converts errors for all routes.
  */
 export interface Route {
-  /** A GET route also serves HEAD. */
+  /** A GET route also serves HEAD, and a probe also serves OPTIONS. */
   readonly method: 'GET' | 'PUT' | 'PATCH' | 'POST' | 'DELETE';
   /** A final segment in braces, as in `/v1/keys/{key}`, matches the rest of the path. */
   readonly path: string;

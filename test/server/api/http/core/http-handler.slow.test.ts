@@ -99,6 +99,38 @@ describe('other websites', () => {
   });
 });
 
+describe('a probe', () => {
+  it('answers OPTIONS as it answers GET', async (context) => {
+    context.after(() => {
+      api.engine.health.isReady = true;
+    });
+    for (const [path, isReady, status] of [
+      ['/healthz', false, 200],
+      ['/readyz', true, 200],
+      ['/readyz', false, 503],
+      ['/readyz?consistency=QUORUM&relative=true', false, 503],
+      ['/readyz?consistency=MOST', true, 400],
+    ] as const) {
+      api.engine.health.isReady = isReady;
+      const expected = new RegExp(`^HTTP/1.1 ${status} `);
+      for (const method of ['GET', 'OPTIONS']) {
+        // HAProxy sends HTTP/1.0 without a Host header by default.
+        assert.match(await api.send(`${method} ${path} HTTP/1.0\r\n\r\n`), expected);
+        const response = await request(`${method} ${path}`, { host: 'balancer.example' });
+        assert.match(response, expected);
+        assert.doesNotMatch(response, /access-control/i);
+      }
+    }
+  });
+
+  it('is the only kind of route that OPTIONS runs', async () => {
+    for (const path of ['/metrics', '/broken']) {
+      const { status, headers } = await api.fetch(path, { method: 'OPTIONS' });
+      assert.deepEqual([status, headers.get('allow')], [204, 'GET, HEAD']);
+    }
+  });
+});
+
 describe('a body', () => {
   it('is rejected before upload if Content-Length exceeds the limit', async () => {
     const headers = { host: '1.1.1.1', expect: '100-continue' };
