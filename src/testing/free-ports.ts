@@ -38,7 +38,7 @@ function reserve(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createSocket('udp4').unref();
     socket.once('error', () => socket.close(() => resolve(false)));
-    socket.bind(port, host, () => resolve(true));
+    socket.bind({ port, address: host, exclusive: true }, () => resolve(true));
   });
 }
 
@@ -46,6 +46,6 @@ function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once('error', () => resolve(false));
-    server.listen(port, host, () => server.close(() => resolve(true)));
+    server.listen({ port, host, exclusive: true }, () => server.close(() => resolve(true)));
   });
 }

@@ -34,7 +34,7 @@ export class ProxiedLink {
   listen(port = 0): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject);
-      this.#server.listen(port, loopback, () => {
+      this.#server.listen({ port, host: loopback, exclusive: true }, () => {
         const address = this.#server.address();
         resolve(typeof address === 'object' && address !== null ? address.port : 0);
       });

@@ -1,3 +1,4 @@
+import cluster from 'node:cluster';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { assert } from '../../base/assert.ts';
@@ -24,6 +25,8 @@ interface ListeningComponents {
   readonly onRequest: RequestListener;
   /** Required to pass a socket to another process, which would not receive bytes already read. */
   readonly pauseOnConnect: boolean;
+  /** Under Node's cluster module, lets the primary bind a fixed port and see `listening`. */
+  readonly bindsInPrimary?: boolean | undefined;
 }
 
 /**
@@ -52,10 +55,12 @@ export class ListeningSockets {
     const components = { ...this.#components, resolver: systemResolver };
     const ips = await listenAddresses(components, host, this.#closed.signal);
     if (ips.length === 0) return port;
+    const exclusive = !(this.#components.bindsInPrimary && cluster.isWorker && port !== 0);
     try {
       let bound = port;
       await bindAll(ips, async (ip) => {
-        bound = await this.#listenOn(ip, bound);
+        if (!exclusive) await requireUnused(ip, port);
+        bound = await this.#listenOn(ip, bound, exclusive);
       });
       return bound;
     } catch (error: unknown) {
@@ -81,7 +86,7 @@ export class ListeningSockets {
     for (const listener of this.#listeners) listener.closeIdleConnections();
   }
 
-  #listenOn(ip: string, port: number): Promise<number> {
+  #listenOn(ip: string, port: number, exclusive: boolean): Promise<number> {
     const { onConnection, onRequest, pauseOnConnect } = this.#components;
     const warnings = new RepeatedWarnings(this.#components);
     const options = {
@@ -99,7 +104,7 @@ export class ListeningSockets {
     this.#listeners.push(listener);
     return new Promise((resolve, reject) => {
       listener.once('error', reject);
-      listener.listen(port, ip, () => {
+      listener.listen({ port, host: ip, exclusive }, () => {
         this.#serveHttp1 ??= (socket) => serveHttp1.call(listener, socket);
         listener.off('error', reject).on('error', (error) => {
           warnings.warn('cannot accept a connection', { reason: error.message });
@@ -109,4 +114,14 @@ export class ListeningSockets {
       });
     });
   }
+}
+
+/** The primary would share the port between two nodes. It may bind ports that this process may not. */
+function requireUnused(host: string, port: number): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const probe = createServer().on('error', (error: NodeJS.ErrnoException) =>
+      error.code === 'EADDRINUSE' ? reject(error) : resolve(undefined),
+    );
+    probe.listen({ host, port, exclusive: true }, () => probe.close(resolve).closeAllConnections());
+  });
 }
