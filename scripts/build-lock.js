@@ -1,10 +1,12 @@
 /** Keeps two processes from installing or compiling in one checkout at the same time. */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { root } from './process.js';
 
 const lockPath = join(root, 'dist', '.lock');
+/** A holder creates the lock and then writes its ID, so a new lock may still be empty. */
+const writeMsMax = 2_000;
 
 /** Runs `action` under the lock, taking over a lock left by a dead process. */
 export async function withBuildLock(action) {
@@ -36,8 +38,12 @@ function tryLock() {
 
 function isStale() {
   try {
+    const text = readFileSync(lockPath, 'utf8').trim();
+    // `kill` would read an empty file as 0 and a negative number as a process group.
+    if (!/^[1-9]\d*$/.test(text))
+      return Math.abs(Date.now() - statSync(lockPath).mtimeMs) > writeMsMax;
     // Even this process's own ID may be a live holder: containers that share a checkout get the same IDs.
-    process.kill(Number(readFileSync(lockPath, 'utf8')), 0);
+    process.kill(Number(text), 0);
     return false;
   } catch (error) {
     return !['EPERM', 'ENOENT'].includes(error.code);

@@ -1,8 +1,8 @@
 /** The build scripts and the `quorate` launcher in a checkout without sources, with a stub for npm. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { programVersion } from '../../src/server/process/program-version.ts';
@@ -47,6 +47,25 @@ describe('the build', () => {
   it('takes over the lock of a process that has ended', async (context) => {
     const { run } = createCheckout(context, { 'dist/.lock': '99999999' });
     assert.match((await run('scripts/prepare.js')).stderr, /^Installing dependencies/);
+  });
+
+  for (const text of ['', '\n', '0', '-1', '\0\0\0\0', 'garbage']) {
+    it(`takes over an old lock that contains ${JSON.stringify(text)}`, async (context) => {
+      const { path, env } = createCheckout(context, { 'dist/.lock': text });
+      utimesSync(join(path, 'dist/.lock'), 0, 0);
+      const options = { cwd: path, env, encoding: 'utf8', timeout: 10_000 } as const;
+      const { stderr } = spawnSync(process.execPath, ['scripts/prepare.js'], options);
+      assert.match(stderr, /^Installing dependencies/);
+    });
+  }
+
+  it('gives the creator of an empty lock time to write its ID', async (context) => {
+    const preload = `require('node:fs').writeFileSync('dist/.lock', '');`;
+    const { path, env } = createCheckout(context, { 'preload.cjs': preload });
+    const args = ['--require', './preload.cjs', 'scripts/prepare.js'];
+    const options = { cwd: path, env, encoding: 'utf8', timeout: 10_000 } as const;
+    const { stderr } = spawnSync(process.execPath, args, options);
+    assert.match(stderr, /^Waiting for another build.*\nInstalling dependencies/);
   });
 
   for (const flags of [[], ['--preserve-symlinks-main']]) {
@@ -101,6 +120,28 @@ describe('the reported version', () => {
     const { code, stderr } = await run('bin/quorate.js');
     assert.equal(code, 0);
     assert.match(stderr, /1\.0\.0 or earlier.*Run `npm run build`/);
+  });
+});
+
+describe('the launcher', () => {
+  const dependency = {
+    'node_modules/dependency/package.json': '{ "type": "module", "exports": "./main.js" }',
+    'node_modules/dependency/main.js': '',
+  };
+
+  it('recognizes an import that fails for lack of file descriptors', (context) => {
+    const main = `import { openSync } from 'node:fs';
+      try { for (;;) openSync('/dev/null'); } catch {}
+      await import('dependency');`;
+    const { path } = createCheckout(context, { ...dependency, 'dist/src/cli/main.js': main });
+    const limited = ['-c', 'ulimit -n 64 && exec "$0" bin/quorate.js', process.execPath];
+    const { stderr } = spawnSync('sh', limited, { cwd: path, encoding: 'utf8' });
+    assert.match(stderr, /^quorate: the open file limit is too low/);
+  });
+
+  it('does not blame the open file limit for a missing package', async (context) => {
+    const { run } = createCheckout(context, { 'dist/src/cli/main.js': `import 'dependency';` });
+    assert.match((await run('bin/quorate.js')).stderr, /ERR_MODULE_NOT_FOUND/);
   });
 });
 
