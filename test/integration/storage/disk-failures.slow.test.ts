@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -148,6 +148,19 @@ describe('LmdbTables when a system call fails', () => {
     const seen = await run('far', EDQUOT, 12);
     assert.deepEqual([seen['during'], seen['after']], ['NO_SPACE', 'acknowledged']);
     assert.deepEqual(seen['reopened'], ['after', 'before']);
+  });
+
+  it('names EDQUOT, for which Node.js has no text', { skip }, () => {
+    const flag = join(folder.path, 'quota');
+    const refusal = new URL('../../../src/server/storage/directory/refusal.js', import.meta.url);
+    const program = `import { fdatasyncSync, openSync } from 'node:fs';
+      import { unusable } from ${JSON.stringify(refusal)};
+      try { fdatasyncSync(openSync(process.argv[1], 'w')); }
+      catch (error) { console.log(unusable('data', error).message); }`;
+    const env = { ...process.env, ...failingCall(shim, flag, 'fdatasync', EDQUOT) };
+    const args = ['--input-type=module', '-e', program, flag];
+    const { stdout } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
+    assert.match(stdout, /\(disk quota exceeded, fdatasync\)/);
   });
 
   it('fails permanently after ENOSPC on the meta page', { skip }, async () => {
