@@ -41,5 +41,7 @@ function isShortOfFiles({ code, message }) {
   const [, missing = ''] = /'(.+)' imported from/.exec(message) ?? [];
   const isThere = isAbsolute(missing) && existsSync(dirname(missing));
   if (code === 'ERR_MODULE_NOT_FOUND') return isThere;
+  // From Node.js 24 on, only the text tells an unreadable package.json from an invalid one.
+  if (/: too many open files/.test(message)) return true;
   return code === 'EMFILE' || code === 'ERR_UNSUPPORTED_DIR_IMPORT';
 }
