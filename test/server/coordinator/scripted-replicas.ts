@@ -36,6 +36,8 @@ export class ScriptedReplicas {
   readonly full = new Set<string>();
   readonly hints: [string, VersionedValue][] = [];
   readonly marked: string[] = [];
+  /** If set, answers the reads of the local replica synchronously, as a real node does. */
+  localRead: ReplicaReply | undefined;
   readonly #asked: Asked[] = [];
 
   constructor(mode: RepairMode = 'HINTED-HANDOFF') {
@@ -47,7 +49,11 @@ export class ScriptedReplicas {
       distanceMs: (node) => ['a', 'b', 'c'].indexOf(node),
       clientOf: (node) => ({
         hasCapacity: () => !this.full.has(node),
-        send: (request, _deadlineMs, reply) => this.#asked.push({ node, request, reply }),
+        send: (request, _deadlineMs, reply) => {
+          const isLocalRead = node === 'a' && request.operation === 'read-value';
+          if (isLocalRead && this.localRead) reply(this.localRead);
+          else this.#asked.push({ node, request, reply });
+        },
       }),
     };
     const hints: HintSink = {

@@ -345,12 +345,28 @@ describe('a conditional write', () => {
       const { reply, version } = askSecond();
       const late = replace(record);
       await settlePromises();
+      replicas.localRead = replicas.holds(version);
       reply(replicas.holds(version));
       replicas.take()[0]?.reply(replicas.holds(version));
       assert.equal((await replicas.time.settle(first)).isApplied, true);
       assert.equal((await replicas.time.settle(early)).isApplied, false);
       assert.ok(replicas.take().some(({ request }) => request.operation === 'prepare'));
       await assert.rejects(replicas.time.settle(late));
+    });
+
+    it('does not reject locally after a decisive vote if the local replica refuses the read', async () => {
+      const record = await written();
+      const first = replace(record);
+      await settlePromises();
+      const queued = replace(record);
+      await settlePromises();
+      const { reply, version } = askSecond();
+      replicas.localRead = { outcome: 'refused', reason: 'not-now' };
+      reply(replicas.holds(version));
+      replicas.take()[0]?.reply(replicas.holds(version));
+      assert.equal((await replicas.time.settle(first)).isApplied, true);
+      assert.ok(replicas.take().some(({ request }) => request.operation === 'prepare'));
+      await assert.rejects(replicas.time.settle(queued));
     });
 
     it('marks the token dirty if the decisive reply is lost', async () => {

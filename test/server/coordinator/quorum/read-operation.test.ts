@@ -110,8 +110,11 @@ describe('a get', () => {
       await settlePromises();
       assert.equal(outcome, undefined, mode);
       const writeBacks = replicas.take();
-      assert.deepEqual(shown(writeBacks), ['b replicate', 'c replicate']);
-      const [first] = writeBacks;
+      // Nothing shows that r2 is an ordered write, so a read accompanies each write-back.
+      const expected = ['b read-version', 'b replicate', 'c read-version', 'c replicate'];
+      assert.deepEqual(shown(writeBacks), expected);
+      const [read, first] = writeBacks;
+      read?.reply(holding(r1));
       assert.ok(first?.request.operation === 'replicate');
       assert.deepEqual(first.request.record, r2);
       first.reply(holding(r2));

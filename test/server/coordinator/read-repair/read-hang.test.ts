@@ -71,6 +71,7 @@ describe('a QUORUM get at a replica', () => {
       return found.reply;
     };
     take('b', 'read-version')(ok(r1.version)); // b is behind: r2 is spread to b and to c, which is slow
+    for (const node of ['b', 'c']) take(node, 'read-version')(ok(r1.version)); // sent with the write-backs
     const repairOfB = take('b', 'replicate');
     const repairOfC = take('c', 'replicate');
     await time.advance(54); // b is slow to store it, so c is asked
