@@ -30,9 +30,11 @@ export function idempotentRetry(
   const { conditional } = outgoing;
   if (conditional === undefined) return undefined;
   const reported = error.details['attempt'];
+  // ENHANCE_YOUR_CALM resets a stream without a response.
+  const isLost = fate === 'lost' || (error.code === 'OVERLOADED' && error.mayHaveApplied);
   // Without `ifVersion`, a lost retry may have applied under a version that its attempt does not name.
   const derived =
-    fate === 'lost' && conditional.version !== undefined
+    isLost && conditional.version !== undefined
       ? (conditional.attempt ?? attemptOf(conditional))
       : undefined;
   const attempt = typeof reported === 'string' ? reported : derived;

@@ -110,8 +110,6 @@ export class ClientListener {
       onRequest,
       // Bytes that this process has read would be lost to the worker.
       pauseOnConnect: given.passToWorker !== undefined,
-      // The peer port stays exclusive, which stops one of two nodes that start at the same moment.
-      bindsInPrimary: given.servePeer === undefined,
       onConnection: (socket) => {
         if (given.passToWorker?.(socket) !== true) this.take(socket);
       },

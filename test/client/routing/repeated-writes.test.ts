@@ -116,6 +116,17 @@ describe('a write that may have been applied', () => {
     assert.deepEqual(retried, ['so far', undefined, undefined]);
   });
 
+  it('is retried under its version after an overload that leaves its outcome unknown', async () => {
+    const reset = new QuorateError('OVERLOADED', { mayHaveApplied: true });
+    const { cluster, client } = await planned(reset, applied);
+    const result = await cluster.time.settle(client.put(key, 'x', { ifVersion: version }));
+    assert.ok(result.applied);
+    assert.deepEqual(
+      putsOf(cluster).map(({ attempt }) => Boolean(attempt)),
+      [false, true],
+    );
+  });
+
   it('stays uncertain if no node can determine its outcome', async () => {
     const { cluster, client } = await planned(uncertain);
     cluster.node('a').habit = tooFew;

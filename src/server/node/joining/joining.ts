@@ -187,7 +187,7 @@ async function serveNonce(
         // A client that keeps its connection open must not delay startup.
         socket.resume().end(sign, () => socket.destroy());
       });
-      await once(server.listen({ host: ip, port, exclusive: true }), 'listening');
+      await once(server.listen({ host: ip, port }), 'listening');
       servers.push(server);
     });
     return servers;
