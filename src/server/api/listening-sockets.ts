@@ -25,8 +25,6 @@ interface ListeningComponents {
   readonly onRequest: RequestListener;
   /** Required to pass a socket to another process, which would not receive bytes already read. */
   readonly pauseOnConnect: boolean;
-  /** Under Node's cluster module, lets the primary bind a fixed port and see `listening`. */
-  readonly bindsInPrimary?: boolean | undefined;
 }
 
 /**
@@ -34,6 +32,8 @@ interface ListeningComponents {
  * probes its connection would stay open forever after a network failure.
  */
 const probeAfterMs = 60_000;
+const sharedPortWarning =
+  'port is already in use: except in a reload, give each node its own ports';
 
 /**
  * Binds one port on every address of a host. Each socket belongs to an HTTP server, because Node
@@ -55,11 +55,14 @@ export class ListeningSockets {
     const components = { ...this.#components, resolver: systemResolver };
     const ips = await listenAddresses(components, host, this.#closed.signal);
     if (ips.length === 0) return port;
-    const exclusive = !(this.#components.bindsInPrimary && cluster.isWorker && port !== 0);
+    // Under Node's cluster module, the primary shares each port that is not exclusive, even port 0. It must
+    // still bind a fixed port: supervisors rely on that for reloads and for privileged ports.
+    const exclusive = port === 0;
     try {
       let bound = port;
       await bindAll(ips, async (ip) => {
-        if (!exclusive) await requireUnused(ip, port);
+        if (cluster.isWorker && !exclusive && (await isInUse(ip, port)))
+          this.#components.logger.warn(sharedPortWarning, { address });
         bound = await this.#listenOn(ip, bound, exclusive);
       });
       return bound;
@@ -116,12 +119,12 @@ export class ListeningSockets {
   }
 }
 
-/** The primary would share the port between two nodes. It may bind ports that this process may not. */
-function requireUnused(host: string, port: number): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    const probe = createServer().on('error', (error: NodeJS.ErrnoException) =>
-      error.code === 'EADDRINUSE' ? reject(error) : resolve(undefined),
-    );
-    probe.listen({ host, port, exclusive: true }, () => probe.close(resolve).closeAllConnections());
+/** Binds the port briefly. It may be one that only the primary is permitted to bind. */
+function isInUse(host: string, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const probe = createServer();
+    probe.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'EADDRINUSE'));
+    const close = () => probe.close(() => resolve(false)).closeAllConnections();
+    probe.listen({ host, port, exclusive: true }, close);
   });
 }

@@ -54,39 +54,25 @@ describe("under Node's cluster module", { timeout: 120_000 }, () => {
     }
   });
 
-  it('the primary binds only the client port of a joining node', async (context) => {
-    const [seedPort = 0, port = 0] = await freePorts(2);
-    const replicas = writeReplicas(folder.path, [seedPort]);
-    const seed = forkNode(context, 'replica0', seedPort, replicas, '--data-dir=seed');
-    assert.equal(await seed.outcome, 'ready', seed.stderr);
-    const args = [`--join=127.0.0.1:${seedPort}`, '--data-dir=added', '--workers=1'];
-    const added = forkNode(context, 'added', port, ...args);
-    assert.equal(await added.outcome, 'ready', added.stderr);
-    await until('the primary is told', () => added.sharedPorts.includes(port));
-    assert.deepEqual(added.sharedPorts, [port]);
-  });
-
   for (const kind of ['client', 'peer']) {
-    it(`a node refuses the ${kind} port of another node`, async (context) => {
+    it(`a node warns if it shares the ${kind} port of another node, as in a reload`, async (context) => {
       const [port = 0, peerPort = 0, other = 0] = await freePorts(3);
       const start = (client: number, peer: number) => {
         const replicas = writeReplicas(folder.path, [client], 'replicas.txt', [peer]);
         return forkNode(context, 'replica0', client, replicas, '--in-memory');
       };
-      assert.equal(await start(port, peerPort).outcome, 'ready');
+      const first = start(port, peerPort);
+      assert.equal(await first.outcome, 'ready');
       const second = kind === 'client' ? start(port, other) : start(other, peerPort);
-      assert.equal(await second.outcome, 2);
-      const taken = kind === 'client' ? port : peerPort;
-      assert.match(second.stderr, new RegExp(`cannot listen on 127.0.0.1:${taken}: it is in use`));
+      assert.equal(await second.outcome, 'ready');
+      const shared = kind === 'client' ? port : peerPort;
+      const warning = new RegExp(`^(?=.*already in use).*127.0.0.1:${shared}`, 'm');
+      await until('the node warns', () => warning.test(second.stderr));
+      // Supervisors wait for `listening`, and bind privileged ports for their workers.
+      await until('the primary is told', () => second.sharedPorts.length === 2);
+      assert.doesNotMatch(first.stderr, /already in use/);
     });
   }
-
-  it('only one of two instances that start together runs', async (context) => {
-    const [port = 0] = await freePorts(1);
-    const args = [writeReplicas(folder.path, [port]), '--in-memory'];
-    const instances = [0, 1].map(() => forkNode(context, 'replica0', port, ...args).outcome);
-    assert.deepEqual((await Promise.all(instances)).sort(), [2, 'ready']);
-  });
 
   it('test clusters share no port', async (context) => {
     const program = new URL('../../support/cluster/test-cluster-worker.js', import.meta.url);
