@@ -27,10 +27,9 @@ class Values {
     return { key: message.subarray(0, 1), value };
   }
 
-  /** Gives a promise its own copy of the value, as the network does. */
+  /** Gives a reply its own copy of the value, as the network does. */
   copyOf(reply: ReplicaReply): ReplicaReply {
-    if (reply.outcome !== 'prepared' || reply.record?.value?.bytes.length !== valueBytes)
-      return reply;
+    if (!('record' in reply) || reply.record?.value?.bytes.length !== valueBytes) return reply;
     const copy = structuredClone(reply);
     this.#references.push(new WeakRef(copy.record?.value?.bytes.buffer ?? assert.fail()));
     return copy;
@@ -128,6 +127,28 @@ for (const slow of ['replica2', 'replica0']) {
     });
   });
 }
+
+describe('a finished get', () => {
+  it('keeps no value after a write-back that a full link has refused', async () => {
+    const waiting: unknown[] = [];
+    const { cluster, coordinator, values } = await start((node, request, onReply) => {
+      if (node !== 'replica2') return false;
+      if (request.operation !== 'replicate') return waiting.push(onReply);
+      return Promise.resolve(refused('not-sent')).then(onReply);
+    });
+    const { version } = await cluster.put('replica1', 0, 'x', 'ALL');
+    const weak = { ...version, clock: (version.clock + 2n) | 1n };
+    const key = Uint8Array.of(0);
+    await cluster.give('replica1', key, {
+      version: weak,
+      value: textValue('y'.repeat(valueBytes)),
+    });
+    await cluster.time.settle(coordinator.get({ ...options, key }).then(() => undefined));
+    await cluster.time.advance(500);
+    assert.ok(waiting.length > 0);
+    assert.equal(await values.retained(), 0);
+  });
+});
 
 describe('a conditional write', () => {
   it('keeps no value once it has stopped waiting for a slow grantor', async () => {
