@@ -11,6 +11,7 @@ const prepare = 'src/server/coordinator/cas/prepare-core.js';
 const acceptor = 'src/server/replica/key-acceptor.js';
 const sharedCounters = 'test/scenarios/cas/shared-counters.slow.test.js';
 const queuedConditions = 'test/scenarios/cas/queued-conditions.slow.test.js';
+const forgetfulReplicas = 'test/scenarios/quorum/forgetful-replicas.slow.test.js';
 const leaseTable = 'test/server/replica/advisory-lease-table.test.js';
 
 export const paxosMutants: readonly Mutant[] = [
@@ -275,6 +276,16 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
       },
     ],
     test: [queuedConditions, 'after a late decisive accept, beside a replica that is in doubt'],
+  },
+  {
+    name: 'lets an older proposal replace one that is in doubt',
+    edits: [{ file: acceptor, find: 'if (!isOwn &&', replace: 'if (false &&' }],
+    test: [forgetfulReplicas, 'an older proposal that arrives late'],
+  },
+  {
+    name: 'refuses an older proposal of its own Paxos repair',
+    edits: [{ file: acceptor, find: 'if (!isOwn &&', replace: 'if (' }],
+    test: [forgetfulReplicas, 'completes the older proposal itself'],
   },
   {
     name: 'answers the loser of a race from the local replica',

@@ -262,7 +262,7 @@ export class KeyAcceptor {
 
   /** Why the rules of Paxos or of tombstone GC forbid accepting a proposal, if they do. */
   #refusalOf(token: Token, key: Uint8Array, proposal: Proposal): ReplicaReply | undefined {
-    const { bootstrap, gcThresholds, storage } = this.#context;
+    const { bootstrap, gcThresholds, node, promises, storage } = this.#context;
     const { ballot, record } = proposal;
     const before = storage.proposalOf(key);
     const promised = this.#promisedOf(key, before);
@@ -273,6 +273,11 @@ export class KeyAcceptor {
     // Include unflushed versions: they may be acknowledged before this proposal is.
     const newest = newerVersion(storage.newestVersionOf(key), visible);
     if (compareVersions(newest, record.version) >= 0) return refused('superseded');
+    // A proposal in doubt may be the only trace of an acknowledged commit, so an older one must not replace it.
+    // A ballot that this process has prepared is exempt: it would have found that commit's chosen record.
+    const isOwn = ballot.node === node && compareVersions(promises.of(key), ballot) === 0;
+    if (!isOwn && compareVersions(storage.proposals.doubtOf(key)?.version, record.version) > 0)
+      return refused('not-now');
     // A bootstrapping replica may not have the base yet. The old replicas, whose majority must also
     // accept, make this check for it.
     const isAdmitted =

@@ -2,6 +2,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ReadResult } from '../../../src/model/request.ts';
+import { clockAtMs } from '../../../src/model/version.ts';
+import type { VersionedValue } from '../../../src/model/versioned-value.ts';
+import {
+  type ReplicaReply,
+  type ReplicaRequest,
+  refused,
+} from '../../../src/server/protocol/replica-messages.ts';
 import { planLeave } from '../../../src/server/ring/ring-plan.ts';
 import { SimulatedCluster, textOf, textValue } from '../../support/simulated-cluster.ts';
 
@@ -83,6 +90,63 @@ describe('a new replica that has accepted a proposal before it copies that propo
     const outcomes = new Set(await time.settle(Promise.all(gets)));
     outcomes.delete('error');
     assert.deepEqual([...outcomes], ['2']);
+  });
+});
+
+describe('a replica that crashes after a commit, with a proposal of that version under a lost ballot', () => {
+  const key = Uint8Array.of(7);
+
+  /** replica1 has missed "older", and restarts in doubt about its successor. */
+  async function start(isChosen: boolean) {
+    const cluster = await SimulatedCluster.start({
+      nodes: 3,
+      mode: 'NONE',
+      isDurable: true,
+      seed: 1,
+    });
+    const { network, time } = cluster;
+    const { version } = await cluster.put('replica0', 7, 'put', 'ALL');
+    const recordOf = (text: string, number: number) => {
+      const origin = { madeAt: version.clock + 1n, requestId: text, keyAbsentSince: undefined };
+      return { version: { ...version, number }, value: textValue(text), origin };
+    };
+    const [older, newer] = [recordOf('older', 1), recordOf('newer', 2)];
+    const ballotAt = (ms: number) => ({ clock: version.clock + clockAtMs(ms), node: 'replica0' });
+    const send = (node: string, request: ReplicaRequest) =>
+      time.settle(
+        new Promise<ReplicaReply>((resolve) =>
+          cluster.engine(node).parts.replica.handle([request], (_index, reply) => resolve(reply)),
+        ),
+      );
+    const accept = (node: string, ms: number, proposal: VersionedValue) =>
+      send(node, { operation: 'accept', epoch: 1, key, ballot: ballotAt(ms), proposal });
+    await accept('replica1', 1, newer);
+    await time.advance(20_000);
+    if (isChosen) {
+      await cluster.give('replica0', key, newer);
+      await send('replica1', { operation: 'replicate', key, record: newer });
+    } else await accept('replica2', 10_000, older);
+    cluster.kill('replica1');
+    network.isolate('replica0');
+    split(cluster, 'replica1', 'replica0');
+    if (isChosen) split(cluster, 'replica1', 'replica2');
+    void cluster.boot('replica1');
+    await time.advance(4_000);
+    return { cluster, older, send, acceptOlder: () => accept('replica1', 10_000, older) };
+  }
+
+  it('does not serve an older proposal that arrives late', async () => {
+    const { cluster, older, send, acceptOlder } = await start(true);
+    await acceptOlder();
+    await send('replica1', { operation: 'replicate', key, record: older });
+    await cluster.time.advance(500);
+    const read = await send('replica1', { operation: 'read-version', epoch: 1, key });
+    assert.deepEqual(read, refused('not-now'));
+  });
+
+  it('completes the older proposal itself if its own was never chosen', async () => {
+    const { cluster } = await start(false);
+    assert.equal(await cluster.get('replica2', 7), 'older');
   });
 });
 
