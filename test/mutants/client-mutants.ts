@@ -147,7 +147,7 @@ export const clientScenarioMutants: readonly ScenarioMutant[] = [
     edits: [
       {
         file: repeatableWrite,
-        find: "fate === 'lost' && conditional.version !== undefined",
+        find: 'isLost && conditional.version !== undefined',
         replace: "fate === 'lost'",
       },
     ],
