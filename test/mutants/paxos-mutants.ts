@@ -283,6 +283,17 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
     test: [forgetfulReplicas, 'an older proposal that arrives late'],
   },
   {
+    name: 'acknowledges a commit from memory while it rebuilds',
+    edits: [
+      {
+        file: 'src/server/replica/replica-writes.js',
+        find: 'isImport || !this.#status().servesReads',
+        replace: 'isImport',
+      },
+    ],
+    test: [forgetfulReplicas, 'only once the record is on its disk'],
+  },
+  {
     name: 'refuses an older proposal of its own Paxos repair',
     edits: [{ file: acceptor, find: 'if (!isOwn &&', replace: 'if (' }],
     test: [forgetfulReplicas, 'completes the older proposal itself'],

@@ -276,8 +276,8 @@ export class KeyAcceptor {
     // A proposal in doubt may be the only trace of an acknowledged commit, so an older one must not replace it.
     // A ballot that this process has prepared is exempt: it would have found that commit's chosen record.
     const isOwn = ballot.node === node && compareVersions(promises.of(key), ballot) === 0;
-    if (!isOwn && compareVersions(storage.proposals.doubtOf(key)?.version, record.version) > 0)
-      return refused('not-now');
+    const isOlder = compareVersions(record.version, before?.record.version) < 0;
+    if (!isOwn && isOlder && storage.proposals.isDoubted(key)) return refused('not-now');
     // A bootstrapping replica may not have the base yet. The old replicas, whose majority must also
     // accept, make this check for it.
     const isAdmitted =

@@ -267,7 +267,9 @@ export class ReplicaWrites {
     // Even a record that storage merges into a queued change stays in memory until its reply.
     const bytes = heldBytes(stores);
     this.#context.diskQueue.retain(bytes);
-    const batch = this.#context.storage.applyBatch(stores, isImport).then(
+    // A rebuild may replace a proposal with a copied one, so a commit cannot rely on its proposal.
+    const isFlushed = isImport || !this.#status().servesReads;
+    const batch = this.#context.storage.applyBatch(stores, isFlushed).then(
       (versions) => {
         assert(versions.length === stores.length, 'storage returns one version per record');
         const clockMs = this.#context.clock.realtimeMs();

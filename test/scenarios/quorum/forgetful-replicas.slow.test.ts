@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ReadResult } from '../../../src/model/request.ts';
-import { clockAtMs } from '../../../src/model/version.ts';
+import { clockAtMs, type Version } from '../../../src/model/version.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import {
   type ReplicaReply,
@@ -19,6 +19,12 @@ function outcomeOf(read: Promise<ReadResult>): Promise<string> {
     ({ record }) => (record?.value ? textOf(record.value) : 'absent'),
     () => 'error',
   );
+}
+
+/** The record of the `number`th conditional write after a put. */
+function successorOf(put: Version, text: string, number: number): VersionedValue {
+  const origin = { madeAt: put.clock + 1n, requestId: text, keyAbsentSince: undefined };
+  return { version: { ...put, number }, value: textValue(text), origin };
 }
 
 function split(cluster: SimulatedCluster, left: string, right: string): void {
@@ -106,11 +112,7 @@ describe('a replica that crashes after a commit, with a proposal of that version
     });
     const { network, time } = cluster;
     const { version } = await cluster.put('replica0', 7, 'put', 'ALL');
-    const recordOf = (text: string, number: number) => {
-      const origin = { madeAt: version.clock + 1n, requestId: text, keyAbsentSince: undefined };
-      return { version: { ...version, number }, value: textValue(text), origin };
-    };
-    const [older, newer] = [recordOf('older', 1), recordOf('newer', 2)];
+    const [older, newer] = [successorOf(version, 'older', 1), successorOf(version, 'newer', 2)];
     const ballotAt = (ms: number) => ({ clock: version.clock + clockAtMs(ms), node: 'replica0' });
     const send = (node: string, request: ReplicaRequest) =>
       time.settle(
@@ -140,6 +142,10 @@ describe('a replica that crashes after a commit, with a proposal of that version
     await acceptOlder();
     await send('replica1', { operation: 'replicate', key, record: older });
     await cluster.time.advance(500);
+    // Only a proposal on the disk carries the doubt across another crash.
+    cluster.kill('replica1');
+    void cluster.boot('replica1');
+    await cluster.time.advance(4_000);
     const read = await send('replica1', { operation: 'read-version', epoch: 1, key });
     assert.deepEqual(read, refused('not-now'));
   });
@@ -147,6 +153,52 @@ describe('a replica that crashes after a commit, with a proposal of that version
   it('completes the older proposal itself if its own was never chosen', async () => {
     const { cluster } = await start(false);
     assert.equal(await cluster.get('replica2', 7), 'older');
+  });
+});
+
+describe('two replicas in doubt about one proposal, while the third is down', () => {
+  it('complete an older proposal that has a higher ballot', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, seed: 1 });
+    const key = Uint8Array.of(7);
+    const { version } = await cluster.put('replica0', 7, 'put', 'ALL');
+    cluster.kill('replica2');
+    const propose = (node: string, text: string, number: number, ms: number) => {
+      const ballot = { clock: version.clock + clockAtMs(ms), node: 'replica2' };
+      const record = successorOf(version, text, number);
+      return cluster.time.settle(
+        cluster.engine(node).parts.storage.propose([{ key, ballot, record }]),
+      );
+    };
+    for (const node of ['replica0', 'replica1']) {
+      await propose(node, 'newer', 2, 1);
+      cluster.engine(node).parts.storage.proposals.doubt(key);
+    }
+    await propose('replica0', 'older', 1, 2);
+    await cluster.time.advance(40_000);
+    assert.equal(await cluster.get('replica1', 7), 'older');
+  });
+});
+
+describe('a rebuilding replica', () => {
+  it('acknowledges a commit only once the record is on its disk', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, seed: 1 });
+    const key = Uint8Array.of(7);
+    const { version } = await cluster.put('replica0', 7, 'put', 'ALL');
+    await cluster.loseDisk('replica1');
+    await cluster.time.advance(5_000);
+    const { replica, storage } = cluster.engine('replica1').parts;
+    const record = successorOf(version, 'committed', 1);
+    await cluster.time.settle(storage.propose([{ key, ballot: version, record }]));
+    cluster.disk('replica1').fileSystem.stall();
+    const outcomes: string[] = [];
+    replica.handle([{ operation: 'replicate', key, record }], (_, { outcome }) =>
+      outcomes.push(outcome),
+    );
+    await cluster.time.advance(500);
+    assert.equal(outcomes.length, 0);
+    cluster.disk('replica1').fileSystem.resume();
+    await cluster.time.advance(500);
+    assert.deepEqual(outcomes, ['ok']);
   });
 });
 

@@ -85,7 +85,7 @@ export class DurableStorage implements Storage {
   newestVersionOf(key: Uint8Array): Version | undefined {
     this.corrupt.checkIntact(key);
     const known = this.#known.of(bytesToMapKey(key));
-    const version = known.flight?.version ?? known.durable;
+    const version = (known.flight ?? this.#writer.unappliedRecord(key))?.version ?? known.durable;
     if (version === undefined) known.durable = this.versionOf(key);
     return version ?? known.durable;
   }
