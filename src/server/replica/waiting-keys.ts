@@ -8,17 +8,20 @@ interface Entry {
   /** The ballot of an accept, or the version of a record. */
   readonly rank: Version;
   readonly batch: WaitingWrites;
-  /** Whether the batch has no other request. */
-  readonly isAlone: boolean;
+  /** Whether this is the batch's only request. The queue can replace only a whole batch. */
+  readonly isOnlyRequest: boolean;
 }
 
 /**
- * Indexes the disk queue by key, so that the queue does not stall conditional writes.
+ * Indexes by key the accepts and records that wait in a replica's disk queue. An accept is the Paxos request to
+ * vote for a conditional write under a ballot, and a record is a versioned value or tombstone to store. The
+ * queue holds batches: requests that arrived together, and that start or are dropped together.
  *
- * A coordinator whose peer links are full retries a conditional write every few milliseconds. Each retry
- * sends the local replica another accept, and no quota limits these. An accept with a higher ballot therefore
- * takes the place of the waiting one. That is safe: the replica has not examined the dropped accept, so it is
- * merely a lost message.
+ * A coordinator whose peer links are full retries a conditional write every few milliseconds. Each retry sends
+ * its own replica an accept with a higher ballot, and no quota limits these. They would fill the queue of a
+ * healthy disk, which would then drop other writes. The new accept therefore replaces the waiting one, and takes
+ * its position, or each retry would send the write to the back of the queue. This is safe: the replica has not
+ * examined the replaced accept, so Paxos sees only a lost message.
  */
 export class WaitingKeys {
   readonly #queue: DiskQueue;
@@ -30,11 +33,12 @@ export class WaitingKeys {
     this.#queue = queue;
   }
 
+  /** Whether an accept of the key is waiting. A prepare with a higher ballot must not overtake it. */
   hasAccept(key: Uint8Array): boolean {
     return this.#accepts.has(bytesToMapKey(key));
   }
 
-  /** Whether a record of at least this version waits. */
+  /** Whether a record of at least this version is waiting, so that an accept of the version is futile. */
   hasRecord(key: Uint8Array, version: Version): boolean {
     return compareVersions(this.#records.get(bytesToMapKey(key))?.rank, version) >= 0;
   }
@@ -55,13 +59,15 @@ export class WaitingKeys {
     };
     const { bytes, deadlineMs, start, drop } = writes;
     const batch = { bytes, deadlineMs, start: forgetThen(start), drop: forgetThen(drop) };
-    const isAlone = requests.length === 1;
+    const isOnlyRequest = requests.length === 1;
     let superseded: WaitingWrites | undefined;
     for (const { index, mapKey, rank } of indexed) {
       const earlier = index.get(mapKey);
       const order = compareVersions(rank, earlier?.rank);
-      if (order >= 0) index.set(mapKey, { rank, batch, isAlone });
-      if (index === this.#accepts && order > 0 && isAlone && earlier?.isAlone)
+      if (order >= 0) index.set(mapKey, { rank, batch, isOnlyRequest });
+      // With other requests in either batch, a replacement would drop unrelated writes or let them jump the
+      // queue. A coordinator sends each accept to its own replica in a batch of one, so its retries qualify.
+      if (index === this.#accepts && order > 0 && isOnlyRequest && earlier?.isOnlyRequest)
         superseded = earlier.batch;
     }
     if (superseded === undefined) return this.#queue.wait(batch);
