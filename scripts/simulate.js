@@ -196,9 +196,12 @@ function printSummary() {
   }
   if (totals.seeds > 1) for (const line of failures) process.stderr.write(`${line}\n`);
   const { operations, failed, seconds } = figures;
+  // A seed can take several seconds, so a whole number would often be 0.
+  const seedRate = (totals.seeds * 1_000) / firstRunsMs;
+  const seedsPerSecond = seedRate < 10 ? Number(seedRate.toPrecision(2)) : figures.seedsPerSecond;
   process.stdout.write(
     `${totals.seeds} seed${totals.seeds === 1 ? '' : 's'}, ${operations} operations, ${failed} failed, in ${seconds} s; ${totals.withGcRound} with a GC round, ${totals.withZookeeper} with ZooKeeper; ` +
-      `${figures.seedsPerSecond} seeds and ${figures.operationsPerSecond} operations a second` +
+      `${seedsPerSecond} seeds and ${figures.operationsPerSecond} operations a second` +
       `${values.once ? '' : ' (second runs not counted)'}\n`,
   );
 }
