@@ -294,6 +294,17 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
     test: [forgetfulReplicas, 'only once the record is on its disk'],
   },
   {
+    name: 'copies an older proposal over one that is in doubt',
+    edits: [
+      {
+        file: 'src/server/repair/range-streamer.js',
+        find: 'if (isBootstrap &&',
+        replace: 'if (false &&',
+      },
+    ],
+    test: [forgetfulReplicas, 'only after the doubt has ended'],
+  },
+  {
     name: 'refuses an older proposal of its own Paxos repair',
     edits: [{ file: acceptor, find: 'if (!isOwn &&', replace: 'if (' }],
     test: [forgetfulReplicas, 'completes the older proposal itself'],

@@ -132,8 +132,8 @@ export const ringScenarioMutants: readonly ScenarioMutant[] = [
     edits: [
       {
         file: 'src/server/repair/range-streamer.js',
-        find: "? 'proposal' : 'record'",
-        replace: "? 'proposal' : 'nothing'",
+        find: 'await storage.propose([proposal]);\n            }',
+        replace: 'await storage.propose([proposal]); } else return true;',
       },
     ],
     test: [

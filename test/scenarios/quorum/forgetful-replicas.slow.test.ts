@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ReadResult } from '../../../src/model/request.ts';
+import { allTokens } from '../../../src/model/token-set.ts';
 import { clockAtMs, type Version } from '../../../src/model/version.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import {
@@ -25,6 +26,13 @@ function outcomeOf(read: Promise<ReadResult>): Promise<string> {
 function successorOf(put: Version, text: string, number: number): VersionedValue {
   const origin = { madeAt: put.clock + 1n, requestId: text, keyAbsentSince: undefined };
   return { version: { ...put, number }, value: textValue(text), origin };
+}
+
+/** Makes a replica accept a record for key 7, under a ballot that is `ms` after the record's put. */
+function propose(cluster: SimulatedCluster, node: string, record: VersionedValue, ms: number) {
+  const ballot = { clock: record.version.clock + clockAtMs(ms), node: 'replica2' };
+  const { storage } = cluster.engine(node).parts;
+  return cluster.time.settle(storage.propose([{ key: Uint8Array.of(7), ballot, record }]));
 }
 
 function split(cluster: SimulatedCluster, left: string, right: string): void {
@@ -162,20 +170,33 @@ describe('two replicas in doubt about one proposal, while the third is down', ()
     const key = Uint8Array.of(7);
     const { version } = await cluster.put('replica0', 7, 'put', 'ALL');
     cluster.kill('replica2');
-    const propose = (node: string, text: string, number: number, ms: number) => {
-      const ballot = { clock: version.clock + clockAtMs(ms), node: 'replica2' };
-      const record = successorOf(version, text, number);
-      return cluster.time.settle(
-        cluster.engine(node).parts.storage.propose([{ key, ballot, record }]),
-      );
-    };
     for (const node of ['replica0', 'replica1']) {
-      await propose(node, 'newer', 2, 1);
+      await propose(cluster, node, successorOf(version, 'newer', 2), 1);
       cluster.engine(node).parts.storage.proposals.doubt(key);
     }
-    await propose('replica0', 'older', 1, 2);
+    await propose(cluster, 'replica0', successorOf(version, 'older', 1), 2);
     await cluster.time.advance(40_000);
     assert.equal(await cluster.get('replica1', 7), 'older');
+  });
+});
+
+describe('a replica in doubt that copies a token in a ring change', () => {
+  it('replaces its proposal with an older one only after the doubt has ended', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, seed: 1 });
+    const { time } = cluster;
+    const key = Uint8Array.of(7);
+    const { version } = await cluster.put('replica0', 7, 'put', 'ALL');
+    await propose(cluster, 'replica0', successorOf(version, 'newer', 2), 1);
+    await propose(cluster, 'replica1', successorOf(version, 'older', 1), 2);
+    const { storage, streamer } = cluster.engine('replica0').parts;
+    const copy = async () => {
+      const promised = await time.settle(streamer.copyProposals('replica1', allTokens, 1));
+      return [promised !== undefined, storage.proposalOf(key)?.record.origin?.requestId];
+    };
+    storage.proposals.doubt(key);
+    assert.deepEqual(await copy(), [false, 'newer']);
+    storage.proposals.trust(key);
+    assert.deepEqual(await copy(), [true, 'older']);
   });
 });
 
@@ -186,9 +207,9 @@ describe('a rebuilding replica', () => {
     const { version } = await cluster.put('replica0', 7, 'put', 'ALL');
     await cluster.loseDisk('replica1');
     await cluster.time.advance(5_000);
-    const { replica, storage } = cluster.engine('replica1').parts;
+    const { replica } = cluster.engine('replica1').parts;
     const record = successorOf(version, 'committed', 1);
-    await cluster.time.settle(storage.propose([{ key, ballot: version, record }]));
+    await propose(cluster, 'replica1', record, 1);
     cluster.disk('replica1').fileSystem.stall();
     const outcomes: string[] = [];
     replica.handle([{ operation: 'replicate', key, record }], (_, { outcome }) =>

@@ -83,7 +83,7 @@ export class ConditionalCore {
   /** The record that this request has proposed and that may still take effect. */
   #own: VersionedValue | undefined;
   #ownBallots = new OwnBallots();
-  /** The request's own record as a promise reported it, if that omitted its large value. */
+  /** The last base whose large value a promise omitted. It may be the request's own record. */
   #abridged: VersionedValue | undefined;
   #forcesPromise: boolean;
 
@@ -234,10 +234,8 @@ export class ConditionalCore {
 
   #evaluate(base: Base): Phase {
     this.#own = undefined;
-    if (this.isOwn(base.record)) {
-      if (!base.hasFullValue) this.#abridged = base.record;
-      return this.#confirm(base.record);
-    }
+    if (!base.hasFullValue) this.#abridged = base.record;
+    if (this.isOwn(base.record)) return this.#confirm(base.record);
     const outcome = this.#outcomeOn(base);
     if (outcome.kind === 'write') return this.#write(base, outcome);
     return outcome.kind === 'unmet' ? { kind: 'read', unmet: base } : this.#untrustedClock();

@@ -143,15 +143,6 @@ describe('DurableStorage with an accepted record', () => {
     assert.deepEqual(storage.newestVersionOf(key), next);
   });
 
-  it('keeps the doubt if an older proposal replaces it and is stored', async () => {
-    await accept(written(second));
-    cut();
-    await accept(written(next));
-    await time.settle(store(written(next)));
-    await time.advance(500);
-    assert.ok(storage.proposals.isDoubted(key));
-  });
-
   it('leaves nothing in doubt when it is closed', async () => {
     await accept(written(next));
     await store(written(next));
