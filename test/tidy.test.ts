@@ -12,6 +12,7 @@ import { dirname, join, relative, sep } from 'node:path';
 import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { types } from 'node:util';
+import { defaultCapacity } from '../src/base/capacity-limits.ts';
 import { forbiddenImports, layerOrder, packageHomes, purePath } from './layers.ts';
 import { skipWithoutTool } from './support/requirements.ts';
 
@@ -244,6 +245,20 @@ function ambientUse(files: readonly SourceFile[]): Findings {
     );
 }
 
+/** These use a default only as a fixed limit of the protocol, or if the caller passes none. */
+const fixedLimitUsers = ['wire/codecs/entry-proto.ts', 'server/api/request/response-quota.ts'];
+
+function directLimits(files: readonly SourceFile[]): Findings {
+  const names = Object.keys(defaultCapacity).join('|');
+  const pattern = new RegExp(`import {[^}]*\\b(${names})\\b[^}]*} from '[^']*/limits.ts'`);
+  return files.flatMap(({ path, text }) => {
+    const name = pattern.exec(text)?.[1];
+    if (name === undefined || folderOf(path) === 'base' || fixedLimitUsers.includes(path))
+      return [];
+    return `${path}:1 imports ${name}, which the simulator cannot shrink: use CapacityLimits`;
+  });
+}
+
 function headers(files: readonly SourceFile[]): Findings {
   return files
     .filter(({ text }) => {
@@ -427,6 +442,12 @@ const rules: readonly Rule[] = [
       'const chance = Math.random();',
       "import { randomBytes } from 'node:crypto';",
     ].map((text) => ({ path: 'cluster/bad.ts', text })),
+  },
+  {
+    name: 'capacity limits are injected',
+    check: directLimits,
+    files: src,
+    planted: [{ path: 'server/bad.ts', text: "import { linkBytesMax } from '../base/limits.ts';" }],
   },
   {
     name: 'every source file says why it exists',

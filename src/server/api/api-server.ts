@@ -1,4 +1,4 @@
-import { responseQuotaBytesMax } from '../../base/limits.ts';
+import { type CapacityLimits, capacityOf } from '../../base/capacity-limits.ts';
 import type { KeySpelling } from '../../model/key-bytes.ts';
 import type { Random } from '../../runtime/random.ts';
 import { memoryBudget } from '../../runtime/resource-limits.ts';
@@ -32,6 +32,7 @@ interface ApiServerComponents extends Omit<GrpcServerComponents, 'responseQuota'
   readonly joinError: JoinError;
   readonly traffic: TrafficRecorder;
   readonly memoryBytes?: number;
+  readonly capacity?: CapacityLimits;
 }
 
 /**
@@ -53,7 +54,8 @@ export class ApiServer {
     const { hosts, tls, processes = 0 } = options;
     const { transportClock: clock, logger, random, traffic, joinError } = given;
     const onOverload = this.#countingOverloads(options);
-    const responseBytesMax = memoryBudget(responseQuotaBytesMax, given.memoryBytes);
+    const capacity = capacityOf(given);
+    const responseBytesMax = memoryBudget(capacity.responseQuotaBytesMax, given.memoryBytes);
     const responseQuota = new ResponseQuota(clock, {
       bytesMax: responseBytesMax,
       onOverload,
@@ -61,7 +63,7 @@ export class ApiServer {
     });
     const guard = this.#createAuthorizer(given, options);
     this.#guard = guard;
-    const pacer = new ClientPacer(clock, onOverload);
+    const pacer = new ClientPacer(clock, onOverload, capacity);
     const waiterStreams = new WaiterStreams();
     const handlers = handlerChain(
       { clock, traffic, guard, joinError, waiterStreams, pacer },
@@ -86,7 +88,7 @@ export class ApiServer {
     const parts = { ...common, random, methods: direct.methods, onTunnel, responseBytesMax };
     const workers = processes === 0 ? undefined : new WorkerPool(parts, processes);
     this.#workers = workers;
-    const requestQuota = new RequestQuota(onOverload);
+    const requestQuota = new RequestQuota(onOverload, capacity);
     const onRequest = httpHandler({
       ...components,
       requestQuota,

@@ -21,6 +21,7 @@ import {
   type RebuildProgress,
   type RingChange,
 } from '../../../generated/quorate/v1/cluster.ts';
+import { capacityOf } from '../../base/capacity-limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
@@ -103,7 +104,7 @@ export function clusterHandlers(
   options: ClusterOptions,
 ): Handlers<'ClusterService'> {
   const scans = new RecordScans();
-  const imports = new ImportQuota();
+  const imports = new ImportQuota(capacityOf(components));
   return {
     describeCluster: () => describe(components, options),
     locateKey: (request) => locate(components, request),

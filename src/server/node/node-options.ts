@@ -1,3 +1,4 @@
+import type { CapacityLimits } from '../../base/capacity-limits.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
@@ -49,6 +50,8 @@ export interface QuorateNodeComponents {
   readonly files?: FileSystem;
   readonly joinCluster?: JoinCluster;
   readonly replicasFile?: ReplicasView;
+  /** Set only by the simulator. */
+  readonly capacity?: CapacityLimits;
   /** Replaces the data directory. */
   readonly directory?: OpenDirectory;
   /**

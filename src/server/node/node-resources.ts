@@ -1,3 +1,4 @@
+import { capacityOf } from '../../base/capacity-limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { quotaMemoryBytes } from '../../runtime/resource-limits.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
@@ -42,7 +43,8 @@ export async function openNodeResources(
   const { logger, onDiskFailure: onFailure = () => undefined } = components;
   const { node, usersFile, clusterName = clusterNameDefault } = options;
   const clock = components.clock ?? new SystemClock();
-  const runtime = { node, logger, clock, random: components.random ?? new SystemRandom() };
+  const random = components.random ?? new SystemRandom();
+  const runtime = { node, logger, clock, random, capacity: capacityOf(components) };
   const hasUsers = usersFile !== undefined;
   const users = hasUsers ? followUsers(runtime, usersFile, clusterName) : undefined;
   const identity = peerIdentity(runtime, clusterName, options.tls, users);

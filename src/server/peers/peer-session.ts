@@ -1,4 +1,5 @@
-import { linkBytesMax, valueBytesMax } from '../../base/limits.ts';
+import { type CapacityLimits, capacityOf } from '../../base/capacity-limits.ts';
+import { valueBytesMax } from '../../base/limits.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { trafficLists } from '../../model/traffic.ts';
 import { recordBytes, type VersionedValue } from '../../model/versioned-value.ts';
@@ -42,6 +43,7 @@ export interface ReplicaService {
 export interface PeerSessionOptions {
   readonly service: ReplicaService;
   readonly ring: RingKeeper;
+  readonly capacity?: CapacityLimits | undefined;
   /** Must call `welcome` or `refuse` on the session, synchronously or later. */
   readonly onHello: (hello: Hello, stream: bigint, session: PeerSession) => void;
   /** Whether this node has opened this stream to that node. */
@@ -198,7 +200,8 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
   }
 
   #hasReplyCapacity(): boolean {
-    return this.#replyBytes <= linkBytesMax - readBatchSize * replyBytesMax;
+    const { linkBytesMax } = capacityOf(this.#options);
+    return this.#replyBytes <= Math.max(0, linkBytesMax - readBatchSize * replyBytesMax);
   }
 
   #handle(requests: readonly LinkRequest[]): void {

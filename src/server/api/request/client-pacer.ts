@@ -1,4 +1,4 @@
-import { requestBytesInFlightMax } from '../../../base/limits.ts';
+import { type CapacityLimits, defaultCapacity } from '../../../base/capacity-limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Pacer, workOfBytes } from '../../../runtime/pacer.ts';
@@ -23,9 +23,15 @@ const pageBytes = 256 * 1024;
 export class ClientPacer {
   readonly #pacer: Pacer;
   readonly #onOverload: OverloadListener | undefined;
+  readonly #capacity: CapacityLimits;
   #waitingBytes = 0;
 
-  constructor(clock: Clock, onOverload?: OverloadListener) {
+  constructor(
+    clock: Clock,
+    onOverload?: OverloadListener,
+    capacity: CapacityLimits = defaultCapacity,
+  ) {
+    this.#capacity = capacity;
     this.#onOverload = onOverload;
     this.#pacer = new Pacer(clock);
   }
@@ -37,7 +43,7 @@ export class ClientPacer {
    */
   admit(bodyBytes: number, start: () => void): void {
     const bytes = requestBytes + bodyBytes;
-    if (this.#waitingBytes + bytes > requestBytesInFlightMax) {
+    if (this.#waitingBytes + bytes > this.#capacity.requestBytesInFlightMax) {
       this.#onOverload?.('requests');
       throw QuorateError.overloaded(
         {},

@@ -1,4 +1,4 @@
-import { requestBytesInFlightMax } from '../../../base/limits.ts';
+import { type CapacityLimits, capacityOf } from '../../../base/capacity-limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { SequenceMap } from '../../../base/sequence-map.ts';
 import type { ClientConnection } from '../../../model/client-connection.ts';
@@ -49,7 +49,7 @@ export class EngineCalls {
     const connection = idOf(call.connection);
     // The connection closed before the call could be attributed to it.
     if (connection === undefined) return;
-    if (frames.unreadBytes > requestBytesInFlightMax) {
+    if (frames.unreadBytes > capacityOf(this.#components).requestBytesInFlightMax) {
       this.#components.onOverload?.('requests');
       return callback(
         statusOf(QuorateError.overloaded({}, 'too many requests are queued for this node')),
@@ -73,6 +73,7 @@ export class EngineCalls {
 }
 
 interface EngineCallsComponents {
+  readonly capacity?: CapacityLimits;
   /** The system clock, without any configured offset. */
   readonly clock: Clock;
   readonly frames: FrameSocket;
