@@ -5,7 +5,7 @@
  *   node scripts/simulate.js --seeds 1 --from 12 --faults 0,3   one seed with some of its faults
  *
  *   --mode M   safety (default): no response is ever wrong
- *              dense: every kind of write on one key, while peer messages trigger stalls and restarts
+ *              dense: every kind of write on one key, while single peer messages fail or trigger faults
  *              typed: only typed clients, whose connections fail and lose responses
  *              liveness: a healthy majority serves every operation while the other nodes stay broken
  *              aged: no call fails in 30 days with default settings

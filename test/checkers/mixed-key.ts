@@ -9,12 +9,16 @@
 import { formatVersion, parseVersion, versionAfter } from '../../src/model/version.ts';
 import { describeCall } from './call-lines.ts';
 import type { Call } from './history.ts';
-import type { StoredRecord } from './stored-records.ts';
+import { contentOf, type StoredRecord } from './stored-records.ts';
 
 type Records = ReadonlyMap<string, StoredRecord>;
 
 /** @returns one message per violation among the calls of one key, which has no TTL or GC threshold. */
-export function mismatchesIn(calls: readonly Call[], records: Records): string[] {
+export function mismatchesIn(history: readonly Call[], records: Records): string[] {
+  const calls = history.map((call) => ({
+    ...call,
+    text: call.text && contentOf(Buffer.from(call.text)),
+  }));
   const told = calls.filter(({ outcome }) => outcome === 'ok');
   // The first conditional write of a key builds on its absence.
   const bases = new Map<string, string | undefined>([[successorOf(''), undefined]]);

@@ -79,7 +79,7 @@ export function nameOf(write: WriteIdentity): string {
 }
 
 /** A short value as text, and a long one as its digest. */
-function contentOf(bytes: Uint8Array): string {
+export function contentOf(bytes: Uint8Array): string {
   if (bytes.length > 32) return `#${createHash('md5').update(bytes).digest('hex')}`;
   return String.fromCharCode(...bytes);
 }

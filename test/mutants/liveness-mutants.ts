@@ -100,6 +100,7 @@ export const livenessScenarioMutants: readonly ScenarioMutant[] = [
       },
     ],
     test: ['test/scenarios/quorum/keys-in-doubt.slow.test.js', 'while its full disk'],
+    isRare: true,
   },
   {
     name: 'keeps a key in doubt while it has space only for deletes',

@@ -93,10 +93,12 @@ export const outcomeScenarioMutants: readonly ScenarioMutant[] = [
     name: 'reports a put as not applied while it keeps a hint for it',
     edits: reentrantQueue,
     test: [overloadedQueues, 'after it was reported as not applied'],
+    isRare: true,
   },
   {
     name: 'ends a put twice, and never becomes idle',
     edits: reentrantQueue,
     test: [overloadedQueues, 'ends once'],
+    isRare: true,
   },
 ];

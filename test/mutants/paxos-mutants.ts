@@ -132,10 +132,26 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
       {
         file: 'src/server/coordinator/cas/conditional-core.js',
         find: 'compareVersions(record?.version, version) < 0',
-        replace: 'false',
+        replace: "'unmet' in phase && compareVersions(record?.version, version) < 0",
       },
     ],
     test: ['test/scenarios/quorum/keys-in-doubt.slow.test.js', 'is visible at QUORUM once'],
+    isRare: true,
+  },
+  {
+    name: 'fails a condition on a read that has lost the newest record',
+    edits: [
+      {
+        file: conditionalCore,
+        find: 'compareVersions(record?.version, version) < 0',
+        replace: "'applied' in phase && compareVersions(record?.version, version) < 0",
+      },
+    ],
+    test: [
+      'test/scenarios/quorum/keys-in-doubt.slow.test.js',
+      'reports no stale record for a failed condition',
+    ],
+    isRare: true,
   },
   {
     name: 'marks a vote as decisive although the coordinator has not accepted',
@@ -265,6 +281,7 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
       },
     ],
     test: [queuedConditions, 'a replica in doubt acknowledges a late commit'],
+    isRare: true,
   },
   {
     name: 'fails a queued write after a decisive accept without reading the local replica',
@@ -276,6 +293,7 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
       },
     ],
     test: [queuedConditions, 'after a late decisive accept, beside a replica that is in doubt'],
+    isRare: true,
   },
   {
     name: 'lets an older proposal replace one that is in doubt',

@@ -140,6 +140,7 @@ export const ringScenarioMutants: readonly ScenarioMutant[] = [
       'test/scenarios/quorum/forgetful-replicas.slow.test.js',
       'that the proposal has replaced',
     ],
+    isRare: true,
   },
 ];
 

@@ -1,8 +1,9 @@
 /**
- * `node dist/test/mutants/sample-main.js [NAME...]`: measures how many mutants an unsteered sweep of
- * all modes finds. Without names, it draws the mutants from `QUORATE_TEST_SEED`, as it does the seeds.
+ * `node dist/test/mutants/sample-main.js [--seconds N] [NAME...]`: measures how many mutants an unsteered
+ * sweep of all modes finds in N CPU-seconds each, 180 by default. Without names, it draws the mutants from `QUORATE_TEST_SEED`, as it does the seeds.
  */
 import assert from 'node:assert/strict';
+import { parseArgs } from 'node:util';
 import { modes } from '../simulation/modes.ts';
 import { allModes, type SweepSeed, sweep } from '../simulation/sweep.ts';
 import { firstSimulatorSeed, testSeed } from '../support/seed.ts';
@@ -11,12 +12,17 @@ import { scenarioMutants, simulatorMutants } from './all-mutants.ts';
 import { runSeeds } from './run-mutant.ts';
 
 const sampleSize = 15;
-const cpuSecondsMax = 180;
+const { values, positionals } = parseArgs({
+  options: { seconds: { type: 'string', default: '180' } },
+  allowPositionals: true,
+});
+const cpuSecondsMax = Number(values.seconds);
+assert.ok(cpuSecondsMax > 0, '--seconds must be a positive number');
 
 /** Leaving out the rare mutants would overstate the result. */
 const candidates = [...simulatorMutants, ...scenarioMutants.filter(({ isRare }) => isRare)];
 const random = new SeededRandom(testSeed);
-const names = new Set(process.argv.slice(2));
+const names = new Set(positionals);
 const size = names.size || sampleSize;
 while (names.size < size) names.add(random.pick(candidates).name);
 

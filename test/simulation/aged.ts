@@ -14,8 +14,10 @@ import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { ReturningWatcher } from '../support/workloads/returning-watcher.ts';
 import { AgedWorkload } from './aged-workload.ts';
+import { idleProblems } from './idle-nodes.ts';
 import { Prober } from './prober.ts';
 import type { RunOptions, RunOutcome } from './run-seed.ts';
+import { Scarcity } from './scarcity.ts';
 import { statusProblems } from './status-checks.ts';
 import { TraceHash } from './trace-hash.ts';
 
@@ -23,7 +25,8 @@ const minuteMs = 60_000;
 const dayMs = 1_440 * minuteMs;
 const reconnectMs = 2_000;
 
-export async function runAgedSeed({ seed, profile }: RunOptions): Promise<RunOutcome> {
+export async function runAgedSeed(options: RunOptions): Promise<RunOutcome> {
+  const { seed, profile } = options;
   const { nodes = [3, 3, 4, 3, 5][seed % 5] ?? 3, durationMs = 30 * dayMs } = profile ?? {};
   const errors = new Set<string>();
   const logger = { ...silentLogger, error: (event: string) => void errors.add(`logged: ${event}`) };
@@ -34,6 +37,7 @@ export async function runAgedSeed({ seed, profile }: RunOptions): Promise<RunOut
     isDurable: true,
     isAudited: true,
     partitioner: hashPartitioner,
+    capacity: new Scarcity(options).limits,
   });
   const { network, random, time } = cluster;
   const trace = new TraceHash();
@@ -42,6 +46,7 @@ export async function runAgedSeed({ seed, profile }: RunOptions): Promise<RunOut
   const prober = new Prober(time);
   await new AgedRun(cluster, await time.settle(connectClient(cluster)), prober).run(durationMs);
   const problems = [...prober.problems, ...errors, ...cluster.audit.problems()];
+  if (problems.length === 0) problems.push(...(await idleProblems(cluster)));
   return { problems, operations: prober.runs, hash: trace.hash, faults: [], calls: [] };
 }
 

@@ -151,6 +151,7 @@ export class Clients {
       key: encodeText(String(number)),
       kind: isDeleted ? 'delete' : 'put',
       condition: isCreated ? 'absent' : seen,
+      isLarge: this.#drawIsLarge(),
       ttlMs: isExpiring ? 1 + random.below(ttlMsMax) : undefined,
     };
   }
@@ -179,8 +180,14 @@ export class Clients {
       key: encodeText(String(random.pick(keys))),
       level: isMixed ? random.pick(consistencyLevels) : random.pick(linearizableLevels),
       timeoutMs: random.pick(timeoutsMs),
+      isLarge: this.#drawIsLarge(),
       ttlMs: isExpiring ? 1 + random.below(ttlMsMax) : undefined,
     };
+  }
+
+  #drawIsLarge(): boolean {
+    const { largeValues = 0 } = this.#profile;
+    return largeValues > 0 && this.#random.fraction() < largeValues;
   }
 
   async #call(wanted: WantedCall): Promise<Call> {

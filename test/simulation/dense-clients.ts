@@ -15,11 +15,13 @@ const actions = ['put', 'delete', 'add', 'replace', 'create', 'remove', 'get'] a
 type Action = (typeof actions)[number];
 
 /** Swarm testing: each seed omits some actions, and gives the others unequal weights. */
-export function mixOf(random: SeededRandom): readonly Action[] {
-  const weighted = actions.flatMap((action) =>
-    Array<Action>(random.pick([0, 1, 1, 4])).fill(action),
-  );
-  return [...weighted, 'put', random.pick(['add', 'replace'] as const)];
+export function mixOf(random: SeededRandom, { isLossy, largeValues }: Profile): readonly Action[] {
+  const draw = (counts: readonly number[]) =>
+    actions.flatMap((action) => Array<Action>(random.pick(counts)).fill(action));
+  if (!isLossy) return [...draw([0, 1, 1, 4]), 'put', random.pick(['add', 'replace'] as const)];
+  // Only reads and failing conditions can show a stale replica. A large value is not a number.
+  const mix = [...draw([0, 0, 1, 4]), 'get', 'get', 'replace', 'replace'] as const;
+  return mix.filter((action) => action !== 'add' || !largeValues);
 }
 
 /** The workload of the dense mode. */
@@ -45,24 +47,26 @@ export class DenseClients {
     this.#mix = mix;
   }
 
-  async run(onCall: () => void): Promise<void> {
+  async run(calls: number, onCall: () => void): Promise<void> {
     const { names, time } = this.#cluster;
     const random = this.#random;
     // Writes that queue at one coordinator race differently from those of several coordinators.
     const home = Array<string>(random.pick([0, 3, 10])).fill(random.pick(names));
-    let left = callsPerSeed;
+    let left = calls;
     const loop = async (client: string) => {
       while (left-- > 0) {
         await time.sleep(random.fraction() * this.#profile.restMsMax);
         onCall();
         const timeoutMs = random.pick(this.#profile.timeoutsMs);
         const level = random.fraction() < 0.03 ? 'ALL' : 'QUORUM';
+        const planned = this.#plan(random.pick(this.#mix));
         const wanted = {
-          ...this.#plan(random.pick(this.#mix)),
           client,
           key,
           level,
           timeoutMs,
+          ...planned,
+          ...this.#vary(planned),
         } as const;
         const call = await this.#call({ ...wanted, by: await this.#pickUp([...names, ...home]) });
         if (call.outcome !== 'ok') await time.sleep(500);
@@ -75,11 +79,11 @@ export class DenseClients {
 
   /** Once the faults have ended, every kind of call must succeed. @returns those that failed. */
   async probe(): Promise<string[]> {
-    const { names, time } = this.#cluster;
+    const { ring, time } = this.#cluster;
     await time.sleep(2_000);
     const problems: string[] = [];
     for (const action of new Set(this.#mix)) {
-      const by = this.#random.pick(names);
+      const by = this.#random.pick(ring.nodes);
       const wanted = { ...this.#plan(action), client: 'last', by, key, timeoutMs: 2_000 };
       const { outcome } = await this.#call(wanted);
       if (outcome !== 'ok')
@@ -99,6 +103,18 @@ export class DenseClients {
     if (action !== 'replace' && action !== 'remove') return { kind: action };
     if (this.#seen === undefined) return this.#plan('create');
     return { kind: action === 'replace' ? 'put' : 'delete', condition: this.#seen };
+  }
+
+  /** Draws the size, the TTL and a weak level, as far as the profile has them. */
+  #vary({ kind, condition }: Pick<WantedCall, 'kind' | 'condition'>): Partial<WantedCall> {
+    const { isMixed, largeValues = 0, expiring, ttlMsMax } = this.#profile;
+    const chance = (share: number) => share > 0 && this.#random.fraction() < share;
+    const isPlain = kind !== 'add' && condition === undefined;
+    return {
+      ...(isPlain && isMixed && chance(0.3) && { level: 'ONE' }),
+      ...(kind === 'put' && chance(expiring) && { ttlMs: 1 + this.#random.below(ttlMsMax) }),
+      isLarge: chance(largeValues),
+    };
   }
 
   /** Makes a call, and retries it with its attempt a few times while it is uncertain. */

@@ -1,8 +1,13 @@
 /**
  * The dense mode: a few clients mix every kind of write on one key, with hardly a pause, while peer
- * messages trigger stalls and restarts. The safety mode spreads its calls and faults too thinly to
- * reach the races between puts, competing proposers and retries.
+ * messages trigger faults. The safety mode spreads its calls and faults too thinly to reach the races
+ * between puts, competing proposers and retries.
+ *
+ * A third of the seeds stall whole links and restart nodes (`triggered-faults.ts`). The others are **lossy**:
+ * they fail and delay single messages (`message-faults.ts`), and may add TTLs, weak levels, lists, watches, locks,
+ * ring changes and a rebuild.
  */
+import { requestLifeMsMax } from '../../src/base/limits.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
 import { mismatchesIn } from '../checkers/mixed-key.ts';
@@ -10,110 +15,162 @@ import { backwardsIn } from '../checkers/version-order.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { callsPerSeed, DenseClients, key, mixOf } from './dense-clients.ts';
-import { Faults } from './faults.ts';
-import { type Profile, profileOf } from './profile.ts';
+import { denseProfileOf } from './dense-profile.ts';
+import { type Fault, Faults } from './faults.ts';
+import { Listers } from './listers.ts';
+import { Lockers } from './lockers.ts';
+import {
+  faultMsMax,
+  faultOf,
+  MessageFaults,
+  type MessageRule,
+  planRules,
+} from './message-faults.ts';
+import type { Profile } from './profile.ts';
 import { quieten, type RunOptions, type RunOutcome } from './run-seed.ts';
+import { Scarcity } from './scarcity.ts';
 import { TraceHash } from './trace-hash.ts';
 import { planTriggers, TriggeredFaults } from './triggered-faults.ts';
+import { Watchers } from './watchers.ts';
 
-/** Faults may affect a majority, but they are short, so most calls must succeed. */
+/** Stalls and restarts may affect a majority, but they are short, so most calls must succeed. */
 const successShareMin = 0.5;
+/** A race needs a particular combination of rules, so a lossy seed tries several with fewer calls each. */
+const lossyPhases = 6;
+const callsPerPhase = 60;
 
-export async function runDenseSeed({
-  seed,
-  keptFaults,
-  ...options
-}: RunOptions): Promise<RunOutcome> {
-  const choices = new SeededRandom(seed * 2 + 41);
-  const hasBareQuorum = seed % 4 === 3;
-  const drawn = denseProfileOf(seed, choices);
-  const profile = { ...(hasBareQuorum ? forBareQuorum(drawn) : drawn), ...options.profile };
-  const triggers = planTriggers(choices, profile, callsPerSeed);
-  const random = new SeededRandom(choices.below(1e9));
-  const cluster = new SimulatedCluster({
-    seed,
-    nodes: profile.nodes,
-    replicationFactor: profile.replicationFactor,
-    mode: profile.mode,
-    isDurable: true,
-    isAudited: true,
-    flushMs: () => profile.flushMsMax * (0.3 + 0.7 * random.fraction()),
-  });
-  const { network, time } = cluster;
-  await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
-  if (hasBareQuorum) cluster.kill(random.pick(cluster.replicasOf(key)));
-  const faults = new Faults(cluster, [key]);
-  const triggered = new TriggeredFaults(cluster, faults, triggers, keptFaults);
-  const trace = new TraceHash();
-  network.delayMs = (from, to) =>
-    triggered.stallMs(from, to) + profile.delayMsMax * (0.3 + 0.7 * random.fraction());
-  network.onArrival = (from, to) => trace.add(`${time.nowMs}${from}${to}`);
-  const clients = new DenseClients(cluster, random, profile, mixOf(choices));
-  await time.settle(
-    clients.run(() => triggered.noteCall()),
-    600_000,
-  );
-  await time.advance(triggered.stop());
-  faults.end();
-  await time.until(() => cluster.names.every((node) => cluster.isUp(node)), 30_000, 100);
-  const problems = await time.settle(clients.probe());
-  problems.push(...(await quieten(cluster, faults, [key], profile)));
-  await time.settle(clients.readAll());
-  if (problems.length === 0) problems.push(...clients.recorder.losses());
-  const { calls } = clients.recorder;
-  problems.unshift(...cluster.audit.problems(), ...historyProblems(cluster, calls));
-  for (const call of calls) trace.add(`${call.endMs}${call.outcome}${call.version}`);
-  return { problems, operations: calls.length, hash: trace.hash, faults: triggered.fired, calls };
+export function runDenseSeed(options: RunOptions): Promise<RunOutcome> {
+  return new DenseRun(options).run();
 }
 
-function denseProfileOf(seed: number, random: SeededRandom): Profile {
-  const nodes = random.pick([3, 3, 3, 3, 3, 3, 4, 5]);
-  return {
-    ...profileOf(seed),
-    nodes,
-    replicationFactor: nodes === 5 ? 5 : 3,
-    mode: random.pick(['BOTH', 'BOTH', 'NONE'] as const),
-    clients: 3 + random.below(6),
-    restMsMax: random.pick([2, 10, 40]),
-    timeoutsMs: random.pick([[2_000], [5_000], [150, 500, 2_000]]),
-    delayMsMax: random.pick([1, 3, 10]),
-    flushMsMax: random.pick([2, 8, 25]),
-    faults: 8 + random.below(17),
-    faultKinds: random.pick([
-      ['slow'],
-      ['slow', 'slow', 'slow', 'kill', 'kill-all'],
-      ['slow', 'slow', 'kill', 'kill-all', 'reset', 'pause'],
-    ] as const),
-    faultMsMax: 2_000,
-    lingerMs: 0,
-    hasZookeeper: false,
-  };
-}
+class DenseRun {
+  readonly #seed: number;
+  readonly #profile: Profile;
+  readonly #random: SeededRandom;
+  readonly #scarcity: Scarcity;
+  readonly #cluster: SimulatedCluster;
+  readonly #faults: Faults;
+  readonly #triggered: TriggeredFaults;
+  readonly #messages: MessageFaults;
+  /** The rules for single messages in each phase of the load, and all of them as the report lists them. */
+  readonly #phases: readonly (readonly MessageRule[])[];
+  readonly #rules: readonly Fault[];
+  readonly #clients: DenseClients;
+  readonly #trace = new TraceHash();
 
-/**
- * In a quarter of the seeds, one replica is down. A single refusal then defeats a ballot, and the next
- * proposer inherits its proposal. Some calls time out within a few rounds, before they learn of that.
- */
-function forBareQuorum(profile: Profile): Profile {
-  return {
-    ...profile,
-    nodes: 3,
-    replicationFactor: 3,
-    timeoutsMs: [60, 150, 500],
-    // Every fault now affects the whole quorum.
-    faultKinds: ['slow'],
-    faultMsMax: 500,
-  };
-}
+  constructor(options: RunOptions) {
+    const { seed, keptFaults } = options;
+    const choices = new SeededRandom(seed * 2 + 41);
+    const profile = denseProfileOf(options, choices);
+    const triggers = planTriggers(choices, profile, callsPerSeed);
+    const random = new SeededRandom(choices.below(1e9));
+    this.#scarcity = new Scarcity(options);
+    const cluster = new SimulatedCluster({
+      seed,
+      nodes: profile.nodes,
+      replicationFactor: profile.replicationFactor,
+      mode: profile.mode,
+      isDurable: true,
+      isAudited: true,
+      capacity: this.#scarcity.limits,
+      flushMs: () => profile.flushMsMax * (0.3 + 0.7 * random.fraction()),
+    });
+    this.#clients = new DenseClients(cluster, random, profile, mixOf(choices, profile));
+    const phases = Array.from({ length: profile.isLossy ? lossyPhases : 1 }, () =>
+      profile.isLossy ? planRules(choices, profile.faultKinds) : [],
+    );
+    let index = triggers.length;
+    this.#phases = phases.map((rules) => rules.filter(() => keptFaults?.includes(index++) ?? true));
+    this.#faults = new Faults(cluster, [key]);
+    this.#triggered = new TriggeredFaults(cluster, this.#faults, triggers, keptFaults);
+    this.#messages = new MessageFaults(cluster, this.#faults, random);
+    this.#rules = phases.flatMap((rules, phase) => rules.map((rule) => faultOf(rule, phase)));
+    [this.#seed, this.#profile, this.#random, this.#cluster] = [seed, profile, random, cluster];
+  }
 
-function historyProblems(cluster: SimulatedCluster, calls: readonly Call[]): string[] {
-  // The register checkers need values that identify their writes, which sums do not.
-  const hasIncrements = calls.some(({ kind }) => kind === 'add');
-  const problems = [
-    ...(hasIncrements ? backwardsIn(calls) : problemsOf(calls)),
-    ...mismatchesIn(calls, cluster.audit.stored.of(key)),
-  ];
-  const succeeded = calls.filter(({ outcome }) => outcome === 'ok').length;
-  if (succeeded >= successShareMin * calls.length) return problems;
-  return [...problems, `only ${succeeded} of ${calls.length} calls succeeded`];
+  async run(): Promise<RunOutcome> {
+    const [cluster, clients, profile] = [this.#cluster, this.#clients, this.#profile];
+    const { time } = cluster;
+    const { calls } = clients.recorder;
+    await this.#start();
+    const listers = new Listers(cluster, this.#seed, profile, calls);
+    const watchers = new Watchers(cluster, this.#seed, profile, calls);
+    const lockers = new Lockers(cluster, this.#seed, { clients: profile.lockers, ttlMs: 2_000 });
+    await this.#runLoad(this.#phases);
+    lockers.stop();
+    await this.#loadDuringRebuild();
+    const problems = await this.#recover();
+    problems.push(...(await lockers.problems()));
+    await time.settle(clients.readAll());
+    if (profile.watchers > 0) await time.advance(2_000);
+    problems.push(...listers.problems, ...(await watchers.problems([key])));
+    const isDiskLost = this.#messages.diskLostAtMs !== undefined;
+    if (problems.length === 0) problems.push(...clients.recorder.losses({ isDiskLost }));
+    problems.unshift(...cluster.audit.problems(), ...this.#historyProblems(calls, isDiskLost));
+    for (const call of calls) this.#trace.add(`${call.endMs}${call.outcome}${call.version}`);
+    const faults = [...this.#triggered.fired, ...this.#rules];
+    return { problems, operations: calls.length, hash: this.#trace.hash, faults, calls };
+  }
+
+  async #start(): Promise<void> {
+    const [cluster, random, profile] = [this.#cluster, this.#random, this.#profile];
+    const { network, time } = cluster;
+    await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+    if (profile.hasBareQuorum) cluster.kill(random.pick(cluster.replicasOf(key)));
+    this.#triggered.start();
+    network.delayMs = (from, to) =>
+      this.#triggered.stallMs(from, to) + profile.delayMsMax * (0.3 + 0.7 * random.fraction());
+    network.onArrival = (from, to) => this.#trace.add(`${time.nowMs}${from}${to}`);
+  }
+
+  async #runLoad(phases: readonly (readonly MessageRule[])[]): Promise<void> {
+    const { time } = this.#cluster;
+    const onCall = () => {
+      this.#triggered.noteCall();
+      this.#messages.noteCall(key);
+    };
+    const { isLossy } = this.#profile;
+    const load = () => this.#clients.run(isLossy ? callsPerPhase : callsPerSeed, onCall);
+    for (const rules of phases) {
+      this.#messages.apply(rules);
+      await time.settle(this.#scarcity.during(this.#cluster, load), 600_000);
+    }
+    this.#messages.apply([]);
+    await time.advance(isLossy ? 2 * faultMsMax : this.#triggered.stop());
+  }
+
+  /** A rebuild copies nothing until all earlier requests have ended, which takes longer than most loads. */
+  async #loadDuringRebuild(): Promise<void> {
+    const { time } = this.#cluster;
+    const untilCopyMs = (this.#messages.diskLostAtMs ?? -Infinity) + requestLifeMsMax - time.nowMs;
+    if (untilCopyMs <= 0) return;
+    await time.advance(untilCopyMs);
+    await this.#runLoad(this.#phases.slice(-1));
+  }
+
+  /** Ends the faults. Every kind of call must then succeed. @returns any violations. */
+  async #recover(): Promise<string[]> {
+    const cluster = this.#cluster;
+    const probe = () => cluster.time.settle(this.#clients.probe());
+    const settle = () => quieten(cluster, this.#faults, [key], this.#profile);
+    // A node that is joining or rebuilding may refuse calls, so a lossy seed waits for it.
+    if (this.#profile.isLossy) return [...(await settle()), ...(await probe())];
+    this.#faults.end();
+    await cluster.time.until(() => cluster.names.every((node) => cluster.isUp(node)), 30_000, 100);
+    return [...(await probe()), ...(await settle())];
+  }
+
+  #historyProblems(calls: readonly Call[], isDiskLost: boolean): string[] {
+    const { expiring, isLossy } = this.#profile;
+    // The register checkers need values that identify their writes, which sums do not.
+    const hasIncrements = calls.some(({ kind }) => kind === 'add');
+    const problems = [
+      ...(hasIncrements ? backwardsIn(calls) : problemsOf(calls, { isDiskLost })),
+      ...(expiring > 0 ? [] : mismatchesIn(calls, this.#cluster.audit.stored.of(key))),
+    ];
+    const succeeded = calls.filter(({ outcome }) => outcome === 'ok').length;
+    const mayFail = isLossy || this.#scarcity.isEnabled;
+    if (mayFail || succeeded >= successShareMin * calls.length) return problems;
+    return [...problems, `only ${succeeded} of ${calls.length} calls succeeded`];
+  }
 }

@@ -52,6 +52,8 @@ export interface Fault {
   readonly durationMs: number;
   /** A random number from 0 to 1 that selects the fault's variant or severity. */
   readonly detail: number;
+  /** Describes a rule of `message-faults.ts`, to which the other fields do not apply. */
+  readonly rule?: string;
 }
 
 /** The faults of a seed, in time order. */
@@ -80,7 +82,16 @@ export function planFaults(seed: number, names: readonly string[], profile: Prof
     .sort((left, right) => left.atMs - right.atMs);
 }
 
-export function describeFault({ atMs, kind, node, other, durationMs, detail }: Fault): string {
+export function describeFault({
+  atMs,
+  kind,
+  node,
+  other,
+  durationMs,
+  detail,
+  rule,
+}: Fault): string {
+  if (rule !== undefined) return rule;
   const link = ['cut', 'reset', 'slow'].includes(kind) ? `${node}>${other}` : node;
   return `at ${atMs} ms ${kind} ${link} for ${durationMs} ms (${detail.toFixed(3)})`;
 }

@@ -8,23 +8,28 @@ import { problemsOf } from '../checkers/check-history.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { AdvisedOperator } from './advised-operator.ts';
 import { Clients } from './clients.ts';
+import { idleProblems } from './idle-nodes.ts';
 import { type Incident, incidents } from './incident-kinds.ts';
 import { OperatedCluster } from './operated-cluster.ts';
 import { type Profile, profileOf } from './profile.ts';
 import { clusterOptionsOf, type RunOptions, type RunOutcome } from './run-seed.ts';
 import { salvageFrom } from './salvages.ts';
+import { Scarcity } from './scarcity.ts';
 import { TraceHash } from './trace-hash.ts';
 import { membershipProblems } from './zookeeper-faults.ts';
 
 /** Written once at ALL, and spread over the ring. */
 const coldKeys = [20, 60, 100, 140, 180, 220];
 
-export async function runIncidentSeed({ seed, profile: wanted }: RunOptions): Promise<RunOutcome> {
+export async function runIncidentSeed(options: RunOptions): Promise<RunOutcome> {
+  const { seed, profile: wanted } = options;
   const choices = new SeededRandom(seed * 2 + 91);
   const incident = wanted?.incident ?? choices.pick(Object.keys(incidents) as Incident[]);
   const profile = { ...incidentProfileOf(seed, choices, incident), ...wanted };
   const random = new SeededRandom(seed);
-  const cluster = new OperatedCluster(clusterOptionsOf(seed, profile, random));
+  const scarcity = new Scarcity(options);
+  const capacity = scarcity.limits;
+  const cluster = new OperatedCluster({ ...clusterOptionsOf(seed, profile, random), capacity });
   const { network, time } = cluster;
   const trace = new TraceHash();
   network.delayMs = () => random.below(profile.delayMsMax + 1);
@@ -43,7 +48,8 @@ export async function runIncidentSeed({ seed, profile: wanted }: RunOptions): Pr
     await time.advance(2_000);
     await time.settle(Promise.all(coldKeys.map((key) => callCold(clients, cluster, 'put', key))));
     load = runLoad();
-    await time.advance(1_000 + choices.below(3_000));
+    // The incident's own checks need requests to succeed, so it meets only the backlog of this overload.
+    await scarcity.during(cluster, () => time.advance(1_000 + choices.below(3_000)));
     const nodes = shuffled(cluster.names, choices);
     await incidents[incident]({ cluster, operator, random: choices, recorder, nodes });
     const expected = operator.hasIntactMajority ? 'healthy' : 'salvage';
@@ -55,6 +61,7 @@ export async function runIncidentSeed({ seed, profile: wanted }: RunOptions): Pr
   }
   isOver = true;
   await time.settle(load);
+  if (problems.length === 0) problems.push(...(await idleProblems(cluster)));
   const { calls } = recorder;
   problems.unshift(...problemsOf(calls), ...cluster.audit.problems());
   if (problems.length > 0) problems.push(`${incident}:\n    ${operator.log.join('\n    ')}`);

@@ -28,6 +28,7 @@ import { Clients, keysOf } from './clients.ts';
 import { probeClockSteps } from './clock-steps.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { probeFullDisks } from './full-disks.ts';
+import { idleProblems } from './idle-nodes.ts';
 import { keyOnToken } from './key-on-token.ts';
 import { type LivenessProfile, livenessProfileOf } from './liveness-profile.ts';
 import {
@@ -39,6 +40,7 @@ import {
 import { FailedRequest, Prober } from './prober.ts';
 import { Releases } from './releases.ts';
 import { clusterOf, type RunOptions, type RunOutcome } from './run-seed.ts';
+import { Scarcity } from './scarcity.ts';
 import { probeSlowDisks } from './slow-disks.ts';
 import { statusProblems } from './status-checks.ts';
 import { TraceHash } from './trace-hash.ts';
@@ -69,6 +71,7 @@ class LivenessRun {
   readonly #profile: LivenessProfile;
   readonly #random: SeededRandom;
   readonly #releases: Releases;
+  readonly #scarcity: Scarcity;
   readonly #cluster: SimulatedCluster;
   readonly #faults: Faults;
   readonly #clients: Clients;
@@ -82,7 +85,9 @@ class LivenessRun {
     // With a 0.1.0 node, an interrupted GC round blocks creates until all nodes are back.
     const versions = this.#profile.olderReleases.filter((version) => version !== '0.1.0');
     this.#releases = new Releases(options.seed, versions);
-    this.#cluster = clusterOf(options.seed, this.#profile, this.#random, this.#releases);
+    this.#scarcity = new Scarcity(options);
+    const { limits } = this.#scarcity;
+    this.#cluster = clusterOf(options.seed, this.#profile, this.#random, this.#releases, limits);
     this.#faults = new Faults(this.#cluster, keysOf(this.#profile));
     this.#clients = new Clients(this.#cluster, this.#random, this.#profile);
     this.#prober = new Prober(this.#cluster.time);
@@ -106,6 +111,7 @@ class LivenessRun {
     if ([...unhealthy.values()].includes('dead')) {
       this.#releases.versions = this.#profile.olderReleases;
     }
+    this.#scarcity.end();
     this.#faults.endExcept([...unhealthy.keys()]);
     for (const [node, fault] of unhealthy) permanentFaults[fault](cluster, node);
     for (const node of healthy()) {
@@ -132,6 +138,7 @@ class LivenessRun {
       const work = probeFullDisks(context, this.#serving(healthy()), keysOf(this.#profile));
       await time.settle(work, phaseMsMax);
     }
+    if (problems.length === 0) problems.push(...(await idleProblems(cluster, healthy())));
     const { calls } = this.#clients.recorder;
     problems.push(
       ...cluster.audit.problems(),
@@ -208,6 +215,7 @@ class LivenessRun {
     };
     await time.advance(1_000);
     this.#faults.schedule(faults);
+    this.#scarcity.begin(cluster);
     const load = this.#clients.run();
     if (!endsInGcRound) return time.advance(durationMs).then(() => ({ load }));
     const isInRound = (node: string) => {

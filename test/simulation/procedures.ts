@@ -33,6 +33,7 @@ import {
   type RunOutcome,
 } from './run-seed.ts';
 import { salvageProblems } from './salvages.ts';
+import { Scarcity } from './scarcity.ts';
 import { TraceHash } from './trace-hash.ts';
 
 const superviseEveryMs = 8_000;
@@ -119,6 +120,7 @@ class ProceduresRun {
   readonly #choices: SeededRandom;
   /** For address changes, so that they leave a seed's other procedures as they are. */
   readonly #moves: SeededRandom;
+  readonly #scarcity: Scarcity;
   readonly #trace = new TraceHash();
   readonly #planned: Fault[] = [];
   readonly #histories: Call[][] = [];
@@ -126,6 +128,7 @@ class ProceduresRun {
 
   constructor(options: ProceduresOptions) {
     this.#options = options;
+    this.#scarcity = new Scarcity(options);
     this.#profile = proceduresProfileOf(options.seed, options.profile);
     this.#choices = new SeededRandom(options.seed * 2 + 22);
     this.#moves = new SeededRandom(options.seed * 2 + 91);
@@ -174,6 +177,7 @@ class ProceduresRun {
     return new OperatedCluster({
       ...options,
       replicationFactor,
+      capacity: this.#scarcity.limits,
       ...(seed % 6 === 0 && profile.gcAgeMs === undefined && { tombstoneAgeMs: 31_000 }),
     });
   }
@@ -244,7 +248,8 @@ class ProceduresRun {
     const step = async (procedure: () => Promise<void>, draws = random) => {
       this.#injectFaults(site, draws);
       const listers = new Listers(cluster, draws.below(1e6), profile, clients.recorder.calls);
-      await Promise.all([clients.run(), cluster.time.sleep(draws.below(1_500)).then(procedure)]);
+      const load = this.#scarcity.during(cluster, () => clients.run());
+      await Promise.all([load, cluster.time.sleep(draws.below(1_500)).then(procedure)]);
       this.problems.push(...listers.problems);
       if (keepsHints(profile.mode)) await operator.untilLastWritesConverge();
     };

@@ -75,11 +75,23 @@ export interface Profile {
   readonly capacityDivisor?: number;
   /** The throughput of one or all disks while the workload runs, behind scaled limits. */
   readonly throttle?: { readonly bytesPerSecond: number; readonly isEveryDisk: boolean };
+  /** Whether limits are small; see `scarcity.ts`. Drawn from the seed by default. */
+  readonly hasSmallLimits?: boolean;
+  /** The fraction of values that are too long for a promise or a cached ballot. */
+  readonly largeValues?: number;
+  /** For the `dense` mode: whether single messages fail, and whether one replica is down. */
+  readonly isLossy?: boolean;
+  readonly hasBareQuorum?: boolean;
   /** How many keys are written during one more fault, after the cluster has recovered. */
   readonly missedWrites?: number;
 }
 
 const allKeys = [7, 8, 70, 130, 200, 255, 0];
+
+/** Whether the seed alone decides the run, as in a sweep. */
+export function isUnsteered(wanted: Partial<Profile> = {}): boolean {
+  return Object.keys(wanted).every((name) => name === 'hasZones');
+}
 
 /** Derives a profile from a seed, with `wanted` as overrides. */
 export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile {
@@ -132,6 +144,7 @@ export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile 
     olderReleases: olderReleasesOf(workloads, wanted),
     watchers: watches.pick([0, 0, 1, 2, 4]),
     listers: watches.pick([0, 0, 1, 2, 4]),
+    largeValues: watches.pick([0, 0, 0.3, 0.8]),
   };
   const streaming = bulkKeys > 0 && streamingOf(workloads, profile);
   const hasTtls = (wanted.expiring ?? profile.expiring) > 0;

@@ -12,10 +12,12 @@ import { Clients, keysOf } from './clients.ts';
 import { differences } from './differences.ts';
 import { Expirers } from './expirers.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
+import { idleProblems } from './idle-nodes.ts';
 import { Listers } from './listers.ts';
 import { Lockers } from './lockers.ts';
 import { probeMissedWrites } from './missed-writes.ts';
 import {
+  isUnsteered,
   type Profile,
   profileOf,
   withGcRounds,
@@ -25,6 +27,7 @@ import {
 } from './profile.ts';
 import { Releases } from './releases.ts';
 import { ScaledCapacity } from './scaled-capacity.ts';
+import { Scarcity } from './scarcity.ts';
 import { TraceHash } from './trace-hash.ts';
 import { TypedClients } from './typed-clients.ts';
 import type { TypedCall } from './typed-operation.ts';
@@ -62,16 +65,14 @@ const quietMsMax = 300_000;
 
 export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutcome> {
   const drawn = profileOf(seed, options.profile);
-  const hasOwnWorkload = Object.keys(options.profile ?? {}).some((name) => name !== 'hasZones');
-  const profile = hasOwnWorkload
-    ? drawn
-    : [withGcRounds, withTypedCallers, withMissedWrites, withThrottledDisks].reduce(
-        (earlier, extend) => extend(seed, earlier),
-        drawn,
-      );
+  const extensions = [withGcRounds, withTypedCallers, withMissedWrites, withThrottledDisks];
+  const profile = isUnsteered(options.profile)
+    ? extensions.reduce((earlier, extend) => extend(seed, earlier), drawn)
+    : drawn;
   const random = new SeededRandom(seed);
   const trace = new TraceHash();
   const capacity = new ScaledCapacity(profile.capacityDivisor);
+  const scarcity = new Scarcity({ seed, ...options }, capacity.limits);
   const cluster = clusterOf(seed, profile, random, undefined, capacity.limits);
   const keys = keysOf(profile);
   const faults = new Faults(cluster, keys);
@@ -95,10 +96,9 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   const lockers = new Lockers(cluster, seed, { clients: profile.lockers, ttlMs: 2_000 });
   if (profile.lockers > 0 && profile.faults > 0 && seed % 3 === 0) lockers.loseGrants();
   const expirers = new Expirers(cluster, seed, profile);
-  await cluster.time.settle(
-    Promise.all([clients.run(), expirers.run(), absent.run(clients.recorder), typed?.run()]),
-    120_000,
-  );
+  const load = () =>
+    Promise.all([clients.run(), expirers.run(), absent.run(clients.recorder), typed?.run()]);
+  await cluster.time.settle(scarcity.during(cluster, load), 120_000);
   lockers.stop();
   capacity.restore();
   const problems = await quieten(cluster, faults, keys, profile);
@@ -154,7 +154,7 @@ export function clusterOf(
   profile: Profile,
   random: SeededRandom,
   releases = new Releases(seed, profile.olderReleases),
-  capacity = defaultCapacity,
+  capacity = { ...defaultCapacity },
 ): SimulatedCluster {
   // A cluster that 0.1.0 created has no baseline, and that release cannot join one that has.
   const hasBaseline = seed % 4 !== 3 && !profile.olderReleases.includes('0.1.0');
@@ -233,7 +233,7 @@ export async function quieten(
     const waits = cluster.names.filter((node) => !isBootstrapped(cluster, node));
     return [`not quiet ${quietMsMax / 1_000} s after the last fault: ${waits.join(', ')}`];
   }
-  const problems = await membershipProblems(cluster);
+  const problems = [...(await membershipProblems(cluster)), ...(await idleProblems(cluster))];
   // Let stale clock skew samples age out.
   await cluster.time.advance(2_000);
   const stale = keepsHints(mode) ? differences(cluster, keys) : [];

@@ -17,6 +17,7 @@ import { OperatedCluster } from './operated-cluster.ts';
 import { type Profile, profileOf } from './profile.ts';
 import { fencingToken } from './restores.ts';
 import { clusterOptionsOf, quieten, type RunOptions, type RunOutcome } from './run-seed.ts';
+import { Scarcity } from './scarcity.ts';
 import { TraceHash } from './trace-hash.ts';
 import { membershipProblems } from './zookeeper-faults.ts';
 
@@ -56,6 +57,7 @@ class StartupRun {
   readonly #profile: Profile;
   /** For the schedule alone, so that a seed keeps it when the server changes. */
   readonly #choices: SeededRandom;
+  readonly #scarcity: Scarcity;
   readonly #cluster: OperatedCluster;
   readonly #faults: Faults;
   readonly #clients: Clients;
@@ -72,7 +74,9 @@ class StartupRun {
     this.#options = options;
     this.#profile = profile;
     this.#choices = new SeededRandom(seed * 2 + 82);
-    this.#cluster = new OperatedCluster(clusterOptionsOf(seed, profile, random));
+    this.#scarcity = new Scarcity(options);
+    const capacity = this.#scarcity.limits;
+    this.#cluster = new OperatedCluster({ ...clusterOptionsOf(seed, profile, random), capacity });
     this.#faults = new Faults(this.#cluster, []);
     this.#clients = new Clients(this.#cluster, random, profile);
     const { network, time } = this.#cluster;
@@ -131,7 +135,8 @@ class StartupRun {
       for (const node of names) this.#setSoon(node, this.#choices.pick(states));
     // Some decisions wait until the startup window has ended.
     const durationMs = this.#choices.pick([2_000, 2_000, 7_000, 13_000]);
-    await time.settle(Promise.all([this.#clients.run(), time.sleep(durationMs)]));
+    const load = this.#scarcity.during(cluster, () => this.#clients.run());
+    await time.settle(Promise.all([load, time.sleep(durationMs)]));
     const { joined } = cluster;
     const empty = names.filter((node) => !cluster.disk(node).isMounted);
     const standIns = empty.filter((node) => cluster.disk(node).clusterId !== '');

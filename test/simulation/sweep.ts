@@ -12,7 +12,7 @@ export interface SweepPart {
 /** The sweep of `--mode all`, which the release check runs. */
 export const allModes: readonly SweepPart[] = [
   { mode: 'safety', seedsMin: 100 },
-  { mode: 'dense', seedsMin: 100 },
+  { mode: 'dense', seedsMin: 200 },
   { mode: 'typed', seedsMin: 30 },
   { mode: 'liveness', seedsMin: 20 },
   { mode: 'procedures', seedsMin: 20 },

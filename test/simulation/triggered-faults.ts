@@ -69,7 +69,7 @@ export class TriggeredFaults {
   readonly fired: Fault[];
   readonly #cluster: SimulatedCluster;
   readonly #faults: Faults;
-  readonly #startMs: number;
+  #startMs = 0;
   /** By index. */
   readonly #waiting: Map<number, Trigger>;
   readonly #stalledUntilMs = new Map<string, number>();
@@ -84,12 +84,15 @@ export class TriggeredFaults {
   ) {
     this.#cluster = cluster;
     this.#faults = faults;
-    this.#startMs = cluster.time.nowMs;
     this.#waiting = new Map(
       [...triggers.entries()].filter(([index]) => kept?.includes(index) ?? true),
     );
     this.fired = triggers.map((trigger) => ({ ...trigger, atMs: 0, node: '', other: '' }));
-    cluster.network.onSend = (from, to, frame) => this.#onSend(from, to, frame);
+  }
+
+  start(): void {
+    this.#startMs = this.#cluster.time.nowMs;
+    this.#cluster.network.onSend = (from, to, frame) => this.#onSend(from, to, frame);
   }
 
   noteCall(): void {

@@ -1,6 +1,7 @@
 /** The typed mode: like the safety mode, but every caller uses the typed client. */
 import type { Profile } from './profile.ts';
 import { type RunOptions, type RunOutcome, runSeed } from './run-seed.ts';
+import { hasSmallLimits } from './scarcity.ts';
 
 /** Only typed callers, on a small cluster with the seed's own faults. */
 const typedProfile: Partial<Profile> = {
@@ -16,5 +17,6 @@ const typedProfile: Partial<Profile> = {
 };
 
 export function runTypedSeed(options: RunOptions): Promise<RunOutcome> {
-  return runSeed({ ...options, profile: { ...typedProfile, ...options.profile } });
+  const drawn = { ...typedProfile, hasSmallLimits: hasSmallLimits(options) };
+  return runSeed({ ...options, profile: { ...drawn, ...options.profile } });
 }

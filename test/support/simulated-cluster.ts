@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type CapacityLimits, capacityOf } from '../../src/base/capacity-limits.ts';
+import { type CapacityLimits, defaultCapacity } from '../../src/base/capacity-limits.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import { everything } from '../../src/model/key-range.ts';
@@ -55,6 +55,7 @@ interface Running {
   /** `undefined` while its disk is being opened. */
   readonly engine: Engine | undefined;
   readonly zookeeper?: ZookeeperMembership | undefined;
+  readonly diskQueue?: Disk['diskQueue'];
   isReady?: boolean;
 }
 
@@ -71,6 +72,10 @@ export class SimulatedCluster {
   zookeeperRoot = defaultRoot;
   /** Makes the next start continue an earlier process, as reverting a virtual machine does. */
   nextIncarnation: bigint | undefined;
+  /** Called for each new engine, before it starts. */
+  onEngine: (engine: Engine, host: SimulatedHost) => void = () => undefined;
+  /** Shared by the nodes and their clients, so that a test can change a limit for all of them. */
+  readonly capacity: CapacityLimits;
   readonly #names: string[];
   readonly random: SeededRandom;
   readonly #options: SimulatedClusterOptions;
@@ -80,6 +85,7 @@ export class SimulatedCluster {
 
   constructor(options: SimulatedClusterOptions = {}) {
     this.#options = options;
+    this.capacity = options.capacity ?? { ...defaultCapacity };
     this.time = options.beside?.time ?? new SimulatedTime();
     this.network = new SimulatedNetwork(this.time);
     this.zookeeper = options.hasZookeeper
@@ -96,10 +102,6 @@ export class SimulatedCluster {
       addresses: this.names.map(addressOf),
       zones: zonesOf(this.names.map((name) => ({ name, zone: this.zoneOf(name) }))),
     });
-  }
-
-  get capacity(): CapacityLimits {
-    return capacityOf(this.#options);
   }
 
   /** All nodes, in the order in which they were added. */
@@ -236,8 +238,9 @@ export class SimulatedCluster {
       },
       { ...engineOptionsOf(this.#options, node), incarnation },
     );
-    if (this.#options.isAudited) this.audit.observe(engine, host);
-    this.#running.set(machine, { host, engine, zookeeper });
+    if (this.#options.isAudited) this.audit.observe(engine, host, disk.ownData.origin.id);
+    this.onEngine(engine, host);
+    this.#running.set(machine, { host, engine, zookeeper, diskQueue: disk.diskQueue });
     this.network.attach(machine, { host, accept: (channel) => engine.parts.links.accept(channel) });
     return { engine, zookeeper };
   }
@@ -285,6 +288,10 @@ export class SimulatedCluster {
     const { engine } = this.#get(node);
     if (engine === undefined) throw new Error(`${node} is opening its disk`);
     return engine;
+  }
+
+  diskQueue(node: string): Disk['diskQueue'] {
+    return this.#get(node).diskQueue ?? assert.fail(`${node} is opening its disk`);
   }
 
   /** Whether the node's process runs and has its disk open. */

@@ -27,6 +27,8 @@ export class SimulatedNetwork {
   readonly #time: SimulatedTime;
   readonly #peers = new Map<string, NetworkPeer>();
   readonly #cuts = new Set<string>();
+  /** The bandwidth of throttled links, in bytes per second. */
+  readonly #bandwidths = new Map<string, number>();
   readonly #streams = new Set<SimulatedStream>();
   /** How long a frame from one node to another takes. */
   delayMs: (from: string, to: string) => number = () => 1;
@@ -75,6 +77,12 @@ export class SimulatedNetwork {
     }
   }
 
+  /** Limits the bandwidth from one node to another. @returns a function that lifts the limit. */
+  throttle(from: string, to: string, bytesPerSecond: number): () => void {
+    this.#bandwidths.set(`${from}>${to}`, bytesPerSecond);
+    return () => this.#bandwidths.delete(`${from}>${to}`);
+  }
+
   /** Heals all partitions and delivers the delayed frames. */
   heal(): void {
     this.#cuts.clear();
@@ -108,7 +116,7 @@ export class SimulatedNetwork {
       if (callee === undefined) return this.#break(stream, 'connection refused');
       callee.host.run(() => {
         accepted ??= callee.accept({
-          send: (response) => toCaller.send(decodeResponseFrame(encodeResponseFrame(response))),
+          send: (response) => toCaller.send(encodeResponseFrame(response), decodeResponseFrame),
           close: () => toCaller.end(),
         });
         accepted.onFrame(frame);
@@ -124,7 +132,7 @@ export class SimulatedNetwork {
       this.#peers.get(to)?.host.run(() => accepted?.onClosed(reason));
     };
     return {
-      send: (request) => toCallee.send(decodeRequestFrame(encodeRequestFrame(request))),
+      send: (request) => toCallee.send(encodeRequestFrame(request), decodeRequestFrame),
       close: () => this.#break(stream, 'closed', from),
     };
   }
@@ -147,7 +155,12 @@ export class SimulatedNetwork {
       else travel(arrive);
     };
     return {
-      send: (frame: Frame) => {
+      send: (bytes: Buffer, decode: (bytes: Buffer) => Frame) => {
+        const frame = decode(bytes);
+        const bytesPerSecond = this.#bandwidths.get(`${from}>${to}`);
+        if (bytesPerSecond !== undefined)
+          readyAtMs =
+            Math.max(readyAtMs, this.#time.nowMs) + (1_000 * bytes.length) / bytesPerSecond;
         this.onSend(from, to, frame);
         pass(() => {
           this.onArrival(from, to);

@@ -10,6 +10,7 @@ import {
   parseVersion,
   thresholdVersion,
 } from '../../../src/model/version.ts';
+import { shortValueBytesMax } from '../../../src/model/versioned-value.ts';
 import { callsByKey, problemsOf } from '../../checkers/check-history.ts';
 import type { Call } from '../../checkers/history.ts';
 import { type HeldCopy, lossesIn, type SurvivalOptions } from '../../checkers/survival.ts';
@@ -28,6 +29,8 @@ export interface WantedCall {
   readonly client?: string;
   /** The amount of an increment; see {@link Call.step}. */
   readonly step?: number | undefined;
+  /** Whether a put pads its value, so that promises and cached ballots omit it. */
+  readonly isLarge?: boolean | undefined;
   /** The TTL of a put, or of a counter that an increment creates. */
   readonly ttlMs?: number | undefined;
   /** The precondition of a write: an absent key, or the version that an earlier call observed. */
@@ -63,7 +66,9 @@ export class CallRecorder {
     const { by, client = by, kind, level = 'QUORUM', timeoutMs, ttlMs, repeated } = wanted;
     const { time } = this.#cluster;
     const host = this.#cluster.host(by);
-    const text = repeated?.text ?? (kind === 'put' ? `${this.#sequence++}` : undefined);
+    const nextText = () =>
+      `${this.#sequence++}`.padEnd(wanted.isLarge ? shortValueBytesMax + 1 : 0);
+    const text = repeated?.text ?? (kind === 'put' ? nextText() : undefined);
     const key = formatHex(wanted.key);
     const startMs = repeated?.startMs ?? time.nowMs;
     const begun = { client, key, kind, level, startMs, ...argumentsOf(wanted) };

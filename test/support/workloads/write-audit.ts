@@ -9,6 +9,7 @@ import type {
 import { ProofPremises } from '../../checkers/proof-premises.ts';
 import { nameOf, StoredRecords, type WriteIdentity } from '../../checkers/stored-records.ts';
 import type { SimulatedHost } from '../simulated-time.ts';
+import { RuleAudit, RuleFindings } from './rule-audit.ts';
 
 /** The calls that coordinators have received for one write. */
 interface Submissions {
@@ -23,19 +24,21 @@ interface Submissions {
 
 /**
  * Observes what the nodes of a simulated cluster store, accept and tell their callers, and passes it
- * to the checkers of stored records and of proof premises. It uses no timers and no randomness, so a
+ * to the checkers of stored records, proof premises and quorum rules. It uses no timers and no randomness, so a
  * run is the same with and without it.
  */
 export class WriteAudit {
   readonly stored = new StoredRecords();
   readonly #premises = new ProofPremises();
+  readonly #findings = new RuleFindings();
   readonly #submissions = new Map<string, Submissions>();
   /** Keys where an increment or a bulk import may store the same value as a denied write. */
   readonly #ambiguousKeys = new Set<string>();
   #isObserving = false;
 
-  /** Call for each new engine, before it starts. */
-  observe(engine: Engine, host: SimulatedHost): void {
+  /** Call for each new engine, before it starts. @param dataId identifies its data directory. */
+  observe(engine: Engine, host: SimulatedHost, dataId: string): void {
+    new RuleAudit(this.#findings, engine, host, dataId).start();
     this.#isObserving = true;
     this.#observeStorage(engine);
     this.#observeReplica(engine, host);
@@ -58,7 +61,7 @@ export class WriteAudit {
       if (!isApplied && (undenied === 0 || isRetryDenied)) this.deny(key, write);
     }
     this.#submissions.clear();
-    return [...this.stored.problems(), ...this.#premises.problems()];
+    return [...this.stored.problems(), ...this.#premises.problems(), ...this.#findings.problems];
   }
 
   #observeStorage({ parts: { storage } }: Engine): void {
