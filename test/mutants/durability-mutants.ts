@@ -138,4 +138,19 @@ export const durabilityScenarioMutants: readonly ScenarioMutant[] = [
     ],
     isRare: true,
   },
+  {
+    name: 'relies on a state file that the previous process has not flushed',
+    edits: [
+      {
+        file: 'src/server/storage/state/disk-state-file.js',
+        find: 'await handle.flush().catch(',
+        replace: 'await Promise.resolve().catch(',
+      },
+    ],
+    test: [
+      'test/server/storage/state/disk-state-file.test.js',
+      'once the next process has read it',
+    ],
+    isRare: true,
+  },
 ];

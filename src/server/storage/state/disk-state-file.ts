@@ -76,7 +76,14 @@ export class DiskStateFile<State> implements StateFile<State> {
     const newest = readNewest(files, format, path);
     if (typeof newest === 'string') return newest;
     if (newest.dataId !== dataId) return 'of-other-data';
-    return new DiskStateFile(format, files.open(path, false), newest);
+    const handle = files.open(path, false);
+    // A killed process may have left its last write only in the page cache. A power loss could then undo a
+    // state that this process has relied on, or tear both slots.
+    await handle.flush().catch(async (error: unknown) => {
+      await handle.close();
+      throw error;
+    });
+    return new DiskStateFile(format, handle, newest);
   }
 
   /** Reads a state regardless of its data id; `undefined` if the file is missing or corrupt. */
