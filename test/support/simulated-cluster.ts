@@ -499,9 +499,10 @@ export class SimulatedCluster {
 
   #owesNothing(holder: string): boolean {
     const { backlog } = this.engine(holder).parts;
-    return this.names.every(
-      (target) => backlog.hints.hintCount(target) === 0 && backlog.dirty.of(target).isEmpty,
-    );
+    // A crash can leave dirty marks for a node that has left the ring. Nothing reads them.
+    const isClean = (target: string) => backlog.dirty.of(target).isEmpty;
+    const hasNoHints = (target: string) => backlog.hints.hintCount(target) === 0;
+    return this.names.every(hasNoHints) && this.ring.nodes.every(isClean);
   }
 
   #context(node: string, clock: Clock): Omit<NodeContext, 'ring'> {
