@@ -1,5 +1,5 @@
 import { evenOwners, type Ring } from '../../src/model/ring.ts';
-import { abortChange, isRollback } from '../../src/server/ring/ring-change.ts';
+import { abortChange, areTokensSettled, isRollback } from '../../src/server/ring/ring-change.ts';
 import { planJoin } from '../../src/server/ring/ring-plan.ts';
 import { type UnsyncedFate, unsyncedFates } from '../support/disk/simulated-file.ts';
 import type { SpaceLevel } from '../support/disk/simulated-file-system.ts';
@@ -272,7 +272,8 @@ export class Faults {
 
   #turnRingBack(node: string): void {
     if (!this.#isAwake(node)) return;
-    const isDone = (ring: Ring) => ring.change === undefined || isRollback(ring);
+    // The server refuses an abort once all tokens have moved, because a leaving node has drained by then.
+    const isDone = (ring: Ring) => !ring.change || isRollback(ring) || areTokensSettled(ring);
     const wish = (ring: Ring) => (isDone(ring) ? undefined : abortChange(ring));
     this.#cluster
       .engine(node)
