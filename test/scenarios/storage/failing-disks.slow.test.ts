@@ -169,15 +169,3 @@ describe('a coordinator whose own disk is full', () => {
     await time.until(() => cluster.owesNothing());
   });
 });
-
-describe('a node whose old state file cannot be flushed', () => {
-  it('rebuilds', async () => {
-    const { cluster } = await Script.begin();
-    await cluster.put(victim, 1, 'stored', 'ALL');
-    cluster.kill(victim);
-    cluster.disk(victim).fileSystem.fail('state', 1);
-    cluster.disk(victim).rebuild();
-    await cluster.time.settle(cluster.boot(victim));
-    await cluster.time.until(() => cluster.held(victim, 1) === 'stored', 120_000, 500);
-  });
-});

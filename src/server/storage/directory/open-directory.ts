@@ -107,8 +107,6 @@ async function openToRebuild(
     await opened.ringFile.close();
     return ring;
   } catch (error: unknown) {
-    // Opening flushes the state files, but a rebuild does not need the old ones to be writable.
-    if (error instanceof Error && 'code' in error && error.code === 'EIO') return undefined;
     const reason = refusal.refusalReason(error);
     if (reason === undefined || !replaceable.includes(reason)) throw error;
   }
