@@ -142,13 +142,13 @@ export const durabilityScenarioMutants: readonly ScenarioMutant[] = [
     name: 'relies on a state file that the previous process has not flushed',
     edits: [
       {
-        file: 'src/server/storage/state/disk-state-file.js',
-        find: 'await handle.flush().catch(',
-        replace: 'await Promise.resolve().catch(',
+        file: 'src/server/storage/directory/open-directory.js',
+        find: 'await found.stateFile.flush();',
+        replace: '',
       },
     ],
     test: [
-      'test/server/storage/state/disk-state-file.test.js',
+      'test/server/storage/directory/open-directory.test.js',
       'once the next process has read it',
     ],
     isRare: true,

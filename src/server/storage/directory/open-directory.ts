@@ -20,7 +20,6 @@ import {
   noProvenance,
   replacedMax,
 } from '../state/node-state.ts';
-import type { StateFile } from '../state/state-file.ts';
 import { lostRing, noStoredRing, ringFormat, type StoredRing } from '../state/stored-ring.ts';
 import type { JournaledTables } from '../tables/journaled-tables.ts';
 import {
@@ -64,8 +63,8 @@ export interface DirectoryFiles {
   readonly identity: DirectoryIdentity;
   readonly database: Database;
   readonly tables: JournaledTables;
-  readonly stateFile: StateFile<NodeState>;
-  readonly ringFile: StateFile<StoredRing>;
+  readonly stateFile: DiskStateFile<NodeState>;
+  readonly ringFile: DiskStateFile<StoredRing>;
 }
 
 /** Opens or creates the files of a directory. The caller must hold its lock. */
@@ -82,11 +81,25 @@ export async function openOrCreate(
     return createFiles(components, path, { ...options, rebuild }, marker);
   }
   if (!hasOwnFiles(files, path)) return createFiles(components, path, options);
-  if (!options.rebuild) return openExisting(components, path, options);
-  const found = await openToRebuild(components, path, options);
-  return found instanceof Uint8Array || found === undefined
-    ? createFiles(components, path, options, { inherited: inherit(files, path, true, found) })
-    : found;
+  const found = await (options.rebuild ? openToRebuild : openExisting)(components, path, options);
+  if (found instanceof Uint8Array || found === undefined) {
+    return createFiles(components, path, options, { inherited: inherit(files, path, true, found) });
+  }
+  // Only files that stay in use are flushed, so an I/O error in a discarded file cannot stop a rebuild.
+  try {
+    await found.stateFile.flush();
+    await found.ringFile.flush();
+    return found;
+  } catch (error: unknown) {
+    await closeFiles(found);
+    throw error;
+  }
+}
+
+async function closeFiles({ tables, stateFile, ringFile }: DirectoryFiles): Promise<void> {
+  await tables.close();
+  await stateFile.close();
+  await ringFile.close();
 }
 
 /**
@@ -102,9 +115,7 @@ async function openToRebuild(
     const opened = await openExisting(components, path, options);
     if (opened.tables.get('meta', metaKeys.rebuilding) !== undefined) return opened;
     const ring = opened.tables.get('meta', metaKeys.ring);
-    await opened.tables.close();
-    await opened.stateFile.close();
-    await opened.ringFile.close();
+    await closeFiles(opened);
     return ring;
   } catch (error: unknown) {
     const reason = refusal.refusalReason(error);

@@ -66,7 +66,10 @@ export class DiskStateFile<State> implements StateFile<State> {
     files.write(path, bytes, 'wx');
   }
 
-  /** Opens a state file that belongs to `dataId`, or returns why it is unusable. */
+  /**
+   * Opens a state file that belongs to `dataId`, or returns why it is unusable. Call {@link flush} before
+   * using a file that another process has written.
+   */
   static async open<State>(
     files: FileAccess,
     format: StateFormat<State>,
@@ -76,14 +79,7 @@ export class DiskStateFile<State> implements StateFile<State> {
     const newest = readNewest(files, format, path);
     if (typeof newest === 'string') return newest;
     if (newest.dataId !== dataId) return 'of-other-data';
-    const handle = files.open(path, false);
-    // A killed process may have left its last write only in the page cache. A power loss could then undo a
-    // state that this process has relied on, or tear both slots.
-    await handle.flush().catch(async (error: unknown) => {
-      await handle.close();
-      throw error;
-    });
-    return new DiskStateFile(format, handle, newest);
+    return new DiskStateFile(format, files.open(path, false), newest);
   }
 
   /** Reads a state regardless of its data id; `undefined` if the file is missing or corrupt. */
@@ -94,6 +90,14 @@ export class DiskStateFile<State> implements StateFile<State> {
   ): Pick<Slot<State>, 'dataId' | 'state'> | undefined {
     const newest = readNewest(files, format, path);
     return typeof newest === 'string' ? undefined : newest;
+  }
+
+  /**
+   * Makes the current state durable. A killed process may have left its last write only in the page cache.
+   * A power loss could then undo a state that this process has relied on, or tear both slots.
+   */
+  flush(): Promise<void> {
+    return this.#handle.flush();
   }
 
   read(): State {

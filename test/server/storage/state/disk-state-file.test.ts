@@ -8,9 +8,7 @@ import {
   nodeStateFormat,
 } from '../../../../src/server/storage/state/node-state.ts';
 import { systemFileAccess as files } from '../../../../src/server/storage/tables/system-file-access.ts';
-import { SimulatedFileSystem } from '../../../support/disk/simulated-file-system.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
-import { SeededRandom, SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 import { plain, sampleState } from './states.ts';
 
 const dataId = '0123456789abcdef0123456789abcdef';
@@ -129,25 +127,5 @@ describe('the state file', () => {
     for (let number = 0; number < 8; number++) await file.write(sampleState(number));
     await file.close();
     assert.deepEqual([statSync(path).size, statSync(path).blocks], [size, blocks]);
-  });
-});
-
-describe('a state that a killed process has not flushed', () => {
-  it('survives a power loss once the next process has read it', async () => {
-    const time = new SimulatedTime();
-    const disk = new SimulatedFileSystem(new SeededRandom(1), () => 10);
-    const open = async (mount = disk.mount(new SimulatedHost(time))) => {
-      const file = await time.settle(DiskStateFile.open(mount, nodeStateFormat, '/state', dataId));
-      return file instanceof DiskStateFile ? file : assert.fail(`the file is ${file}`);
-    };
-    const first = disk.mount(new SimulatedHost(time));
-    DiskStateFile.create(first, nodeStateFormat, '/state', dataId, sampleState(0));
-    first.flushFolder('/');
-    void (await open(first)).write(sampleState(1));
-    await time.advance(1);
-    disk.crash('cached');
-    assert.deepEqual(plain((await open()).read()), plain(sampleState(1)));
-    disk.crash('lost');
-    assert.deepEqual(plain((await open()).read()), plain(sampleState(1)));
   });
 });
