@@ -87,6 +87,9 @@ class LivenessRun {
     this.#releases = new Releases(options.seed, versions);
     this.#scarcity = new Scarcity(options);
     const { limits } = this.#scarcity;
+    // An evicted promise preempts the ballots of other keys. With fewer promises than the probes have keys
+    // in use, their conditional writes can time out on slow links.
+    Object.assign(limits, { promisedBallotsMax: Math.max(limits.promisedBallotsMax, 256) });
     this.#cluster = clusterOf(options.seed, this.#profile, this.#random, this.#releases, limits);
     this.#faults = new Faults(this.#cluster, keysOf(this.#profile));
     this.#clients = new Clients(this.#cluster, this.#random, this.#profile);
