@@ -46,11 +46,14 @@ export function unusable(directory: string, cause: unknown): QuorateError {
   const reason = isFull(cause)
     ? message.replace(/(Unknown system error -\d+(: )?)+/, 'disk quota exceeded')
     : message;
-  const remedy = isFull(cause)
-    ? 'free space on its disk or raise its disk quota'
-    : 'make it writable for this user';
-  const problem = `cannot be used as a data directory (${reason}): ${remedy}, or ${elsewhere}.`;
+  const problem = `cannot be used as a data directory (${reason}): ${remedyFor(cause)}, or ${elsewhere}.`;
   return refusal('unusable', directory, problem, cause);
+}
+
+function remedyFor(cause: unknown): string {
+  if (isFull(cause)) return 'free space on its disk or raise its disk quota';
+  const isIoError = cause instanceof Error && 'code' in cause && cause.code === 'EIO';
+  return isIoError ? 'repair or replace its disk' : 'make it writable for this user';
 }
 
 /** @param name the inaccessible file. */

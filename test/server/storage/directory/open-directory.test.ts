@@ -43,7 +43,7 @@ describe('a state file that cannot be flushed', () => {
 
   it('fails an ordinary start, and the next start finds the same data', async () => {
     const { open, dataId } = await withFailingFile();
-    await assert.rejects(open(), /EIO/);
+    await assert.rejects(open(), /EIO.*repair or replace its disk/);
     assert.equal((await open()).dataId, dataId);
   });
 
