@@ -1,6 +1,7 @@
 import { formatHex } from '../../src/base/bytes.ts';
 import { compareVersions, formatVersion, thresholdVersion } from '../../src/model/version.ts';
 import { isAbsentBefore } from '../../src/model/versioned-value.ts';
+import { versionUnlessCorrupt } from '../../src/server/replica/replica-reads.ts';
 import { type SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
 
 /** One message for each key whose replicas differ. */
@@ -11,6 +12,17 @@ export function differences(cluster: SimulatedCluster, keys: readonly Uint8Array
       ? [`the replicas of ${formatHex(key)} hold ${held.join(', ')}`]
       : [];
   });
+}
+
+/** Whether a key's newest record was first stored after its coordinator had crashed. */
+export function endsWithOrphan(cluster: SimulatedCluster, key: Uint8Array): boolean {
+  const newest = cluster
+    .replicasOf(key)
+    .filter((node) => cluster.isUp(node))
+    .map((node) => versionUnlessCorrupt(cluster.engine(node).parts.storage, key))
+    .sort(compareVersions)
+    .findLast((version) => version !== undefined);
+  return newest !== undefined && cluster.audit.orphans.has(key, newest);
 }
 
 function heldBy(cluster: SimulatedCluster, node: string, key: Uint8Array): string {

@@ -9,7 +9,7 @@ import { realtimeStartMs, SeededRandom } from '../support/simulated-time.ts';
 import { AbsentNode } from './absent-node.ts';
 import { BulkKeys } from './bulk-keys.ts';
 import { Clients, keysOf } from './clients.ts';
-import { differences } from './differences.ts';
+import { differences, endsWithOrphan } from './differences.ts';
 import { Expirers } from './expirers.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { idleProblems } from './idle-nodes.ts';
@@ -236,7 +236,8 @@ export async function quieten(
   const problems = [...(await membershipProblems(cluster)), ...(await idleProblems(cluster))];
   // Let stale clock skew samples age out.
   await cluster.time.advance(2_000);
-  const stale = keepsHints(mode) ? differences(cluster, keys) : [];
+  const tracked = keepsHints(mode) ? keys.filter((key) => !endsWithOrphan(cluster, key)) : [];
+  const stale = differences(cluster, tracked);
   return [...problems, ...stale.map((problem) => `${problem}, and no hint or mark tells of it`)];
 }
 

@@ -9,6 +9,7 @@ import type {
 import { ProofPremises } from '../../checkers/proof-premises.ts';
 import { nameOf, StoredRecords, type WriteIdentity } from '../../checkers/stored-records.ts';
 import type { SimulatedHost } from '../simulated-time.ts';
+import { OrphanedWrites } from './orphaned-writes.ts';
 import { RuleAudit, RuleFindings } from './rule-audit.ts';
 
 /** The calls that coordinators have received for one write. */
@@ -29,6 +30,7 @@ interface Submissions {
  */
 export class WriteAudit {
   readonly stored = new StoredRecords();
+  readonly orphans = new OrphanedWrites();
   readonly #premises = new ProofPremises();
   readonly #findings = new RuleFindings();
   readonly #submissions = new Map<string, Submissions>();
@@ -40,6 +42,7 @@ export class WriteAudit {
   observe(engine: Engine, host: SimulatedHost, dataId: string): void {
     new RuleAudit(this.#findings, engine, host, dataId).start();
     this.#isObserving = true;
+    this.orphans.addProcess(engine.context.node, host);
     this.#observeStorage(engine);
     this.#observeReplica(engine, host);
     this.#observeCoordinator(engine, host);
@@ -78,12 +81,15 @@ export class WriteAudit {
 
   #noteStored(key: Uint8Array, record: VersionedValue): void {
     this.stored.add(key, record);
+    this.orphans.addStored(key, record.version);
     this.#premises.addStored(key, record);
   }
 
   #observeReplica({ context: { node }, parts: { replica } }: Engine, host: SimulatedHost): void {
     const handle = replica.handle.bind(replica);
-    replica.handle = (requests, respond, deadlineMs) =>
+    replica.handle = (requests, respond, deadlineMs) => {
+      for (const request of requests)
+        if ('record' in request) this.orphans.addReceived(request.key, request.record.version);
       handle(
         requests,
         (index, reply) => {
@@ -92,6 +98,7 @@ export class WriteAudit {
         },
         deadlineMs,
       );
+    };
   }
 
   #noteReply(node: string, request: ReplicaRequest | undefined, reply: ReplicaReply): void {
