@@ -18,6 +18,7 @@ import type {
   ReplicaRequest,
 } from '../../../src/server/protocol/replica-messages.ts';
 import { versionUnlessCorrupt } from '../../../src/server/replica/replica-reads.ts';
+import type { Doubt } from '../../../src/server/storage/records/proposals.ts';
 import { visibleVersion } from '../../../src/server/storage/records/visible-version.ts';
 import { QuorumRules } from '../../checkers/quorum-rules.ts';
 import type { SimulatedHost } from '../simulated-time.ts';
@@ -43,7 +44,6 @@ export class RuleAudit {
   readonly #engine: Engine;
   readonly #host: SimulatedHost;
   readonly #dataId: string;
-  readonly #startMs: number;
   /** The innermost call into the replica or the hint store that is running. */
   #running: object | undefined;
 
@@ -53,12 +53,12 @@ export class RuleAudit {
     this.#engine = engine;
     this.#host = host;
     this.#dataId = dataId;
-    this.#startMs = host.monotonicMs();
   }
 
   /** Call before the engine starts. */
   start(): void {
     this.#observeReplica();
+    this.#observeDoubts();
     this.#observeCoordinator();
     this.#observeCopies();
   }
@@ -83,11 +83,6 @@ export class RuleAudit {
     };
     const keep = backlog.hints.keep.bind(backlog.hints);
     backlog.hints.keep = (...hint) => this.#run(hint, () => keep(...hint));
-    const trust = storage.proposals.trust.bind(storage.proposals);
-    storage.proposals.trust = (key) => {
-      if (storage.proposals.isDoubted(key)) this.#checkTrusted(key);
-      trust(key);
-    };
     // A corrupt record is lost, and the other replicas need not have received it.
     storage.corrupt.onFound((key) => this.#findings.rulesOf(key).forget(this.#copyOf(key)));
   }
@@ -115,7 +110,6 @@ export class RuleAudit {
         reply.outcome === 'ok' && rules.addAcknowledgement(node, copy, reply.version);
     // Repair reads without an epoch, and its replies count toward no quorum.
     if (epoch === undefined) return undefined;
-    if (this.#mayHaveGivenUpDoubt()) rules.forget(copy);
     const addReply = rules.beginReply(node, copy);
     return (reply) => {
       if (reply.outcome === 'prepared') addReply('record', reply.version);
@@ -130,20 +124,39 @@ export class RuleAudit {
     };
   }
 
+  #observeDoubts(): void {
+    const { proposals } = this.#engine.parts.storage;
+    const [doubt, trust] = [proposals.doubt.bind(proposals), proposals.trust.bind(proposals)];
+    const beganAtMs = new WeakMap<Doubt, number>();
+    const noteBegun = (key: Uint8Array) => {
+      const begun = proposals.doubtOf(key);
+      if (begun && !beganAtMs.has(begun)) beganAtMs.set(begun, this.#host.monotonicMs());
+    };
+    for (const key of proposals.doubtedKeys()) noteBegun(key);
+    proposals.doubt = (key) => {
+      doubt(key);
+      noteBegun(key);
+    };
+    proposals.trust = (key) => {
+      const ended = proposals.doubtOf(key);
+      const sinceMs = ended && beganAtMs.get(ended);
+      trust(key);
+      if (sinceMs === undefined) return;
+      // A replica that cannot catch up ends a doubt once the reads that could rely on it have timed out.
+      if (this.#host.monotonicMs() - sinceMs < requestLifeMsMax) this.#checkTrusted(key);
+      else this.#findings.rulesOf(key).forget(this.#copyOf(key));
+    };
+  }
+
   /** The replica would serve the key from now on, although a read may not ask for it in time. */
   #checkTrusted(key: Uint8Array): void {
     const { context, parts } = this.#engine;
     const ring = context.ring.current;
     const token = ring.partitioner.tokenOf(key);
-    if (this.#mayHaveGivenUpDoubt() || !ring.holds(context.node, token)) return;
+    if (!ring.holds(context.node, token)) return;
     const version = visibleVersion(parts.storage, key, parts.gcThresholds.gcThresholdOf(token));
     const rules = this.#findings.rulesOf(key);
     this.#report(key, rules.stalenessOf(context.node, this.#copyOf(key), version));
-  }
-
-  /** A replica that cannot catch up ends a doubt once the reads that could rely on it have timed out. */
-  #mayHaveGivenUpDoubt(): boolean {
-    return this.#host.monotonicMs() - this.#startMs >= requestLifeMsMax;
   }
 
   /** A node drops a key when its token moves away, so each tenure has a copy of its own. */
