@@ -1,7 +1,7 @@
 /**
  * The limits on queued and cached work, as one object. Production always uses the defaults. The
- * simulator scales them down together, so that a few callers reach the refusals and evictions that
- * otherwise need thousands.
+ * simulator shrinks them, so that a few callers reach the refusals and evictions that otherwise need
+ * thousands.
  */
 import {
   linkBytesMax,

@@ -1,6 +1,6 @@
 import type { Edit, Mutant, ScenarioMutant } from './mutant.ts';
 
-const dense = { mode: 'dense', profile: {} } as const;
+const dense = { mode: 'dense', profile: { isLossy: false } } as const;
 const outcomeCache = 'src/server/storage/records/outcome-cache.js';
 const overloadedQueues = 'test/scenarios/storage/overloaded-queues.slow.test.js';
 const write = 'src/server/coordinator/quorum/write-operation.js';

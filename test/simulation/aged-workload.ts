@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { encodeText } from '../../src/base/bytes.ts';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
+import { shortValueBytesMax } from '../../src/model/versioned-value.ts';
 import { type SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
 
 interface Session {
@@ -30,7 +31,7 @@ export class AgedWorkload {
   async useSessions(): Promise<void> {
     const { random, time } = this.#cluster;
     const key = `session/${this.#sequence++}`;
-    const value = key.padEnd(100, '.');
+    const value = key.padEnd(random.pick([100, 100, 2 * shortValueBytesMax]), '.');
     const ttlMs = random.pick([0.1, 1, 30, 1_440]) * minuteMs;
     await this.#client.put(key, value, { ttlMs });
     this.#sessions.set(key, { value, expiresAtMs: time.nowMs + ttlMs });

@@ -6,6 +6,7 @@
  * lives through a GC round. Now and then a node dies for hours or days, and the others restart.
  */
 import assert from 'node:assert/strict';
+import { requestLifeMsMax } from '../../src/base/limits.ts';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { rangeOfPrefix } from '../../src/model/key-range.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
@@ -30,6 +31,7 @@ export async function runAgedSeed(options: RunOptions): Promise<RunOutcome> {
   const { nodes = [3, 3, 4, 3, 5][seed % 5] ?? 3, durationMs = 30 * dayMs } = profile ?? {};
   const errors = new Set<string>();
   const logger = { ...silentLogger, error: (event: string) => void errors.add(`logged: ${event}`) };
+  const scarcity = new Scarcity(options);
   const cluster = await SimulatedCluster.start({
     nodes,
     seed,
@@ -37,14 +39,15 @@ export async function runAgedSeed(options: RunOptions): Promise<RunOutcome> {
     isDurable: true,
     isAudited: true,
     partitioner: hashPartitioner,
-    capacity: new Scarcity(options).limits,
+    capacity: scarcity.limits,
   });
   const { network, random, time } = cluster;
   const trace = new TraceHash();
   network.delayMs = () => 1 + random.below(3);
   network.onArrival = (from, to) => trace.add(`${time.nowMs}${from}${to}`);
   const prober = new Prober(time);
-  await new AgedRun(cluster, await time.settle(connectClient(cluster)), prober).run(durationMs);
+  const client = await time.settle(connectClient(cluster));
+  await new AgedRun(cluster, client, prober).run(durationMs, scarcity);
   const problems = [...prober.problems, ...errors, ...cluster.audit.problems()];
   if (problems.length === 0) problems.push(...(await idleProblems(cluster)));
   return { problems, operations: prober.runs, hash: trace.hash, faults: [], calls: [] };
@@ -70,14 +73,19 @@ class AgedRun {
     this.#workload = new AgedWorkload(cluster, client);
   }
 
-  async run(durationMs: number): Promise<void> {
+  async run(durationMs: number, scarcity: Scarcity): Promise<void> {
     const { random, time } = this.#cluster;
     const mirror = this.#client.mirror<string>('config/');
     // A lease survives only skips that are well below its TTL.
     const resign = this.#lead('permanent', 2 * dayMs);
     await this.#runWithoutSkips();
     while (time.nowMs < durationMs && this.#prober.problems.length === 0) {
-      await this.#skip(random.pick([2, 12, 60, 360, 600]) * minuteMs);
+      const skip = () => this.#skip(random.pick([2, 12, 60, 360, 600]) * minuteMs);
+      if (scarcity.isEnabled && random.fraction() < 0.1) {
+        // No call may fail, so only the overdue background tasks meet the overload.
+        await scarcity.during(this.#cluster, skip);
+        await time.advance(2 * requestLifeMsMax);
+      } else await skip();
       await this.#serve();
       await time.advance(2_000);
       await this.#verify();

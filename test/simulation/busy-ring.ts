@@ -4,6 +4,7 @@
  * needs the replica: in a ring of two, or while another replica is down.
  */
 import { encodeText } from '../../src/base/bytes.ts';
+import { defaultCapacity } from '../../src/base/capacity-limits.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { everything, rangeOfPrefix } from '../../src/model/key-range.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../src/model/partitioner.ts';
@@ -43,6 +44,7 @@ const jointMs = 4_000;
 export async function probeBusyRing(
   seed: number,
   wanted: Partial<BusyRing> = {},
+  capacity = defaultCapacity,
 ): Promise<readonly string[]> {
   const random = new SeededRandom(seed * 2 + 51_203);
   const settings: BusyRing = {
@@ -58,6 +60,8 @@ export async function probeBusyRing(
     nodes: change.nodes,
     mode: 'BOTH',
     isDurable: true,
+    isAudited: true,
+    capacity,
     partitioner: random.pick([hashPartitioner, byteOrderedPartitioner]),
     flushMs: () => settings.flushMs * (1 - random.fraction() / 2),
   });
@@ -85,7 +89,8 @@ export async function probeBusyRing(
   }
   await time.settle(load.stop());
   const failures = [...load.failures].map(([call, count]) => `${count} × ${call}`);
-  return failures.length === 0 ? [] : [`${JSON.stringify(settings)}: ${failures.join(', ')}`];
+  const problems = [...cluster.audit.problems(), ...failures];
+  return problems.length === 0 ? [] : [`${JSON.stringify(settings)}: ${problems.join(', ')}`];
 }
 
 function isMoving({ places }: Ring): boolean {

@@ -86,6 +86,6 @@ function withLosses(profile: Profile, random: SeededRandom): Profile {
     expiring: chance(0.15) ? 0.3 : 0,
     listers: chance(0.15) ? 1 : 0,
     watchers: chance(0.15) ? 2 : 0,
-    lockers: chance(0.05) ? 3 : 0,
+    lockers: chance(0.1) ? 3 : 0,
   };
 }

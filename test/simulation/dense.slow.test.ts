@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { Call } from '../checkers/history.ts';
 import { isSoak } from '../support/long-suite.ts';
 import { checkSeeds, drawSeeds } from './check-seeds.ts';
 import { runDenseSeed } from './dense.ts';
@@ -7,6 +8,15 @@ import { runDenseSeed } from './dense.ts';
 describe('one key with every kind of write', () => {
   it('upholds every guarantee under faults that messages trigger', (context) =>
     checkSeeds(drawSeeds(isSoak ? 500 : 12), context, 'dense'));
+
+  // A single lossy seed may fail most of its calls, so the mode itself requires no share of successes.
+  it('answers a third of the calls while single messages fail', async () => {
+    const calls: Call[] = [];
+    for (const seed of drawSeeds(4))
+      calls.push(...(await runDenseSeed({ seed, profile: { isLossy: true } })).calls);
+    const succeeded = calls.filter(({ outcome }) => outcome === 'ok').length;
+    assert.ok(succeeded >= calls.length / 3, `${succeeded} of ${calls.length} calls succeeded`);
+  });
 
   it('is deterministic, and can be replayed without its faults', async () => {
     const [one, again] = [await runDenseSeed({ seed: 1 }), await runDenseSeed({ seed: 1 })];

@@ -104,7 +104,7 @@ class DenseRun {
     await time.settle(clients.readAll());
     if (profile.watchers > 0) await time.advance(2_000);
     problems.push(...listers.problems, ...(await watchers.problems([key])));
-    const isDiskLost = this.#messages.diskLostAtMs !== undefined;
+    const { isDiskLost } = this.#messages;
     if (problems.length === 0) problems.push(...clients.recorder.losses({ isDiskLost }));
     problems.unshift(...cluster.audit.problems(), ...this.#historyProblems(calls, isDiskLost));
     for (const call of calls) this.#trace.add(`${call.endMs}${call.outcome}${call.version}`);
@@ -142,7 +142,8 @@ class DenseRun {
   /** A rebuild copies nothing until all earlier requests have ended, which takes longer than most loads. */
   async #loadDuringRebuild(): Promise<void> {
     const { time } = this.#cluster;
-    const untilCopyMs = (this.#messages.diskLostAtMs ?? -Infinity) + requestLifeMsMax - time.nowMs;
+    const untilCopyMs =
+      (this.#messages.rebuildStartMs ?? -Infinity) + requestLifeMsMax - time.nowMs;
     if (untilCopyMs <= 0) return;
     await time.advance(untilCopyMs);
     await this.#runLoad(this.#phases.slice(-1));

@@ -57,11 +57,24 @@ export interface LivenessOptions extends RunOptions {
   readonly permanentFault?: PermanentFault | undefined;
 }
 
-const situations = { 'busy ring': probeBusyRing, 'slow disks': probeSlowDisks };
+const situations = {
+  none: async () => [],
+  'busy ring': (options: RunOptions) => probeBusyRing(options.seed, {}, scarcityOf(options).limits),
+  'slow disks': ({ seed }: RunOptions) => probeSlowDisks(seed),
+};
+
+function scarcityOf(options: RunOptions): Scarcity {
+  const scarcity = new Scarcity(options);
+  const { limits } = scarcity;
+  // An evicted promise preempts the ballots of other keys. With fewer promises than the probes have keys
+  // in use, their conditional writes can time out on slow links.
+  Object.assign(limits, { promisedBallotsMax: Math.max(limits.promisedBallotsMax, 256) });
+  return scarcity;
+}
 
 export async function runLivenessSeed(options: LivenessOptions): Promise<RunOutcome> {
   const { situation } = livenessProfileOf(options.seed, options.profile);
-  const problems = situation === 'none' ? [] : await situations[situation](options.seed);
+  const problems = await situations[situation](options);
   const outcome = await new LivenessRun(options).run();
   return { ...outcome, problems: [...problems, ...outcome.problems] };
 }
@@ -85,11 +98,8 @@ class LivenessRun {
     // With a 0.1.0 node, an interrupted GC round blocks creates until all nodes are back.
     const versions = this.#profile.olderReleases.filter((version) => version !== '0.1.0');
     this.#releases = new Releases(options.seed, versions);
-    this.#scarcity = new Scarcity(options);
+    this.#scarcity = scarcityOf(options);
     const { limits } = this.#scarcity;
-    // An evicted promise preempts the ballots of other keys. With fewer promises than the probes have keys
-    // in use, their conditional writes can time out on slow links.
-    Object.assign(limits, { promisedBallotsMax: Math.max(limits.promisedBallotsMax, 256) });
     this.#cluster = clusterOf(options.seed, this.#profile, this.#random, this.#releases, limits);
     this.#faults = new Faults(this.#cluster, keysOf(this.#profile));
     this.#clients = new Clients(this.#cluster, this.#random, this.#profile);

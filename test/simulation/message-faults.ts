@@ -5,6 +5,7 @@
  * Each phase of a seed draws its own rules, and omits most combinations of message and fault (swarm testing).
  */
 import type { Engine } from '../../src/server/node/engine.ts';
+import { peerOperations } from '../../src/server/peers/codecs/peer-operations.ts';
 import type { ReplicaClient } from '../../src/server/protocol/ports.ts';
 import {
   failedReply,
@@ -20,8 +21,7 @@ type Mishap = 'lose-request' | 'lose-reply' | 'delay-request' | 'delay-reply';
 
 const writes: readonly Operation[] = ['prepare', 'accept', 'replicate', 'store'];
 const reads: readonly Operation[] = ['read-value', 'read-version', 'query-clock', 'read-slice'];
-const others: readonly Operation[] = ['acquire-advisory-lease', 'list-proposals', 'list', 'watch'];
-const operations = [...writes, ...reads, ...others];
+const allOperations = Object.keys(peerOperations) as readonly Operation[];
 const mishaps: readonly Mishap[] = ['lose-request', 'lose-reply', 'delay-request', 'delay-reply'];
 
 /** The longest delay of a message, and the longest fault that one triggers. */
@@ -46,6 +46,10 @@ interface NodeFault {
 
 /** Draws the rules of one phase. @param faultKinds the faults of nodes that rules may have. */
 export function planRules(random: SeededRandom, faultKinds: readonly FaultKind[]): MessageRule[] {
+  // Every call consists of writes and reads. Too many rules for the other messages would rarely apply.
+  const operations = allOperations.filter(
+    (each) => writes.includes(each) || reads.includes(each) || random.fraction() < 0.3,
+  );
   const drawSingle = (links: MessageRule['links'], share: number) =>
     operations.flatMap((operation) =>
       mishaps.flatMap((effect): MessageRule[] => {
@@ -93,8 +97,9 @@ export function faultOf(
 
 /** Applies rules to the requests of every node that starts after its construction. */
 export class MessageFaults {
-  /** When a node lost its disk, if one has. */
-  diskLostAtMs: number | undefined;
+  isDiskLost = false;
+  /** When a node last started with an unfinished rebuild. */
+  rebuildStartMs: number | undefined;
   readonly #cluster: SimulatedCluster;
   readonly #faults: Faults;
   readonly #random: SeededRandom;
@@ -113,7 +118,7 @@ export class MessageFaults {
   /** Replaces the rules. Without any, messages pass unchanged. */
   apply(rules: readonly MessageRule[]): void {
     this.#isActive = rules.length > 0;
-    for (const operation of operations)
+    for (const operation of allOperations)
       this.#rules.set(
         operation,
         rules.filter((rule) => rule.operations.includes(operation)),
@@ -127,7 +132,8 @@ export class MessageFaults {
     this.#chosen = [0, 1].flatMap(() => replicas.splice(this.#random.below(replicas.length), 1));
   }
 
-  #intercept({ context, parts: { replicas } }: Engine, host: SimulatedHost): void {
+  #intercept({ context, parts: { rebuild, replicas } }: Engine, host: SimulatedHost): void {
+    if (rebuild !== undefined) this.rebuildStartMs = this.#cluster.time.nowMs;
     const clientOf = replicas.clientOf.bind(replicas);
     replicas.clientOf = (node) =>
       this.#isActive ? this.#faulty(clientOf(node), host, context.node, node) : clientOf(node);
@@ -174,9 +180,9 @@ export class MessageFaults {
       if (typeof effect === 'string' || effect.after !== moment || !this.#isActive) continue;
       const { kind, victim, countMax } = effect;
       const count = this.#counts.get(effect) ?? 0;
-      if (count >= countMax || (kind === 'lose-disk' && this.diskLostAtMs !== undefined)) continue;
+      if (count >= countMax || (kind === 'lose-disk' && this.isDiskLost)) continue;
       this.#counts.set(effect, count + 1);
-      if (kind === 'lose-disk') this.diskLostAtMs = this.#cluster.time.nowMs;
+      if (kind === 'lose-disk') this.isDiskLost = true;
       const [node, other] = victim === 'replica' ? [to, from] : [from, to];
       const [durationMs, detail] = [this.#drawMs(10), this.#random.fraction()];
       // A request needs a moment to leave its node and arrive.

@@ -1,7 +1,7 @@
 /**
  * Combines the situation of any mode with small limits. In a third of the seeds, a random subset of the
- * capacity limits is small for the whole run, but large enough for every check to succeed. While the mode's
- * faults last, another subset is so small that requests fail, and disks or one link may be throttled.
+ * capacity limits is small from the start, but large enough for every check to succeed. For a period that the
+ * mode chooses, another subset is so small that requests fail, and disks or one link may be throttled.
  */
 import { type CapacityLimits, defaultCapacity } from '../../src/base/capacity-limits.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
@@ -11,8 +11,8 @@ import type { RunOptions } from './run-seed.ts';
 
 const kibibyte = 1_024;
 
-/** The smallest value of each limit for a whole run and, if it can change at run time, during faults. */
-const minimums: Record<keyof CapacityLimits, readonly [always: number, duringFaults?: number]> = {
+/** The smallest value of each limit at the start and, if it can change at run time, during the overload. */
+const minimums: Record<keyof CapacityLimits, readonly [atStart: number, inOverload?: number]> = {
   requestsInFlightMax: [256, 2],
   requestBytesInFlightMax: [1_024 * kibibyte, 2 * kibibyte],
   readBytesInFlightMax: [1_024 * kibibyte, 256],
@@ -32,7 +32,7 @@ const minimums: Record<keyof CapacityLimits, readonly [always: number, duringFau
   grantorBallotsMax: [1],
   promisedBallotsMax: [2],
   cachedOutcomesMax: [4],
-  clientCallsMax: [256, 2],
+  clientCallsMax: [256],
   retryReserve: [16],
 };
 
