@@ -1,12 +1,13 @@
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { ringOfOrigin } from '../../../model/ring-origin.ts';
 import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
+import { isSystemError } from '../../../runtime/system-error.ts';
 import { StorageError } from '../tables/storage-error.ts';
 import type { DirectoryIdentity } from './directory-identity.ts';
 
 /**
  * The errors with which a node refuses a data directory. Each names the problem and the remedy. A
- * refused directory is left unchanged.
+ * directory that is refused for its contents is left unchanged.
  */
 
 /** The machine-readable `refused` detail. `former` covers every data format mismatch. */
@@ -52,8 +53,8 @@ export function unusable(directory: string, cause: unknown): QuorateError {
 
 function remedyFor(cause: unknown): string {
   if (isFull(cause)) return 'free space on its disk or raise its disk quota';
-  const isIoError = cause instanceof Error && 'code' in cause && cause.code === 'EIO';
-  return isIoError ? 'repair or replace its disk' : 'make it writable for this user';
+  if (!isSystemError(cause, 'EIO')) return 'make it writable for this user';
+  return 'repair its disk, or replace the disk and start this node once with --rebuild --join HOST:PORT';
 }
 
 /** @param name the inaccessible file. */

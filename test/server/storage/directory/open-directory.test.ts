@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict';
+import { constants } from 'node:os';
 import { describe, it } from 'node:test';
+import { unusable } from '../../../../src/server/storage/directory/refusal.ts';
+import { noStoredRing } from '../../../../src/server/storage/state/stored-ring.ts';
 import { SimulatedDisk } from '../../../support/disk/simulated-disk.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 import { plain, sampleState } from '../state/states.ts';
@@ -32,6 +35,26 @@ describe('a state that a killed process has not flushed', () => {
   }
 });
 
+describe('a ring that a killed process has not flushed', () => {
+  it('survives a power loss once the next process has read it', async () => {
+    const { time, disk, open } = setUp();
+    const ring = { ...noStoredRing, formerCluster: '0123456789abcdef0123456789abcdef' };
+    void (await open()).ringFile.write(ring);
+    await time.advance(1);
+    for (const crash of ['cached', 'lost'] as const) {
+      disk.fileSystem.crash(crash);
+      assert.equal((await open()).ringFile.read().formerCluster, ring.formerCluster);
+    }
+  });
+});
+
+describe('an I/O error that LMDB reports by its number', () => {
+  it('is blamed on the disk', () => {
+    const cause = Object.assign(new Error('Input/output error'), { code: constants.errno.EIO });
+    assert.match(unusable('/data', cause).message, /repair its disk/);
+  });
+});
+
 describe('a state file that cannot be flushed', () => {
   async function withFailingFile() {
     const { disk, open } = setUp();
@@ -43,7 +66,7 @@ describe('a state file that cannot be flushed', () => {
 
   it('fails an ordinary start, and the next start finds the same data', async () => {
     const { open, dataId } = await withFailingFile();
-    await assert.rejects(open(), /EIO.*repair or replace its disk/);
+    await assert.rejects(open(), /EIO.*repair its disk/);
     assert.equal((await open()).dataId, dataId);
   });
 
