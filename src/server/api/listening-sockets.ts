@@ -32,8 +32,8 @@ interface ListeningComponents {
  * probes its connection would stay open forever after a network failure.
  */
 const probeAfterMs = 60_000;
-const sharedPortWarning =
-  'port is already in use: except in a reload, give each node its own ports';
+/** Not a warning, because a reload shares the port on purpose. */
+const sharedPortNotice = 'port is already in use: except in a reload, give each node its own ports';
 
 /**
  * Binds one port on every address of a host. Each socket belongs to an HTTP server, because Node
@@ -62,7 +62,7 @@ export class ListeningSockets {
       let bound = port;
       await bindAll(ips, async (ip) => {
         if (cluster.isWorker && !exclusive && (await isInUse(ip, port)))
-          this.#components.logger.warn(sharedPortWarning, { address });
+          this.#components.logger.info(sharedPortNotice, { address });
         bound = await this.#listenOn(ip, bound, exclusive);
       });
       return bound;

@@ -55,7 +55,7 @@ describe("under Node's cluster module", { timeout: 120_000 }, () => {
   });
 
   for (const kind of ['client', 'peer']) {
-    it(`a node warns if it shares the ${kind} port of another node, as in a reload`, async (context) => {
+    it(`a node logs that it shares the ${kind} port of another node, as in a reload`, async (context) => {
       const [port = 0, peerPort = 0, other = 0] = await freePorts(3);
       const start = (client: number, peer: number) => {
         const replicas = writeReplicas(folder.path, [client], 'replicas.txt', [peer]);
@@ -66,8 +66,8 @@ describe("under Node's cluster module", { timeout: 120_000 }, () => {
       const second = kind === 'client' ? start(port, other) : start(other, peerPort);
       assert.equal(await second.outcome, 'ready');
       const shared = kind === 'client' ? port : peerPort;
-      const warning = new RegExp(`^(?=.*already in use).*127.0.0.1:${shared}`, 'm');
-      await until('the node warns', () => warning.test(second.stderr));
+      const notice = new RegExp(`^(?=.*already in use).*127.0.0.1:${shared}`, 'm');
+      await until('the node logs it', () => notice.test(second.stderr));
       // Supervisors wait for `listening`, and bind privileged ports for their workers.
       await until('the primary is told', () => second.sharedPorts.length === 2);
       assert.doesNotMatch(first.stderr, /already in use/);
