@@ -236,6 +236,7 @@ export async function quieten(
   const problems = [...(await membershipProblems(cluster)), ...(await idleProblems(cluster))];
   // Let stale clock skew samples age out.
   await cluster.time.advance(2_000);
+  // No hint or mark covers a write that is first stored after its coordinator's restart.
   const tracked = keepsHints(mode) ? keys.filter((key) => !endsWithOrphan(cluster, key)) : [];
   const stale = differences(cluster, tracked);
   return [...problems, ...stale.map((problem) => `${problem}, and no hint or mark tells of it`)];

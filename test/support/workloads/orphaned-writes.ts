@@ -1,34 +1,39 @@
 import { bytesToMapKey } from '../../../src/base/bytes.ts';
 import { formatVersion, type Version } from '../../../src/model/version.ts';
-import type { SimulatedHost } from '../simulated-time.ts';
 
 /**
- * Finds writes that no replica had stored when their coordinator crashed, but that a slow disk stored
- * later. Such a write was never acknowledged. The repair that follows the crash may run before the write
- * is stored, so only a read or anti-entropy copies it to the other replicas.
+ * Finds puts and deletes that a slow disk first stores after their coordinator has restarted. Such a write
+ * was never acknowledged. The repair that follows the restart may run before the write is stored, so only a
+ * read or anti-entropy copies it to the other replicas.
  */
 export class OrphanedWrites {
-  readonly #hosts = new Map<string, SimulatedHost>();
-  /** The coordinator's process until the write is first stored, and then whether that process was dead. */
-  readonly #writes = new Map<string, SimulatedHost | boolean | undefined>();
+  /** How often each node has started. */
+  readonly #starts = new Map<string, number>();
+  /** For each write that has reached a replica, the start of its coordinator in which it was sent. */
+  readonly #received = new Map<string, number | undefined>();
+  readonly #stored = new Set<string>();
+  readonly #orphans = new Set<string>();
 
-  addProcess(node: string, host: SimulatedHost): void {
-    this.#hosts.set(node, host);
+  addStart(node: string): void {
+    this.#starts.set(node, (this.#starts.get(node) ?? 0) + 1);
   }
 
+  /** Call only for an unconditional write, whose version names its coordinator. */
   addReceived(key: Uint8Array, version: Version): void {
     const id = idOf(key, version);
-    if (!this.#writes.has(id)) this.#writes.set(id, this.#hosts.get(version.node));
+    if (!this.#received.has(id)) this.#received.set(id, this.#starts.get(version.node));
   }
 
   addStored(key: Uint8Array, version: Version): void {
     const id = idOf(key, version);
-    const coordinator = this.#writes.get(id);
-    if (typeof coordinator !== 'boolean') this.#writes.set(id, coordinator?.isDead ?? false);
+    if (this.#stored.has(id)) return;
+    this.#stored.add(id);
+    if (this.#received.has(id) && this.#received.get(id) !== this.#starts.get(version.node))
+      this.#orphans.add(id);
   }
 
   has(key: Uint8Array, version: Version): boolean {
-    return this.#writes.get(idOf(key, version)) === true;
+    return this.#orphans.has(idOf(key, version));
   }
 }
 

@@ -42,7 +42,7 @@ export class WriteAudit {
   observe(engine: Engine, host: SimulatedHost, dataId: string): void {
     new RuleAudit(this.#findings, engine, host, dataId).start();
     this.#isObserving = true;
-    this.orphans.addProcess(engine.context.node, host);
+    this.orphans.addStart(engine.context.node);
     this.#observeStorage(engine);
     this.#observeReplica(engine, host);
     this.#observeCoordinator(engine, host);
@@ -89,7 +89,8 @@ export class WriteAudit {
     const handle = replica.handle.bind(replica);
     replica.handle = (requests, respond, deadlineMs) => {
       for (const request of requests)
-        if ('record' in request) this.orphans.addReceived(request.key, request.record.version);
+        if (request.operation === 'store')
+          this.orphans.addReceived(request.key, request.record.version);
       handle(
         requests,
         (index, reply) => {
