@@ -3,6 +3,7 @@ import { compareVersions, formatVersion, thresholdVersion } from '../../src/mode
 import { isAbsentBefore } from '../../src/model/versioned-value.ts';
 import { versionUnlessCorrupt } from '../../src/server/replica/replica-reads.ts';
 import { type SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
+import { realtimeStartMs } from '../support/simulated-time.ts';
 
 /** One message for each key whose replicas differ. */
 export function differences(cluster: SimulatedCluster, keys: readonly Uint8Array[]): string[] {
@@ -14,7 +15,7 @@ export function differences(cluster: SimulatedCluster, keys: readonly Uint8Array
   });
 }
 
-/** Whether a key's newest record was first stored after its coordinator had crashed. */
+/** Whether a key's newest record was first stored after its coordinator had restarted. */
 export function endsWithOrphan(cluster: SimulatedCluster, key: Uint8Array): boolean {
   const newest = cluster
     .replicasOf(key)
@@ -39,7 +40,10 @@ function heldBy(cluster: SimulatedCluster, node: string, key: Uint8Array): strin
     // A bootstrapping replica stores a threshold as a tombstone, which equals the implicit one.
     const implicit = thresholdVersion(cluster.gcThresholdOf(node, token));
     if (compareVersions(version, implicit) === 0) return '';
-    return `${formatVersion(version)} ${value === undefined ? 'deleted' : textOf(value)}`;
+    if (value === undefined) return `${formatVersion(version)} deleted`;
+    // Each replica drops the bytes of an expired value in its own time.
+    const isExpired = (value.expireTimeMs ?? Infinity) < realtimeStartMs + cluster.time.nowMs;
+    return `${formatVersion(version)} ${isExpired ? `expired at ${value.expireTimeMs}` : textOf(value)}`;
   } catch {
     return `a corrupt record on ${node}`;
   }

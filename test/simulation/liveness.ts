@@ -66,9 +66,10 @@ const situations = {
 function scarcityOf(options: RunOptions): Scarcity {
   const scarcity = new Scarcity(options);
   const { limits } = scarcity;
-  // An evicted promise preempts the ballots of other keys. With fewer promises than the probes have keys
-  // in use, their conditional writes can time out on slow links.
-  Object.assign(limits, { promisedBallotsMax: Math.max(limits.promisedBallotsMax, 256) });
+  // The probes run concurrently, and must succeed on slow links. An evicted promise preempts the ballots of
+  // other keys, and a call that waits for room in a pipeline uses up its timeout.
+  for (const name of ['promisedBallotsMax', 'pipelineCallsMax'] as const)
+    Object.assign(limits, { [name]: Math.max(limits[name], 256) });
   return scarcity;
 }
 
