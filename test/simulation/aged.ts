@@ -83,7 +83,7 @@ class AgedRun {
       const skip = () => this.#skip(random.pick([2, 12, 60, 360, 600]) * minuteMs);
       if (scarcity.isEnabled && random.fraction() < 0.1) {
         // No call may fail, so only the overdue background tasks meet the overload.
-        await scarcity.during(this.#cluster, skip);
+        await scarcity.during(this.#cluster, () => skip().then(() => time.advance(5_000)));
         await time.advance(2 * requestLifeMsMax);
       } else await skip();
       await this.#serve();

@@ -21,7 +21,10 @@ type Mishap = 'lose-request' | 'lose-reply' | 'delay-request' | 'delay-reply';
 
 const writes: readonly Operation[] = ['prepare', 'accept', 'replicate', 'store'];
 const reads: readonly Operation[] = ['read-value', 'read-version', 'query-clock', 'read-slice'];
-const allOperations = Object.keys(peerOperations) as readonly Operation[];
+/** The dense mode has no tombstone GC, imports or traffic samples. */
+const allOperations = (Object.keys(peerOperations) as readonly Operation[]).filter(
+  (operation) => !/^gc-|-batch$|-sample$/.test(operation),
+);
 const mishaps: readonly Mishap[] = ['lose-request', 'lose-reply', 'delay-request', 'delay-reply'];
 
 /** The longest delay of a message, and the longest fault that one triggers. */
@@ -46,7 +49,7 @@ interface NodeFault {
 
 /** Draws the rules of one phase. @param faultKinds the faults of nodes that rules may have. */
 export function planRules(random: SeededRandom, faultKinds: readonly FaultKind[]): MessageRule[] {
-  // Every call consists of writes and reads. Too many rules for the other messages would rarely apply.
+  // Messages other than writes and reads are rare, so each phase draws rules for only 30% of their kinds.
   const operations = allOperations.filter(
     (each) => writes.includes(each) || reads.includes(each) || random.fraction() < 0.3,
   );
