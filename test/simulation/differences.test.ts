@@ -38,6 +38,21 @@ describe('a put that a slow disk stores after its coordinator has crashed', () =
   });
 });
 
+describe('a put that every disk stores after its deadline', () => {
+  it('may stay on a minority', async () => {
+    const cluster = await start(3);
+    const disks = cluster.names.map((node) => cluster.disk(node).fileSystem);
+    for (const disk of disks) disk.stall();
+    const { coordinator } = cluster.engine('replica0').parts;
+    const put = coordinator.write({ ...request, timeoutMs: 100, value: textValue('2') });
+    await assert.rejects(cluster.time.settle(put), { mayHaveApplied: true });
+    await cluster.time.advance(100);
+    for (const disk of disks) disk.resume();
+    await cluster.time.until(() => cluster.held('replica1', 7) === '2');
+    assert.equal(endsWithOrphan(cluster, key), true);
+  });
+});
+
 describe('a conditional write whose version names a crashed node', () => {
   it('must be repaired', async () => {
     const cluster = await start(5);

@@ -15,7 +15,7 @@ export function differences(cluster: SimulatedCluster, keys: readonly Uint8Array
   });
 }
 
-/** Whether a key's newest record was first stored after its coordinator had restarted. */
+/** Whether a key's newest record was first stored after its coordinator had given it up. */
 export function endsWithOrphan(cluster: SimulatedCluster, key: Uint8Array): boolean {
   const newest = cluster
     .replicasOf(key)

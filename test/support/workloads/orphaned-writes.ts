@@ -2,15 +2,16 @@ import { bytesToMapKey } from '../../../src/base/bytes.ts';
 import { formatVersion, type Version } from '../../../src/model/version.ts';
 
 /**
- * Finds puts and deletes that a slow disk first stores after their coordinator has restarted. Such a write
- * was never acknowledged. The repair that follows the restart may run before the write is stored, so only a
- * read or anti-entropy copies it to the other replicas.
+ * Finds puts and deletes that a slow disk first stores after their deadline, or after their coordinator has
+ * restarted. Such a write was never acknowledged. The coordinator may have marked its token dirty instead of
+ * keeping a hint, and that repair may run before the write is stored. Only a read or anti-entropy then
+ * copies the write to the other replicas.
  */
 export class OrphanedWrites {
   /** How often each node has started. */
   readonly #starts = new Map<string, number>();
-  /** For each write that has reached a replica, the start of its coordinator in which it was sent. */
-  readonly #received = new Map<string, number | undefined>();
+  /** For each write that has reached a replica, whether its coordinator has given it up by now. */
+  readonly #received = new Map<string, () => boolean>();
   readonly #stored = new Set<string>();
   readonly #orphans = new Set<string>();
 
@@ -19,17 +20,16 @@ export class OrphanedWrites {
   }
 
   /** Call only for an unconditional write, whose version names its coordinator. */
-  addReceived(key: Uint8Array, version: Version): void {
-    const id = idOf(key, version);
-    if (!this.#received.has(id)) this.#received.set(id, this.#starts.get(version.node));
+  addReceived(key: Uint8Array, version: Version, isOverdue: () => boolean): void {
+    const [id, start] = [idOf(key, version), this.#starts.get(version.node)];
+    if (this.#received.has(id)) return;
+    this.#received.set(id, () => isOverdue() || this.#starts.get(version.node) !== start);
   }
 
   addStored(key: Uint8Array, version: Version): void {
     const id = idOf(key, version);
-    if (this.#stored.has(id)) return;
+    if (!this.#stored.has(id) && this.#received.get(id)?.()) this.#orphans.add(id);
     this.#stored.add(id);
-    if (this.#received.has(id) && this.#received.get(id) !== this.#starts.get(version.node))
-      this.#orphans.add(id);
   }
 
   has(key: Uint8Array, version: Version): boolean {

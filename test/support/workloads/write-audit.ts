@@ -88,9 +88,10 @@ export class WriteAudit {
   #observeReplica({ context: { node }, parts: { replica } }: Engine, host: SimulatedHost): void {
     const handle = replica.handle.bind(replica);
     replica.handle = (requests, respond, deadlineMs) => {
+      const isOverdue = () => deadlineMs !== undefined && host.monotonicMs() > deadlineMs;
       for (const request of requests)
         if (request.operation === 'store')
-          this.orphans.addReceived(request.key, request.record.version);
+          this.orphans.addReceived(request.key, request.record.version, isOverdue);
       handle(
         requests,
         (index, reply) => {
