@@ -60,6 +60,10 @@ export async function probeClockSteps(
     leadMsMax = Math.max(leadMsMax, time.wallOffsetMs);
     for (const node of restarted) boot(node);
     await time.advance(4_000);
+    if (step < idleStep) continue;
+    await expect('a lease stays held across a step', async () =>
+      assert.equal((await takeIdle('second')).applied, false),
+    );
   }
   prober.problems.push(...(await lockers.problems()));
   time.skip(gcScanMs, 4_000);

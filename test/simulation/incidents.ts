@@ -24,7 +24,9 @@ const coldKeys = [20, 60, 100, 140, 180, 220];
 export async function runIncidentSeed(options: RunOptions): Promise<RunOutcome> {
   const { seed, profile: wanted } = options;
   const choices = new SeededRandom(seed * 2 + 91);
-  const incident = wanted?.incident ?? choices.pick(Object.keys(incidents) as Incident[]);
+  // Consecutive seeds cover every kind.
+  const kinds = Object.keys(incidents) as Incident[];
+  const incident = wanted?.incident ?? kinds[seed % kinds.length] ?? assert.fail('no incident');
   const profile = { ...incidentProfileOf(seed, choices, incident), ...wanted };
   const random = new SeededRandom(seed);
   const scarcity = new Scarcity(options);

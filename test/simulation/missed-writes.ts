@@ -1,4 +1,4 @@
-/** Checks that hinted handoff and read repair catch up a replica long before anti-entropy would. */
+/** Checks that each kind of repair catches up a replica on its own. */
 import { encodeText } from '../../src/base/bytes.ts';
 import { reached } from '../../src/base/rare-paths.ts';
 import { keepsHints } from '../../src/model/repair-mode.ts';
@@ -16,11 +16,12 @@ const replayMsMax = 3_000;
 const noticedAfterMs = 2_100;
 const periodicReplayMsMax = 12_000;
 const convergeMsMax = 60_000;
+const antiEntropyMs = 25 * 60 * 60_000;
 
 /**
  * One node of a quiet cluster fails while keys are written, and returns. With hints, every holder
- * must start its replay at once. Otherwise the keys are read in one burst, which often exceeds the
- * limits of read repair. In both cases the replicas must converge.
+ * must start its replay at once. With read repair, the keys are read in one burst, which often exceeds its
+ * limits. With neither, a day passes, so that anti-entropy runs. In each case the replicas must converge.
  *
  * @returns any violations.
  */
@@ -31,7 +32,7 @@ export async function probeMissedWrites(
   capacity: ScaledCapacity,
 ): Promise<readonly string[]> {
   const { network, ring, time } = cluster;
-  if (!profile.missedWrites || profile.mode === 'NONE' || ring.nodes.length < 2) return [];
+  if (!profile.missedWrites || ring.nodes.length < 2) return [];
   const random = new SeededRandom(seed * 2 + 73);
   const recorder = new CallRecorder(cluster);
   const node = random.pick(ring.owners);
@@ -41,6 +42,9 @@ export async function probeMissedWrites(
   );
   // A very slow frame would make a replica unreachable.
   network.delayMs = () => random.below(profile.delayMsMax + 1);
+  const existing = new Set(keys.filter(() => random.fraction() < 0.5));
+  const put = { by: node, kind: 'put', level: 'ALL', timeoutMs: 2_000 } as const;
+  await time.settle(Promise.all([...existing].map((key) => recorder.call({ ...put, key }))));
   // A full disk leaves the links up, so that only ZooKeeper can announce the node's return.
   const mayFill = profile.hasZookeeper && keepsHints(profile.mode);
   const kind = random.pick(['kill', 'pause', 'isolate', mayFill ? 'full' : 'kill'] as const);
@@ -51,7 +55,7 @@ export async function probeMissedWrites(
     await recorder.call({
       by: random.pick(others),
       key,
-      kind: 'put',
+      kind: existing.has(key) ? random.pick(['put', 'delete'] as const) : 'put',
       level: 'ONE',
       timeoutMs: 500,
     });
@@ -63,6 +67,10 @@ export async function probeMissedWrites(
     const limitMs = isNoticed ? replayMsMax : periodicReplayMsMax;
     const problems = await lateReplays(cluster, node, kind === 'full', limitMs);
     return [...problems, ...(await unconverged(cluster, keys, `${node} returned`))];
+  }
+  if (profile.mode === 'NONE') {
+    time.skip(antiEntropyMs, 4_000);
+    return unconverged(cluster, keys, 'anti-entropy was due');
   }
   capacity.limitReadRepair(random.pick([1, 64, 256, 1_024]));
   const level = random.pick(['ONE', 'QUORUM'] as const);

@@ -84,6 +84,8 @@ export interface Profile {
   readonly hasBareQuorum?: boolean;
   /** How many keys are written during one more fault, after the cluster has recovered. */
   readonly missedWrites?: number;
+  /** Whether all clocks step while locks are held, after the cluster has recovered. */
+  readonly endsWithClockSteps?: boolean;
 }
 
 const allKeys = [7, 8, 70, 130, 200, 255, 0];
@@ -188,9 +190,15 @@ export function withTypedCallers(seed: number, profile: Profile): Profile {
   };
 }
 
-/** In half of the seeds, a final check of hinted handoff or read repair. */
+/** In half of the seeds, a final check of hinted handoff, read repair or anti-entropy. */
 export function withMissedWrites(seed: number, profile: Profile): Profile {
   return { ...profile, missedWrites: new SeededRandom(seed * 2 + 72).pick([0, 0, 20, 60]) };
+}
+
+/** Seeds with watchers end with a step of one clock instead. Leases need every node on 0.3.0 or later. */
+export function withClockSteps(_seed: number, profile: Profile): Profile {
+  const { bulkKeys, olderReleases, watchers } = profile;
+  return { ...profile, endsWithClockSteps: bulkKeys + olderReleases.length + watchers === 0 };
 }
 
 /** In a sixth of the seeds, disks that are too slow for the workload. */

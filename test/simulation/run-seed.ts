@@ -9,6 +9,7 @@ import { realtimeStartMs, SeededRandom } from '../support/simulated-time.ts';
 import { AbsentNode } from './absent-node.ts';
 import { BulkKeys } from './bulk-keys.ts';
 import { Clients, keysOf } from './clients.ts';
+import { probeClockSteps } from './clock-steps.ts';
 import { differences, endsWithOrphan } from './differences.ts';
 import { Expirers } from './expirers.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
@@ -16,10 +17,12 @@ import { idleProblems } from './idle-nodes.ts';
 import { Listers } from './listers.ts';
 import { Lockers } from './lockers.ts';
 import { probeMissedWrites } from './missed-writes.ts';
+import { Prober } from './prober.ts';
 import {
   isUnsteered,
   type Profile,
   profileOf,
+  withClockSteps,
   withGcRounds,
   withMissedWrites,
   withThrottledDisks,
@@ -65,7 +68,13 @@ const quietMsMax = 300_000;
 
 export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutcome> {
   const drawn = profileOf(seed, options.profile);
-  const extensions = [withGcRounds, withTypedCallers, withMissedWrites, withThrottledDisks];
+  const extensions = [
+    withGcRounds,
+    withTypedCallers,
+    withMissedWrites,
+    withThrottledDisks,
+    withClockSteps,
+  ];
   const profile = isUnsteered(options.profile)
     ? extensions.reduce((earlier, extend) => extend(seed, earlier), drawn)
     : drawn;
@@ -126,6 +135,11 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   if (isSound) problems.push(...clients.recorder.losses({ isDiskLost }), ...bulkKeys.problems());
   if (problems.length === 0)
     problems.push(...(await probeMissedWrites(cluster, seed, profile, capacity)));
+  if (problems.length === 0 && profile.endsWithClockSteps) {
+    const context = { cluster, seed, prober: new Prober(cluster.time) };
+    await probeClockSteps({ ...context, boot: (node) => faults.boot(node) }, cluster.ring.nodes);
+    problems.push(...context.prober.problems);
+  }
   if (problems.length === 0) problems.push(...(await probeWatchedExpiries(cluster, seed, profile)));
   for (const call of calls) trace.add(`${call.endMs}${call.outcome}${call.version}`);
   const typedCalls = typed?.calls ?? [];
@@ -236,7 +250,7 @@ export async function quieten(
   const problems = [...(await membershipProblems(cluster)), ...(await idleProblems(cluster))];
   // Let stale clock skew samples age out.
   await cluster.time.advance(2_000);
-  // No hint or mark covers a write that is first stored after its coordinator's restart.
+  // No hint or mark covers a write that is first stored after its coordinator has given it up.
   const tracked = keepsHints(mode) ? keys.filter((key) => !endsWithOrphan(cluster, key)) : [];
   const stale = differences(cluster, tracked);
   return [...problems, ...stale.map((problem) => `${problem}, and no hint or mark tells of it`)];

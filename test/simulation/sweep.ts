@@ -13,11 +13,11 @@ export interface SweepPart {
 export const allModes: readonly SweepPart[] = [
   { mode: 'safety', seedsMin: 100 },
   { mode: 'dense', seedsMin: 200 },
-  { mode: 'typed', seedsMin: 30 },
+  { mode: 'typed', seedsMin: 50 },
   { mode: 'liveness', seedsMin: 20 },
   { mode: 'procedures', seedsMin: 20 },
   { mode: 'startup', seedsMin: 30 },
-  { mode: 'incidents', seedsMin: 30 },
+  { mode: 'incidents', seedsMin: 110 },
   { mode: 'safety', hasZones: true, seedsMin: 5 },
   { mode: 'liveness', hasZones: true, seedsMin: 5 },
   { mode: 'aged', seedsMin: 1 },
