@@ -47,13 +47,19 @@ export async function probeMissedWrites(
   await time.settle(Promise.all([...existing].map((key) => recorder.call({ ...put, key }))));
   // A full disk leaves the links up, so that only ZooKeeper can announce the node's return.
   const mayFill = profile.hasZookeeper && keepsHints(profile.mode);
-  const kind = random.pick(['kill', 'pause', 'isolate', mayFill ? 'full' : 'kill'] as const);
+  const kind = random.pick(['kill', 'pause', 'isolate', mayFill ? 'full' : 'isolate'] as const);
   const durationMs = 1_000 + random.below(3_000);
-  new Faults(cluster, []).schedule([{ atMs: 0, kind, node, other: '', durationMs, detail: 0 }]);
+  const absence = { atMs: 0, kind, node, other: '', durationMs, detail: 0 };
+  // A coordinator that crashes has stored no hints for its latest writes.
+  const crash = { ...absence, kind: 'kill', node: random.pick(others), durationMs: 200 } as const;
+  const crashes = random.fraction() < 0.4 ? [{ ...crash, atMs: random.below(durationMs) }] : [];
+  new Faults(cluster, []).schedule([absence, ...crashes]);
   const writes = keys.map(async (key) => {
     await time.sleep(random.below(durationMs));
+    const by = random.pick(others);
+    if (!cluster.isUp(by)) return;
     await recorder.call({
-      by: random.pick(others),
+      by,
       key,
       kind: existing.has(key) ? random.pick(['put', 'delete'] as const) : 'put',
       level: 'ONE',
