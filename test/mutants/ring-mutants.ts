@@ -128,6 +128,17 @@ export const ringScenarioMutants: readonly ScenarioMutant[] = [
     test: ['test/scenarios/quorum/weak-levels.slow.test.js', 'leaving replica alone'],
   },
   {
+    name: 'keeps a doubt about a copied proposal after its commit',
+    edits: [
+      {
+        file: 'src/server/storage/records/record-writer.js',
+        find: 'this.#proposals.served(key, record.version);',
+        replace: '',
+      },
+    ],
+    test: ['test/scenarios/membership/copied-proposals.slow.test.js', 'reaches a watcher'],
+  },
+  {
     name: 'raises no doubt about a copied proposal that it has already accepted',
     edits: [
       {

@@ -100,6 +100,32 @@ describe('DurableStorage with an accepted record', () => {
     );
   });
 
+  it('ends a doubt with the commit, even if the next proposal follows at once', async () => {
+    await accept(written(next));
+    storage.proposals.doubt(key);
+    await store(written(next));
+    assert.equal(storage.proposals.isDoubted(key), false);
+    await accept(written(second));
+    assert.equal(storage.proposals.isDoubted(key), false);
+  });
+
+  it('ends a doubt with a newer put once it is durable, even if a proposal follows it', async () => {
+    await accept(written(next));
+    storage.proposals.doubt(key);
+    const stored = store(textRecord(versionAt(9)));
+    assert.equal(storage.proposals.isDoubted(key), true);
+    await accept(written(versionAfter(versionAt(9))));
+    await stored;
+    assert.equal(storage.proposals.isDoubted(key), false);
+  });
+
+  it('keeps a doubt while it serves only an older record', async () => {
+    await accept(written(second));
+    storage.proposals.doubt(key);
+    await time.settle(store(written(next)));
+    assert.equal(storage.proposals.isDoubted(key), true);
+  });
+
   it('keeps the key in doubt after a power loss until it is trusted or written', async () => {
     await accept(written(next));
     await store(written(next));
