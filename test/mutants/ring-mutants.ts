@@ -136,15 +136,26 @@ export const ringScenarioMutants: readonly ScenarioMutant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/membership/copied-proposals.slow.test.js', 'reaches a watcher'],
+    test: ['test/scenarios/membership/copied-proposals.slow.test.js', 'after the flush'],
+  },
+  {
+    name: 'doubts a copied proposal that was committed during its flush',
+    edits: [
+      {
+        file: 'src/server/repair/range-streamer.js',
+        find: 'in doubt.\n                if (isSuperseded())',
+        replace: 'in doubt.\nif (false)',
+      },
+    ],
+    test: ['test/scenarios/membership/copied-proposals.slow.test.js', 'during the flush'],
   },
   {
     name: 'raises no doubt about a copied proposal that it has already accepted',
     edits: [
       {
         file: 'src/server/repair/range-streamer.js',
-        find: 'await storage.propose([proposal]);\n            }',
-        replace: 'await storage.propose([proposal]); } else return true;',
+        find: 'return true;\n            }\n            // The source may',
+        replace: 'return true; } else return true;\n// The source may',
       },
     ],
     test: [

@@ -46,7 +46,8 @@ const smallBytesMax = 16 * 1024;
  * Proposals found at startup or copied from a peer are in doubt and are resolved immediately. A replica
  * serves a committed record from memory while its disk still holds only the proposal, so readers may already
  * have seen such a proposal. The replica serves no reads of its key until it is resolved and, if it
- * may have been chosen, until the replica stores that record or all earlier reads have ended.
+ * may have been chosen, until the replica stores that record or all earlier reads have ended. If the
+ * proposal's own commit arrives first, that ends the doubt instead.
  */
 export class PaxosRepair {
   readonly #context: PaxosRepairContext;

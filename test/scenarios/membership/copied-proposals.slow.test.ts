@@ -3,10 +3,14 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { formatHex } from '../../../src/base/bytes.ts';
 import { everything } from '../../../src/model/key-range.ts';
+import { allTokens } from '../../../src/model/token-set.ts';
+import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import { probeBusyRing } from '../../simulation/busy-ring.ts';
 import { drawSeeds } from '../../simulation/check-seeds.ts';
-import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 import { WatchingClient } from '../../support/workloads/watching-client.ts';
+
+const key = Uint8Array.of(7);
 
 describe('a proposal that is copied just before its commit', () => {
   it('fails no call while three nodes with slow disks become two', async () => {
@@ -19,26 +23,59 @@ describe('a proposal that is copied just before its commit', () => {
     for (const seed of drawSeeds(4)) assert.deepEqual(await probeBusyRing(seed, busy), []);
   });
 
-  it('reaches a watcher, even if every replica has the key in doubt', async () => {
-    const cluster = await SimulatedCluster.start({ nodes: 2, isDurable: true });
-    const { random, time } = cluster;
-    const key = Uint8Array.of(7);
-    await cluster.put('replica0', 7, '1');
-    const watcher = new WatchingClient(cluster, random, { range: everything, moves: 0 });
-    void watcher.run();
-    await time.advance(1_000);
-    for (const node of cluster.names) {
-      const { storage } = cluster.engine(node).parts;
-      const propose = storage.propose.bind(storage);
-      storage.propose = (...args) => propose(...args).then(() => storage.proposals.doubt(key));
-    }
-    const request = { key, level: 'QUORUM', timeoutMs: 2_000, isExplained: false } as const;
-    const { coordinator } = cluster.engine('replica0').parts;
-    await time.settle(coordinator.writeIf({ ...request, change: { kind: 'add', by: 1n } }));
-    // This flush applies the commit before Paxos repair runs.
-    await cluster.put('replica0', 8, 'other');
-    await time.advance(5_000);
-    watcher.stop();
-    assert.equal(watcher.seen.get(formatHex(key))?.text, '2');
+  for (const moment of ['during', 'after']) {
+    it(`reaches a watcher if the commit arrives ${moment} the flush of the copy`, async () => {
+      const { cluster, watcher, proposalOf, commit } = await startWatching();
+      const proposal = proposalOf(1);
+      await cluster.time.settle(cluster.engine('replica2').parts.storage.propose([proposal]));
+      const copiers = ['replica0', 'replica1'].map((node) => cluster.engine(node).parts);
+      for (const { streamer } of copiers) void streamer.copyProposals('replica2', allTokens);
+      const isDue = ({ storage }: (typeof copiers)[number]) =>
+        moment === 'after' ? storage.proposals.isDoubted(key) : storage.proposalOf(key);
+      await cluster.time.until(() => copiers.every(isDue), 1_000, 1);
+      cluster.kill('replica2');
+      await commit(['replica0', 'replica1'], proposal.record);
+      assert.equal(watcher.seen.get(formatHex(key))?.text, 'proposal 1');
+    });
+  }
+});
+
+describe('the commit of an older proposal than the one in doubt', () => {
+  it('reaches a watcher', async () => {
+    const { cluster, watcher, proposalOf, commit } = await startWatching();
+    const { storage } = cluster.engine('replica0').parts;
+    await cluster.time.settle(storage.propose([proposalOf(2)]));
+    storage.proposals.doubt(key);
+    await cluster.time.settle(storage.propose([proposalOf(1)]));
+    await commit(['replica0'], proposalOf(1).record);
+    assert.equal(watcher.seen.get(formatHex(key))?.text, 'proposal 1');
   });
 });
+
+async function startWatching() {
+  const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, flushMs: () => 20 });
+  const { version } = await cluster.put('replica0', 7, 'old', 'ALL');
+  const watcher = new WatchingClient(cluster, cluster.random, { range: everything, moves: 0 });
+  watcher.next = 'replica0';
+  void watcher.run();
+  await cluster.time.advance(1_000);
+  const proposalOf = (number: number) => {
+    const origin = { madeAt: version.clock, requestId: `${number}`, keyAbsentSince: undefined };
+    const value = textValue(`proposal ${number}`);
+    return { key, ballot: version, record: { version: { ...version, number }, value, origin } };
+  };
+  const commit = async (nodes: readonly string[], record: VersionedValue) => {
+    const request = { operation: 'replicate', epoch: cluster.ring.epoch, key, record } as const;
+    for (const node of nodes) cluster.engine(node).parts.replica.handle([request], () => undefined);
+    await cluster.time.until(
+      () => nodes.every((node) => cluster.held(node, 7) !== 'old'),
+      1_000,
+      1,
+    );
+    // This flush applies the commit before Paxos repair runs.
+    await cluster.put('replica0', 8, 'other');
+    await cluster.time.advance(5_000);
+    watcher.stop();
+  };
+  return { cluster, watcher, proposalOf, commit };
+}
