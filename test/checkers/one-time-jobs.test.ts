@@ -19,6 +19,11 @@ describe('the checker of one-time jobs', () => {
     assert.deepEqual(brokenJobsIn('runOnce', [{ ...skipped, outcome: 'uncertain' }, skipped]), []);
   });
 
+  it('accepts a skipped claim after another caller has waited for longer than its lease', () => {
+    const later = { ...skipped, startMs: 4_100, endMs: 4_110 };
+    assert.deepEqual(brokenJobsIn('claim', [{ ...skipped, endMs: 4_000 }, later]), []);
+  });
+
   it('accepts a second run only of a claim', () => {
     assert.deepEqual(brokenJobsIn('claim', [interrupted, ran]), []);
     assert.deepEqual(brokenJobsIn('runOnce', [interrupted, ran]), ['the job ran 2 times']);

@@ -45,11 +45,16 @@ function problemOf(
     const isProduced = calls.some((other) => other.produced === returned);
     return isProduced ? undefined : 'received a result that no job produced';
   }
-  // After a lost response, the caller's own expired lease may block the key and hide its holder.
-  if (recipe === 'claim' && endMs - call.startMs >= leaseMsMin - expiryGraceMs) return undefined;
+  // A lease that is stored after its expiry time hides its holder. It blocks every caller, including its own.
+  const mayHaveHiddenLease = (each: JobCall) =>
+    recipe === 'claim' &&
+    each.outcome === 'ok' &&
+    each.endMs - each.startMs >= leaseMsMin - expiryGraceMs;
+  if (mayHaveHiddenLease(call)) return undefined;
   const mayOwn = (other: JobCall) =>
     other.produced !== undefined ||
     other.outcome === 'uncertain' ||
+    mayHaveHiddenLease(other) ||
     // A claim that is granted too late is released without running the job.
     (recipe === 'claim' && other.endMs >= call.startMs);
   const hasOwner = calls.some((other) => other !== call && other.startMs <= endMs && mayOwn(other));
