@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { callsOf } from './known-calls.ts';
 import { linearizabilityOf } from './linearizability.ts';
+import { searchRegister } from './register-search.ts';
 
 function contradiction(lines: string): string[] {
   const verdict = linearizabilityOf(callsOf(lines));
@@ -9,6 +10,20 @@ function contradiction(lines: string): string[] {
   if (verdict.kind !== 'violated') return [];
   return verdict.calls.map(({ client }) => client);
 }
+
+describe('the search', () => {
+  it('ignores uncertain conditional puts that no call has observed', () => {
+    const creates = Array.from({ length: 30 }, (_, index) => ({
+      startMs: 0,
+      text: `create ${index}`,
+      replaced: { text: undefined },
+    }));
+    const deletes = creates.map(() => ({ startMs: 0, text: undefined }));
+    const steps = [{ startMs: 10, endMs: 20, isWrite: false, text: 'never written' }];
+    const register = { steps, uncertain: [...creates, ...deletes], expiries: new Map() };
+    assert.equal(searchRegister(register, 100), 'unexplained');
+  });
+});
 
 describe('a counterexample', () => {
   it('has the fewest calls from the shortest failing prefix', () => {

@@ -91,9 +91,14 @@ class Search {
     const puts = unconditional.flatMap(({ startMs, text }) =>
       text === undefined ? [] : [{ startMs, text }],
     );
+    const observed = new Set([
+      ...steps.map((step) => wantedBy(step)?.text),
+      ...uncertain.map(({ replaced }) => replaced?.text),
+    ]);
     this.#conditional = uncertain.flatMap(({ replaced, startMs, text }, index) => {
       const isIdle = replaced?.text === text;
-      if (replaced === undefined || isIdle) return [];
+      const isUnobserved = text !== undefined && !observed.has(text) && !expiries.has(text);
+      if (replaced === undefined || isIdle || isUnobserved) return [];
       return [{ replaced, startMs, text, name: text ?? `delete ${index}` }];
     });
     this.#isConditional =
