@@ -73,13 +73,13 @@ export async function runIncidentSeed(options: RunOptions): Promise<RunOutcome> 
 function incidentProfileOf(seed: number, random: SeededRandom, incident: Incident): Profile {
   const hasFastClocks = incident === 'two fast clocks';
   // Two clocks are a minority only among five nodes.
-  const nodes = hasFastClocks ? 5 : random.pick([3, 3, 4, 5, 5]);
+  const nodes = hasFastClocks ? 5 : random.pick([3, 3, 3, 4, 5, 5]);
   // The checkers judge expiry by the correct time, but a fast pair may expire values early.
   const ttls = hasFastClocks ? { expiring: 0, counterTtlMs: undefined } : {};
   return {
     ...profileOf(seed, { bulkKeys: 0, ...ttls }),
     nodes,
-    replicationFactor: random.pick([3, nodes]),
+    replicationFactor: random.pick([3, nodes, nodes]),
     hasZookeeper: random.fraction() < 0.4 || ['second cluster', 'restore drill'].includes(incident),
     isMixed: false,
     clients: 2,

@@ -1,6 +1,7 @@
 /** Checks that each kind of repair catches up a replica on its own. */
-import { encodeText } from '../../src/base/bytes.ts';
+import { encodeText, formatHex } from '../../src/base/bytes.ts';
 import { reached } from '../../src/base/rare-paths.ts';
+import { isWithin } from '../../src/model/key-range.ts';
 import { keepsHints } from '../../src/model/repair-mode.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
@@ -74,6 +75,9 @@ export async function probeMissedWrites(
     const problems = await lateReplays(cluster, node, kind === 'full', limitMs);
     return [...problems, ...(await unconverged(cluster, keys, `${node} returned`))];
   }
+  const created = keys.filter((key) => !existing.has(key));
+  const omitted = await time.settle(omittedKeys(cluster, node, created));
+  if (omitted.length > 0) return omitted;
   if (profile.mode === 'NONE') {
     time.skip(antiEntropyMs, 4_000);
     return unconverged(cluster, keys, 'anti-entropy was due');
@@ -87,6 +91,29 @@ export async function probeMissedWrites(
   });
   const read = (await time.settle(Promise.all(reads))).flat();
   return unconverged(cluster, read, `a read at ${level}`);
+}
+
+/** Lists half of the key space through the returned node. A list repairs its keys, so it leaves the rest. */
+async function omittedKeys(cluster: SimulatedCluster, node: string, keys: readonly Uint8Array[]) {
+  const range = { start: new Uint8Array(), end: Uint8Array.of(64) };
+  const isOnMajority = (key: Uint8Array) => {
+    const replicas = cluster.replicasOf(key);
+    const holders = replicas.filter((each) => cluster.engine(each).parts.storage.get(key));
+    return holders.length > replicas.length / 2;
+  };
+  const missing = new Set(
+    keys.filter((key) => isWithin(key, range) && isOnMajority(key)).map(formatHex),
+  );
+  const query = {
+    range,
+    level: 'QUORUM',
+    limit: undefined,
+    isKeysOnly: true,
+    isReverse: false,
+  } as const;
+  for await (const page of cluster.engine(node).parts.coordinator.list(query))
+    for (const { key } of page) missing.delete(formatHex(key));
+  return [...missing].map((key) => `a list through ${node} omits ${key}, which a majority holds`);
 }
 
 /** Whether every node regards every replica as fully available. */
