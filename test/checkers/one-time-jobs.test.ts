@@ -22,6 +22,11 @@ describe('the checker of one-time jobs', () => {
   it('accepts a skipped claim after another caller has waited for longer than its lease', () => {
     const later = { ...skipped, startMs: 4_100, endMs: 4_110 };
     assert.deepEqual(brokenJobsIn('claim', [{ ...skipped, endMs: 4_000 }, later]), []);
+    const muchLater = { ...skipped, startMs: 60_000, endMs: 60_010 };
+    assert.match(
+      brokenJobsIn('claim', [{ ...skipped, endMs: 4_000 }, muchLater]).join(),
+      /none had/,
+    );
   });
 
   it('accepts a second run only of a claim', () => {

@@ -13,6 +13,9 @@ export interface JobCall extends Pick<Call, 'client' | 'startMs' | 'outcome'> {
   readonly returned: string | undefined;
 }
 
+/** A crash restarts a lease's timer, so a hidden lease can last several times its duration. */
+const hiddenLeaseMsMax = 5 * leaseMsMin;
+
 /** @returns one message per violation. */
 export function brokenJobsIn(recipe: 'runOnce' | 'claim', calls: readonly JobCall[]): string[] {
   const runs = calls.filter(({ produced }) => produced !== undefined);
@@ -54,7 +57,7 @@ function problemOf(
   const mayOwn = (other: JobCall) =>
     other.produced !== undefined ||
     other.outcome === 'uncertain' ||
-    mayHaveHiddenLease(other) ||
+    (mayHaveHiddenLease(other) && call.startMs <= other.endMs + hiddenLeaseMsMax) ||
     // A claim that is granted too late is released without running the job.
     (recipe === 'claim' && other.endMs >= call.startMs);
   const hasOwner = calls.some((other) => other !== call && other.startMs <= endMs && mayOwn(other));

@@ -39,8 +39,7 @@ describe('a put that a slow disk stores after its coordinator has crashed', () =
 });
 
 describe('a put that every disk stores after its deadline', () => {
-  it('may stay on a minority', async () => {
-    const cluster = await start(3);
+  async function putLate(cluster: SimulatedCluster): Promise<void> {
     const disks = cluster.names.map((node) => cluster.disk(node).fileSystem);
     for (const disk of disks) disk.stall();
     const { coordinator } = cluster.engine('replica0').parts;
@@ -49,7 +48,20 @@ describe('a put that every disk stores after its deadline', () => {
     await cluster.time.advance(100);
     for (const disk of disks) disk.resume();
     await cluster.time.until(() => cluster.held('replica1', 7) === '2');
+  }
+
+  it('may stay on a minority', async () => {
+    const cluster = await start(3);
+    await putLate(cluster);
     assert.equal(endsWithOrphan(cluster, key), true);
+  });
+
+  it('does not excuse a replica that lacks an earlier acknowledged put', async () => {
+    const cluster = await start(3);
+    cluster.network.isolate('replica2');
+    await cluster.put('replica0', 7, 'acknowledged');
+    await putLate(cluster);
+    assert.equal(endsWithOrphan(cluster, key), false);
   });
 });
 

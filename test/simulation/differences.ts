@@ -15,15 +15,13 @@ export function differences(cluster: SimulatedCluster, keys: readonly Uint8Array
   });
 }
 
-/** Whether a key's newest record was first stored after its coordinator had given it up. */
+/** Whether a key's replicas may differ, because of a write that was stored after its coordinator gave it up. */
 export function endsWithOrphan(cluster: SimulatedCluster, key: Uint8Array): boolean {
-  const newest = cluster
+  const held = cluster
     .replicasOf(key)
     .filter((node) => cluster.isUp(node))
-    .map((node) => versionUnlessCorrupt(cluster.engine(node).parts.storage, key))
-    .sort(compareVersions)
-    .findLast((version) => version !== undefined);
-  return newest !== undefined && cluster.audit.orphans.has(key, newest);
+    .map((node) => versionUnlessCorrupt(cluster.engine(node).parts.storage, key));
+  return cluster.audit.orphans.explains(key, held);
 }
 
 function heldBy(cluster: SimulatedCluster, node: string, key: Uint8Array): string {

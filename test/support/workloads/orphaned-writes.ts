@@ -1,9 +1,14 @@
 import { bytesToMapKey } from '../../../src/base/bytes.ts';
-import { formatVersion, type Version } from '../../../src/model/version.ts';
+import {
+  compareVersions,
+  formatVersion,
+  newerVersion,
+  type Version,
+} from '../../../src/model/version.ts';
 
 /**
  * Finds puts and deletes that a slow disk first stores after their deadline, or after their coordinator has
- * restarted. Such a write was never acknowledged. The coordinator may have marked its token dirty instead of
+ * restarted. Such a write is normally not acknowledged. The coordinator may have marked its token dirty instead of
  * keeping a hint, and that repair may run before the write is stored. Only a read or anti-entropy then
  * copies the write to the other replicas.
  */
@@ -14,6 +19,8 @@ export class OrphanedWrites {
   readonly #received = new Map<string, () => boolean>();
   readonly #stored = new Set<string>();
   readonly #orphans = new Set<string>();
+  /** The newest acknowledged version of each key. */
+  readonly #acknowledged = new Map<string, Version | undefined>();
 
   addStart(node: string): void {
     this.#starts.set(node, (this.#starts.get(node) ?? 0) + 1);
@@ -32,8 +39,17 @@ export class OrphanedWrites {
     this.#stored.add(id);
   }
 
-  has(key: Uint8Array, version: Version): boolean {
-    return this.#orphans.has(idOf(key, version));
+  addAcknowledged(key: Uint8Array, version: Version): void {
+    const mapKey = bytesToMapKey(key);
+    this.#acknowledged.set(mapKey, newerVersion(this.#acknowledged.get(mapKey), version));
+  }
+
+  /** Whether the newest of the replicas' versions is such a write, and no replica lacks an acknowledged one. */
+  explains(key: Uint8Array, held: readonly (Version | undefined)[]): boolean {
+    const newest = held.reduce(newerVersion, undefined);
+    const acknowledged = this.#acknowledged.get(bytesToMapKey(key));
+    if (held.some((version) => compareVersions(version, acknowledged) < 0)) return false;
+    return newest !== undefined && this.#orphans.has(idOf(key, newest));
   }
 }
 

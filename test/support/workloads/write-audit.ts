@@ -127,6 +127,10 @@ export class WriteAudit {
     coordinator.write = (request) => {
       const { key, value, version } = request;
       const result = write(request);
+      result.then(
+        (written) => this.orphans.addAcknowledged(key, written.version),
+        () => undefined,
+      );
       // A record with a given version is a copy, which an import may also have stored in a batch.
       if (value !== undefined && version === undefined)
         this.#track(
@@ -141,6 +145,10 @@ export class WriteAudit {
     coordinator.writeIf = (request) => {
       const { key, change, attempt } = request;
       const result = writeIf(request);
+      result.then(
+        (outcome) => outcome.isApplied && this.orphans.addAcknowledged(key, outcome.record.version),
+        () => undefined,
+      );
       const requestId = request.requestId ?? (attempt?.share ? undefined : attempt?.requestId);
       const track = (identity: WriteIdentity) =>
         this.#track(
