@@ -47,7 +47,7 @@ const smallBytesMax = 16 * 1024;
  * serves a committed record from memory while its disk still holds only the proposal, so readers may already
  * have seen such a proposal. The replica serves no reads of its key until it is resolved and, if it
  * may have been chosen, until the replica stores that record or all earlier reads have ended. If the
- * proposal's own commit arrives first, that ends the doubt instead.
+ * proposal's own commit arrives first, that normally ends the doubt instead.
  */
 export class PaxosRepair {
   readonly #context: PaxosRepairContext;
