@@ -39,6 +39,7 @@ const releases = [
   'format-5-clock-confirmation',
   'format-5-0.7.0',
   'format-5-1.0.0',
+  'format-5-1.0.1',
 ];
 const all = [
   ...releases,

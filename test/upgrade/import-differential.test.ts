@@ -17,7 +17,16 @@ import { temporaryFolder } from '../support/processes.ts';
 import { type OrdinaryFile, ordinaryFiles } from './ordinary-files.ts';
 import { releaseProgram, skipWithoutRelease } from './release-build.ts';
 
-const releases = ['fbc268d', '93f88da', '3aac759', '384deb6', '96914bf', '73c6815', '20cbb41'];
+const releases = [
+  'fbc268d',
+  '93f88da',
+  '3aac759',
+  '384deb6',
+  '96914bf',
+  '73c6815',
+  '20cbb41',
+  '5394b11',
+];
 const recordPath = join(checkout, 'test/fixtures/import/read-by-releases.txt');
 const quickFiles = ordinaryFiles(60, 20);
 const folder = temporaryFolder();

@@ -83,6 +83,15 @@ export const releases: readonly Release[] = [
     hasSocketLinks: true,
     rejectedCertificateCode: /UNAUTHENTICATED/,
   },
+  {
+    commit: '5394b11',
+    version: '1.0.1',
+    client: '../client/index.js',
+    rejectsAgedKeys: false,
+    hasLockService: true,
+    hasSocketLinks: true,
+    rejectedCertificateCode: /UNAUTHENTICATED/,
+  },
 ];
 
 /** Durable nodes that each run an earlier release, until they are restarted as this build. */
