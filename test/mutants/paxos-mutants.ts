@@ -110,7 +110,7 @@ export const paxosMutants: readonly Mutant[] = [
 
 export const paxosScenarioMutants: readonly ScenarioMutant[] = [
   {
-    name: 'rejects a conditional write from a cached result that a put has superseded',
+    name: 'skips the prepare after a cached result that a put has superseded',
     edits: [{ file: conditional, find: 'if (isNewest &&', replace: 'if (true &&' }],
     test: [conditionalTest, 'caches no result that a put has superseded'],
   },

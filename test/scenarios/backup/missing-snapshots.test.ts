@@ -13,7 +13,7 @@ async function increment(cluster: OperatedCluster, node: string) {
 }
 
 /** Restores a counter at 1, which had since reached 3. The snapshot of replica2 is missing. */
-async function restore() {
+async function restore(beforeBoot: (cluster: OperatedCluster) => void = () => undefined) {
   const cluster = new OperatedCluster({ nodes: 3, mode: 'NONE' });
   const { names, time } = cluster;
   const bootAll = () => time.settle(Promise.all(names.map((node) => cluster.boot(node))));
@@ -28,13 +28,30 @@ async function restore() {
     cluster.kill(node);
     cluster.restore(node, node === 'replica2' ? undefined : snapshots.get(node));
   }
+  beforeBoot(cluster);
   await bootAll();
   return { cluster, discardedVersion };
 }
 
+/** Delays the requests that stream records. Otherwise the copy could end before the node is ready. */
+function delayStreams(cluster: OperatedCluster): void {
+  cluster.onEngine = ({ parts: { replicas } }, host) => {
+    const clientOf = replicas.clientOf.bind(replicas);
+    replicas.clientOf = (node) => ({
+      hasCapacity: (bytes) => clientOf(node).hasCapacity(bytes),
+      send: (request, ...rest) => {
+        const send = () => clientOf(node).send(request, ...rest);
+        if (['list', 'read-slice'].includes(request.operation)) host.schedule(1_000, send);
+        else send();
+      },
+    });
+  };
+}
+
 describe('a node that is restored without a snapshot', () => {
   it('serves no read from its empty directory, and copies the data of its peers', async () => {
-    const { cluster } = await restore();
+    const { cluster } = await restore(delayStreams);
+    assert.equal(cluster.held('replica2', key), undefined);
     for (let count = 0; count < 100; count++) {
       assert.equal(await cluster.get('replica2', key, 'ONE'), '1');
       await cluster.time.advance(50);

@@ -314,16 +314,16 @@ describe('a conditional write', () => {
     });
 
     it('caches no result that a put has superseded', async () => {
-      const record = await written();
-      const first = replace(record);
+      const first = replace(await written());
       await settlePromises();
-      const queued = replace(record);
-      await settlePromises();
-      const { reply, version } = askSecond();
+      const { decisive, reply, version } = askSecond();
+      assert.ok(decisive.request.operation === 'accept');
       reply(replicas.holds(version));
       replicas.take()[0]?.reply(replicas.holds({ clock: version.clock + 1n, node: 'c' }));
       assert.equal((await replicas.time.settle(first)).isApplied, true);
-      await assert.rejects(replicas.time.settle(queued), { code: 'WRITE_TIMEOUT' });
+      void replace(decisive.request.proposal);
+      await settlePromises();
+      assert.equal(replicas.take()[0]?.request.operation, 'prepare');
     });
 
     it('asks the third replica if the second is unresponsive', async () => {
