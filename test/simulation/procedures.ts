@@ -316,7 +316,14 @@ class ProceduresRun {
     const missing = isMissing ? this.#choices.pick([...backup.snapshots.keys()]) : undefined;
     placeSnapshots(cluster, backup, missing);
     if (old.cluster.zookeeper) cluster.zookeeper?.copyFrom(old.cluster.zookeeper);
+    const earlierFaults = this.#planned.length;
     const site = this.#start(cluster, profile);
+    // The first node learns the cluster's lineage from its snapshot or from ZooKeeper. Without either, the old
+    // root refuses the restored cluster, and docs/zookeeper.md tells the operator to use a new one.
+    const isCutOff = ({ kind, node }: Fault) =>
+      kind === 'zookeeper-down' || (kind === 'zookeeper-cut' && node === missing);
+    if (missing === cluster.names[0] && this.#planned.slice(earlierFaults).some(isCutOff))
+      cluster.zookeeperRoot = '/restored';
     site.operator.log.push(
       `restore ${cluster.names.join(', ')}${missing ? ` without a snapshot of ${missing}` : ''}`,
     );
