@@ -25,6 +25,7 @@ const queuedLock = 'queued';
 const boundMs = 120_000;
 /** A free lock is reserved for 1.5 s, of which a slow read can count 500 ms too early. */
 const reservedMsMin = 1_000;
+/** Half of the longest supported round trip. */
 const supportedDelayMsMax = 20;
 /** Twice the longest stall of a link. */
 const stallRecoveryMs = 3_000;

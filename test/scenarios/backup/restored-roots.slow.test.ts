@@ -26,3 +26,27 @@ for (const missing of [undefined, 'replica0']) {
     await time.until(() => restored.registered.length === names.length, 10_000, 100);
   });
 }
+
+it('a restore without the first snapshot or ZooKeeper is refused, and then registers under a new root', async () => {
+  const original = new OperatedCluster({ nodes: 3, hasZookeeper: true });
+  const { names, time } = original;
+  await bootAll(original);
+  await original.put('replica0', 7, 'kept', 'ALL');
+  const snapshots = (await time.settle(takeSnapshots(original))) ?? assert.fail();
+  const restored = new OperatedCluster({ nodes: 3, seed: testSeed + 1, beside: original });
+  placeSnapshots(restored, { addresses: original.ring.addresses, snapshots }, 'replica0');
+  for (const node of names) original.kill(node);
+  const zookeeper = restored.zookeeper ?? assert.fail();
+  for (const node of names) zookeeper.serverOf(node).state = 'down';
+  await bootAll(restored);
+  zookeeper.heal();
+  await time.advance(30_000);
+  const { warnings } = await time.settle(restored.status('replica1'));
+  assert.match(warnings.join(), /use another root/);
+  assert.deepEqual(restored.registered, []);
+  for (const node of names) restored.kill(node);
+  restored.zookeeperRoot = '/restored';
+  await bootAll(restored);
+  await time.until(() => restored.registered.length === names.length, 10_000, 100);
+  assert.equal(await restored.get('replica0', 7), 'kept');
+});
