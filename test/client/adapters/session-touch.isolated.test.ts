@@ -1,7 +1,6 @@
 /** Requests that only read their session, through real express-session in two instances. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it, type TestContext } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { Request } from 'express';
 import type session from 'express-session';
@@ -109,8 +108,6 @@ describe('a request that only reads its session', () => {
     await leave(1_000);
     const calls = await visit(async () => {
       while ((await client.get(key)) !== undefined);
-      // Expiry depends on the wall clock, so reads at the expiry time itself may disagree.
-      await sleep(100);
     });
     assert.deepEqual([calls, await stored()], [['getEntry', 'getEntry'], null]);
   });
