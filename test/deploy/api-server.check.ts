@@ -105,19 +105,18 @@ describe(`kube-apiserver ${await kubernetesVersion()} with the restricted policy
   });
 
   for (const isServerSide of [false, true]) {
-    it(`upgrades chart 0.2.0 with its values, installed with --server-side=${isServerSide}`, async () => {
+    it(`upgrades chart 1.0.0 with its values, installed with --server-side=${isServerSide}`, async () => {
       const released = join(temporaryFolder().path, 'released');
       mkdirSync(released);
       await outputOf(checkout, [
         'sh',
         '-c',
-        `git archive fbc268d:${chart} | tar -xC "$0"`,
+        `git archive 20cbb41:${chart} | tar -xC "$0"`,
         released,
       ]);
       const name = `quorate-${isServerSide}`;
       await plane.helm('install', name, released, `--server-side=${isServerSide}`);
-      // Server-side apply cannot remove the default rollingUpdate, which chart 0.2.0 left unowned.
-      const flags = ['--reuse-values', '--set=updateStrategy=OnDelete', '--server-side=false'];
+      const flags = ['--reuse-values', '--set=updateStrategy=OnDelete'];
       await plane.helm('upgrade', name, chart, ...flags);
       const set = await plane.kubectl('get', 'statefulset', name, '-o=yaml');
       for (const text of ['type: OnDelete', 'minReadySeconds: 35', '&relative=true'])

@@ -33,7 +33,7 @@ resources:
 # Consistency level of the readiness probe. With "" or null, a pod is ready once it accepts requests.
 readinessConsistency: QUORUM
 # true: a degraded pod stays ready unless it can read nothing or another pod would serve better.
-# false: a pod must serve every request for every key. Quorate 0.2.0 always behaves this way.
+# false: a pod must serve every request for every key.
 readinessRelative: true
 
 # With OnDelete, a pod keeps its old template until you delete it.

@@ -21,21 +21,16 @@ image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.App
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}
 
-{{/* With --reuse-values, settings that the installed chart did not have are absent. */}}
 {{- define "quorate.readinessPath" -}}
 /readyz
 {{- with .Values.readinessConsistency }}?consistency={{ . }}
-{{- if ne (toString $.Values.readinessRelative) "false" }}&relative=true{{ end }}
+{{- if $.Values.readinessRelative }}&relative=true{{ end }}
 {{- end }}
-{{- end }}
-
-{{- define "quorate.updateStrategy" -}}
-{{ .Values.updateStrategy | default "RollingUpdate" }}
 {{- end }}
 
 {{/* Changes whenever an upgrade can start a rollout. */}}
 {{- define "quorate.rolloutChecksum" -}}
-{{ list (include "quorate.podTemplate" . | fromYaml) (include "quorate.updateStrategy" .) | toJson | sha256sum }}
+{{ list (include "quorate.podTemplate" . | fromYaml) .Values.updateStrategy | toJson | sha256sum }}
 {{- end }}
 
 {{- define "quorate.podSettings" -}}

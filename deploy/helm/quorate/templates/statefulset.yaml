@@ -12,9 +12,9 @@ spec:
   replicas: {{ .Values.replicas }}
   # OrderedReady would deadlock: pod 0 cannot become ready alone.
   podManagementPolicy: Parallel
-  minReadySeconds: {{ hasKey .Values "minReadySeconds" | ternary .Values.minReadySeconds 35 }}
+  minReadySeconds: {{ .Values.minReadySeconds }}
   updateStrategy:
-    {{- if eq (include "quorate.updateStrategy" .) "OnDelete" }}
+    {{- if eq .Values.updateStrategy "OnDelete" }}
     type: OnDelete
     rollingUpdate: null
     {{- else }}

@@ -35,7 +35,7 @@ depends on the others. If no pod is ready, there is no quorum to protect.
 {{- $readyCount := dig "status" "readyReplicas" 0 $set | int }}
 {{- $podCount := dig "spec" "replicas" 0 $set | int }}
 {{- $isChanged := ne (dig "metadata" "annotations" "quorate/rollout-checksum" "" $set) (include "quorate.rolloutChecksum" .) }}
-{{- if and $isChanged (eq (include "quorate.updateStrategy" .) "RollingUpdate") (gt $readyCount 0) (lt $readyCount $podCount) }}
+{{- if and $isChanged (eq .Values.updateStrategy "RollingUpdate") (gt $readyCount 0) (lt $readyCount $podCount) }}
 {{- range until (sub (min $podCount .Values.replicas) 1 | int) }}
 {{- $pod := printf "%s-%d" $name . }}
 {{- $isReady := false }}
