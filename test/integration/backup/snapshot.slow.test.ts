@@ -1,6 +1,6 @@
 /** Online snapshots: their contents, restoring from them, and rejected uses. */
 import assert from 'node:assert/strict';
-import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, renameSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
@@ -145,6 +145,14 @@ describe('a snapshot', () => {
   it('restores the whole cluster together with the snapshots of the other nodes', async () => {
     await Promise.all(cluster.names.map((name) => cluster.kill(name)));
     for (const name of cluster.names) putBack(name);
+    // A damaged ring file is refused, and that of another node replaces it.
+    const ringFile = join(cluster.directory('replica0'), 'ring');
+    for (const damage of [truncateSync, rmSync]) {
+      damage(ringFile);
+      const refusal = /file ring is missing or corrupt: copy .* another node's snapshot/;
+      await assert.rejects(cluster.restart('replica0', '--restore'), refusal);
+    }
+    cpSync(join(snapshotOf('replica2'), 'ring'), ringFile);
     await Promise.all(cluster.names.map((name) => cluster.restart(name, '--restore')));
     await cluster.untilMet();
     const client = cluster.client('replica2');
