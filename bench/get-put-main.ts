@@ -41,7 +41,6 @@ const options = {
   server: { type: 'string', short: 's' },
   zookeeper: { type: 'string' },
   output: { type: 'string', short: 'o', default: 'table' },
-  'value-size': { type: 'string' },
 } as const;
 
 const columns: readonly Column<GetPutResult>[] = [
@@ -83,8 +82,7 @@ await runMain(help, options, async (values, scope) => {
       '--kill-node applies only to temporary clusters: omit --server and --zookeeper',
     );
   }
-  const valueBytes = values['value-size'] ?? values['value-bytes'];
-  const settings = readSettings({ ...values, 'value-bytes': valueBytes }, target !== undefined);
+  const settings = readSettings(values, target !== undefined);
   const running = target === undefined ? undefined : await discoverNodes(scope.clock, target);
   const servers = await startServers(scope, settings);
   const results = await measureGetPut(scope, settings, { ...servers, running });

@@ -33,7 +33,6 @@ const help = `npm run bench:transfer -- [options]: times bulk transfers on four 
   --json           print the result as JSON
 
 A rebuild includes its fixed wait of 31 s. Memory is the peak anonymous RSS of the largest process.
-npm run bench:join is an alias with --rate 2000.
 `;
 
 const transferNames = ['import', 'rebuild', 'join'] as const;

@@ -5,8 +5,6 @@ import { existsSync } from 'node:fs';
 import { dirname, isAbsolute } from 'node:path';
 
 const main = new URL('../dist/src/cli/main.js', import.meta.url);
-/** Builds up to 1.0.0 lack this file, and report whatever version package.json has. */
-const builtVersion = new URL('../dist/src/server/process/built-version.js', import.meta.url);
 
 // This repeats the check in scripts/require-node.js, which is not installed.
 if (crypto.hash === undefined) {
@@ -14,11 +12,6 @@ if (crypto.hash === undefined) {
 } else if (!existsSync(main)) {
   refuse('not built yet; run `npm run build` first.');
 } else {
-  if (!existsSync(builtVersion)) {
-    process.stderr.write(
-      'quorate: warning: this is a build of 1.0.0 or earlier, whatever version it reports. Run `npm run build` in the checkout, and pack it again if you installed a tarball.\n',
-    );
-  }
   try {
     await import(main.href);
   } catch (error) {

@@ -1,5 +1,5 @@
 /**
- * `npm start` and `npm run console`: prepares the checkout, then runs the CLI in the same process,
+ * `npm start`: prepares the checkout, then runs the CLI in the same process,
  * so signals and the exit code need no forwarding.
  *
  *     node scripts/run.js cluster --mode READ-REPAIR

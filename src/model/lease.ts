@@ -2,7 +2,7 @@
  * Recognizes leases: the records with which a process holds a lock, a leadership or a claim.
  *
  * A lease is a conditional put with a TTL under one of the reserved prefixes. It is recognized by its
- * content because 0.1.0 and 0.2.0 clients send no flag. Other records must not be included: after a
+ * content, so that any client can write one. Other records must not be included: after a
  * crash, an expired lease can delay `if_absent` and garbage collection by up to one TTL.
  */
 import { asBuffer, startsWith } from '../base/bytes.ts';
@@ -28,9 +28,9 @@ export function isLeaseKey(key: Uint8Array): boolean {
 export const leaseMsMax = 60 * 60 * 1_000;
 
 /**
- * The duration is stored in the low 11 bits of the record's write time, which earlier releases keep
- * and forward unchanged: a marker bit, then an index into `durationsMs`. The other five bits of the
- * hybrid clock's counter still order the writes within one millisecond.
+ * The duration is stored in the low 11 bits of the record's write time: a marker bit, then an index
+ * into `durationsMs`. The other five bits of the hybrid
+ * clock's counter still order the writes within one millisecond.
  */
 const durationBits = 0x7ffn;
 const durationMarker = 0x400;

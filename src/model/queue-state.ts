@@ -12,7 +12,7 @@ export interface Ticket {
   readonly number: number;
   /** Lets a retry of the call take over the ticket. */
   readonly waiterId?: string;
-  /** The node that serves the waiter, if it uses LockService. Releases up to 0.3.0 omit it. */
+  /** The node that serves the waiter, if it uses LockService. */
   readonly node?: string;
 }
 

@@ -39,7 +39,6 @@ export interface TrafficCount extends Readonly<Record<Access, number>> {
 /** Why a node's requests are missing from a sample, as the predicate of a sentence. */
 const missingReasons = {
   unreachable: 'is down or not responding',
-  unsupported: 'runs Quorate 0.3.0 or earlier',
   busy: `is busy with ${sampleLimits.concurrentMax} other samples`,
   partial: 'joined the sample late',
 } as const;

@@ -82,7 +82,7 @@ export interface DescribedNode
     | 'clockAheadMilliseconds'
   > {
   readonly liveness: 'up' | 'down' | 'unknown';
-  /** The node's report on itself; absent if it is unreachable or runs an older release. */
+  /** The node's report on itself; absent if it is unreachable. */
   readonly health?: NodeDescription['health'];
   readonly hintsWaiting: number;
   /** Hints stored for this node across all reachable nodes. */

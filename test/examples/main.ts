@@ -3,11 +3,10 @@ import assert from 'node:assert/strict';
 import { cpSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, it } from 'node:test';
-import { pathToFileURL } from 'node:url';
 import { checkout, outputOf } from '../support/cli/installation.ts';
 import { samplesOf } from '../support/docs/page-samples.ts';
 import { startCluster, temporaryFolder } from '../support/processes.ts';
-import { releaseProgram } from '../upgrade/release-build.ts';
+import { latestRelease, releaseClient } from '../upgrade/release-build.ts';
 import { checkFailover } from './failover.ts';
 import type { ProgramCommand } from './jobs-program.ts';
 import { checkContention } from './lock-contention.ts';
@@ -109,12 +108,11 @@ it('Go reports the pipelined calls that a killed node left unanswered', async (c
   checkPipeline(context, (await go()).pipeline, 'SIGKILL'));
 
 it('Python, Go and two TypeScript releases contend for one lock while nodes are killed', async (context) => {
-  const oldProgram = pathToFileURL(releaseProgram('fbc268d'));
   await checkContention(context, {
     Python: (await python()).lock,
     Go: (await go()).lock,
     TypeScript: typescriptLock(new URL('../../src/client/index.js', import.meta.url)),
-    fbc268d: typescriptLock(new URL('../client/index.js', oldProgram)),
+    [latestRelease]: typescriptLock(releaseClient(latestRelease)),
   });
 });
 

@@ -113,14 +113,6 @@ describe('the reported version', () => {
     const { stdout } = await createCheckout(context).run('bin/quorate.js');
     assert.equal(stdout, `${programVersion()}\n`);
   });
-
-  it('comes with a warning from a build that reads package.json', async (context) => {
-    const { path, run } = createCheckout(context, { 'dist/src/cli/main.js': '' });
-    rmSync(join(path, 'dist/src/server/process/built-version.js'));
-    const { code, stderr } = await run('bin/quorate.js');
-    assert.equal(code, 0);
-    assert.match(stderr, /1\.0\.0 or earlier.*Run `npm run build`/);
-  });
 });
 
 describe('the launcher', () => {

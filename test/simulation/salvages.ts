@@ -25,18 +25,14 @@ export async function exportOf(cluster: OperatedCluster, node: string): Promise<
   return parts.flatMap(({ entries }) => entries.map(toEntryResult));
 }
 
-/** Reads a node in small pages. @param withCoverage `false` imitates release 0.3.0. */
-export async function survivorOf(
-  cluster: OperatedCluster,
-  node: string,
-  withCoverage = true,
-): Promise<Survivor> {
+/** Reads a node in small pages. */
+export async function survivorOf(cluster: OperatedCluster, node: string): Promise<Survivor> {
   const handlers = await cluster.time.settle(cluster.ask(node, (all) => all));
   async function* pages(): Survivor['pages'] {
     let pageToken: Buffer = Buffer.alloc(0);
     do {
       for await (const page of handlers.listEntries(
-        { limit: 3, pageToken, withCoverage },
+        { limit: 3, pageToken, withCoverage: true },
         context,
       )) {
         pageToken = page.nextPageToken;
@@ -51,10 +47,9 @@ export async function salvageFrom(
   cluster: OperatedCluster,
   nodes: readonly string[],
   exported: readonly EntryResult[],
-  withCoverage = true,
 ) {
   const survivors: Survivor[] = [];
-  for (const node of nodes) survivors.push(await survivorOf(cluster, node, withCoverage));
+  for (const node of nodes) survivors.push(await survivorOf(cluster, node));
   const salvage = new Salvage(survivors);
   const entries = (await collect(salvage.merge([exported.slice(0, 2), exported.slice(2)]))).flat();
   return { salvage, entries };

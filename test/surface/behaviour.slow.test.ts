@@ -4,7 +4,7 @@ import { checkout } from '../support/cli/installation.ts';
 import { runCli } from '../support/processes.ts';
 import { skipWithoutLinux } from '../support/requirements.ts';
 import { observeBehaviour } from './observe-behaviour.ts';
-import { assertCompatible, recordedFacts, releases } from './releases.ts';
+import { assertCompatible, recordedFacts } from './recorded-surface.ts';
 
 /** The metrics that prom-client reads from /proc. */
 const linuxMetric = /^metric process_(open_fds|max_fds|heap_bytes|virtual_memory_bytes) /;
@@ -23,23 +23,18 @@ describe('commands, flags, JSON output, routes and metrics', () => {
     observed = new Set(await observeBehaviour(checkout, runCli));
   });
 
-  for (const release of releases) {
-    it(`include those of ${release}`, async () => {
-      const missing: string[] = [];
-      for (const fact of recordedFacts(release).filter((each) => !linuxMetric.test(each))) {
-        if (!observed.has(fact) && !(await isAcceptedFlag(fact))) missing.push(fact);
-      }
-      assertCompatible(release, missing);
-    });
+  it('include those of the latest release', async () => {
+    const missing: string[] = [];
+    for (const fact of recordedFacts().filter((each) => !linuxMetric.test(each))) {
+      if (!observed.has(fact) && !(await isAcceptedFlag(fact))) missing.push(fact);
+    }
+    assertCompatible(missing);
+  });
 
-    it(`include the Linux metrics of ${release}`, { skip: skipWithoutLinux }, () => {
-      const facts = recordedFacts(release).filter((fact) => linuxMetric.test(fact));
-      assertCompatible(
-        release,
-        facts.filter((fact) => !observed.has(fact)),
-      );
-    });
-  }
+  it('include the Linux metrics of the latest release', { skip: skipWithoutLinux }, () => {
+    const facts = recordedFacts().filter((fact) => linuxMetric.test(fact));
+    assertCompatible(facts.filter((fact) => !observed.has(fact)));
+  });
 
   it('do not include a flag that the parser rejects', async () => {
     assert.equal(await isAcceptedFlag('flag put --ttl'), true);

@@ -38,12 +38,9 @@ const clusterCommands = [
   'export export.ndjson',
   'import export.ndjson',
   `bench ${briefLoad}`,
-  `bench --rounds=1 --levels=ALL ${briefLoad}`,
 ];
 const asJson = '--output=json';
 const longTimeout = '--timeout=20s';
-/** `export` always writes JSON, and the first release's `bench` has no timeout. */
-const unsupportedFlag: Readonly<Record<string, string>> = { export: asJson, bench: longTimeout };
 const outageCommands = ['put missed value', 'hints', 'status'];
 
 /** Runs the checkout's `quorate` command in the current directory. */
@@ -63,7 +60,8 @@ export async function observeBehaviour(
       const words = line.split(' ').map((word) => word.replace('FOLDER', folder.path));
       const { code, stdout } = await run([
         ...words,
-        ...flags.filter((flag) => flag !== unsupportedFlag[words[0] ?? '']),
+        // `export` always writes JSON.
+        ...flags.filter((flag) => flag !== asJson || words[0] !== 'export'),
       ]);
       const isUsageError = code === 2;
       if (isUsageError) continue;

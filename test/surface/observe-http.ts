@@ -22,11 +22,9 @@ const requests: readonly (readonly [line: string, init?: RequestInit])[] = [
   ['DELETE /delete?key=colour'],
 ];
 
-/** Returns no facts for a node that does not speak HTTP/1.1, as in the first release. */
 export async function observeHttp(address: string): Promise<readonly string[]> {
   const origin = `http://${address}`;
-  const openApi = await fetch(`${origin}/openapi.json`).catch(() => undefined);
-  if (openApi === undefined) return [];
+  const openApi = await fetch(`${origin}/openapi.json`);
   const facts = routeFacts((await openApi.json()) as OpenApi);
   for (const [line, init] of requests) {
     const [method = '', path] = line.split(' ');

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { checkout, execute, outputOf } from '../support/cli/installation.ts';
 import { temporaryFolder } from '../support/processes.ts';
-import { assertCompatible, recordedPath, releases } from './releases.ts';
+import { assertCompatible, recordedPath } from './recorded-surface.ts';
 
 const buf = join(checkout, 'node_modules/.bin/buf');
 
@@ -30,17 +30,20 @@ describe('buf breaking', () => {
   before(() => outputOf(checkout, [buf, 'build', '-o', image]));
   after(() => folder.remove());
 
-  for (const release of releases) {
-    it(`accepts the protocol as a successor of ${release}`, async () => {
-      assertCompatible(release, await breakingChanges(image, recordedPath(release, 'proto.binpb')));
-    });
-  }
+  it('accepts the protocol as a successor of the latest release', async () => {
+    assertCompatible(await breakingChanges(image, recordedPath('proto.binpb')));
+  });
 
-  it('reports the RPCs that a downgrade would remove', async () => {
-    const changes = await breakingChanges(
-      recordedPath('6d6c023', 'proto.binpb'),
-      recordedPath('f59b9b3', 'proto.binpb'),
-    );
-    assert.throws(() => assertCompatible('f59b9b3', changes), /RPC "Watch" .* was deleted/);
+  it('reports a removed RPC', async () => {
+    const partial = join(folder.path, 'partial.binpb');
+    await outputOf(checkout, [
+      buf,
+      'build',
+      '--type=quorate.v1.KeyValueService.Get',
+      '-o',
+      partial,
+    ]);
+    const changes = await breakingChanges(partial, recordedPath('proto.binpb'));
+    assert.throws(() => assertCompatible(changes), /RPC "Watch" .* was deleted/);
   });
 });

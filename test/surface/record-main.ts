@@ -9,7 +9,7 @@ import { gzipSync } from 'node:zlib';
 import { checkout, execute, outputOf } from '../support/cli/installation.ts';
 import { readDeclarations } from './declarations.ts';
 import { observeBehaviour } from './observe-behaviour.ts';
-import { recordedPath } from './releases.ts';
+import { recordedPath } from './recorded-surface.ts';
 
 assert.ok(process.argv[2], 'usage: npm run baseline -- CHECKOUT_OF_A_RELEASE');
 const source = resolve(process.argv[2]);
@@ -22,10 +22,10 @@ const run = (words: readonly string[]) => execute('.', [join(source, 'bin/quorat
 const first = new Set(await observeBehaviour(source, run));
 const facts = (await observeBehaviour(source, run)).filter((fact) => first.has(fact));
 
-mkdirSync(recordedPath(release, '.'), { recursive: true });
-writeFileSync(recordedPath(release, 'behaviour.txt'), `${facts.join('\n')}\n`);
+mkdirSync(recordedPath('.', release), { recursive: true });
+writeFileSync(recordedPath('behaviour.txt', release), `${facts.join('\n')}\n`);
 writeFileSync(
-  recordedPath(release, 'declarations.json.gz'),
+  recordedPath('declarations.json.gz', release),
   gzipSync(JSON.stringify(readDeclarations(source))),
 );
 const buf = join(checkout, 'node_modules/.bin/buf');
@@ -34,5 +34,5 @@ await outputOf(source, [
   'build',
   '--exclude-source-info',
   '-o',
-  recordedPath(release, 'proto.binpb'),
+  recordedPath('proto.binpb', release),
 ]);

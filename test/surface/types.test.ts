@@ -5,7 +5,7 @@ import { gunzipSync } from 'node:zlib';
 import { checkout, outputOf } from '../support/cli/installation.ts';
 import { compareTypes } from './compare-types.ts';
 import { type Declarations, readDeclarations } from './declarations.ts';
-import { assertCompatible, recordedPath, releases } from './releases.ts';
+import { assertCompatible, recordedPath } from './recorded-surface.ts';
 
 const declare = (...lines: string[]): Declarations => ({
   entries: { '.': 'index.d.ts' },
@@ -13,15 +13,10 @@ const declare = (...lines: string[]): Declarations => ({
 });
 
 describe('exported types', () => {
-  for (const release of releases) {
-    it(`are compatible with ${release}`, async () => {
-      const recorded = gunzipSync(readFileSync(recordedPath(release, 'declarations.json.gz')));
-      assertCompatible(
-        release,
-        await compareTypes(JSON.parse(String(recorded)), readDeclarations(checkout)),
-      );
-    });
-  }
+  it('are compatible with the latest release', async () => {
+    const recorded = gunzipSync(readFileSync(recordedPath('declarations.json.gz')));
+    assertCompatible(await compareTypes(JSON.parse(String(recorded)), readDeclarations(checkout)));
+  });
 
   it('compile for ES2020 without skipLibCheck', async () => {
     const flags = '--ignoreConfig --noEmit --strict --module nodenext --target es2020 --types node';

@@ -1,6 +1,6 @@
 /**
- * Whatever an earlier release imported correctly still imports. The quick run compares with the
- * recorded results of those releases. QUORATE_TEST_LONG builds the releases, checks the record, and
+ * Whatever the latest release imported correctly still imports. The quick run compares with the
+ * recorded results of that release. QUORATE_TEST_LONG builds the release, checks the record, and
  * compares on many more files.
  */
 import assert from 'node:assert/strict';
@@ -15,19 +15,9 @@ import { checkout } from '../support/cli/installation.ts';
 import { skipUnlessLong } from '../support/long-suite.ts';
 import { temporaryFolder } from '../support/processes.ts';
 import { type OrdinaryFile, ordinaryFiles } from './ordinary-files.ts';
-import { releaseProgram, skipWithoutRelease } from './release-build.ts';
+import { latestRelease, releaseProgram, skipWithoutRelease } from './release-build.ts';
 
-const releases = [
-  'fbc268d',
-  '93f88da',
-  '3aac759',
-  '384deb6',
-  '96914bf',
-  '73c6815',
-  '20cbb41',
-  '5394b11',
-];
-const recordPath = join(checkout, 'test/fixtures/import/read-by-releases.txt');
+const recordPath = join(checkout, 'test/fixtures/import/read-by-latest-release.txt');
 const quickFiles = ordinaryFiles(60, 20);
 const folder = temporaryFolder();
 after(() => folder.remove());
@@ -35,8 +25,8 @@ after(() => folder.remove());
 const current = { ImportSource, ImportReport };
 type Importer = typeof current;
 
-async function importerOf(release: string): Promise<Importer> {
-  const main = pathToFileURL(releaseProgram(release));
+async function releasedImporter(): Promise<Importer> {
+  const main = pathToFileURL(releaseProgram(latestRelease));
   const load = (name: string) => import(new URL(`backup/${name}.js`, main).href);
   return { ...(await load('import-source')), ...(await load('import-report')) };
 }
@@ -49,8 +39,7 @@ async function read(importer: Importer, { name, text, options, pairs }: Ordinary
   const source = new importer.ImportSource(path, { nowMs: 0, ...options }, report);
   const found: unknown[] = [];
   for await (const chunk of source.items()) {
-    // 0.2.0 yields single items.
-    for (const item of Symbol.iterator in chunk ? chunk : [chunk]) {
+    for (const item of chunk) {
       if ('problem' in item) report.reject(item.line, item.problem);
       else found.push([item.entry.key, item.entry.value]);
     }
@@ -63,52 +52,43 @@ async function read(importer: Importer, { name, text, options, pairs }: Ordinary
 }
 
 /** One character per file: 1 if the release reads it correctly. */
-async function resultsOf(release: string, files: readonly OrdinaryFile[]): Promise<string> {
-  const importer = await importerOf(release);
+async function releasedResults(files: readonly OrdinaryFile[]): Promise<string> {
+  const importer = await releasedImporter();
   let results = '';
   for (const file of files) results += Number((await read(importer, file)).isCorrect);
   return results;
 }
 
-async function assertStillRead(files: readonly OrdinaryFile[], results: readonly string[]) {
+async function assertStillRead(files: readonly OrdinaryFile[], results: string) {
   const broken: string[] = [];
   for (const [index, file] of files.entries()) {
-    const readers = releases.filter((_, release) => results[release]?.[index] === '1');
-    if (readers.length === 0) continue;
+    if (results[index] !== '1') continue;
     const { isCorrect, messages } = await read(current, file);
     const { tool, name, options, text } = file;
-    if (!isCorrect) broken.push(JSON.stringify({ readers, tool, name, options, text, messages }));
+    if (!isCorrect) broken.push(JSON.stringify({ tool, name, options, text, messages }));
   }
   assert.ok(broken.length === 0, `${broken.length} files no longer import:\n${broken.join('\n')}`);
 }
 
-describe('a file that an earlier release imported correctly', () => {
+describe('a file that the latest release imported correctly', () => {
+  const recorded = readFileSync(recordPath, 'utf8').trimEnd();
+
   it('still imports, according to the recorded results', async () => {
-    const results = readFileSync(recordPath, 'utf8').trimEnd().split('\n');
-    assert.deepEqual(
-      results.map(({ length }) => length),
-      releases.map(() => quickFiles.length),
-    );
-    await assertStillRead(quickFiles, results);
+    assert.equal(recorded.length, quickFiles.length);
+    await assertStillRead(quickFiles, recorded);
   });
 
-  const skip = skipUnlessLong || skipWithoutRelease(...releases);
+  const skip = skipUnlessLong || skipWithoutRelease(latestRelease);
 
   it('is recorded as such', { skip }, async () => {
-    let actual = '';
-    for (const release of releases) actual += `${await resultsOf(release, quickFiles)}\n`;
-    const isCurrent = actual === readFileSync(recordPath, 'utf8');
-    assert.ok(isCurrent, `the generated files have changed; put this in ${recordPath}:\n${actual}`);
+    const actual = await releasedResults(quickFiles);
+    assert.ok(actual === recorded, `the record is outdated; put this in ${recordPath}:\n${actual}`);
   });
 
-  it('still imports, according to the releases themselves', { skip }, async (test) => {
+  it('still imports, according to the release itself', { skip }, async (test) => {
     const files = ordinaryFiles(1_000, 100);
-    const results: string[] = [];
-    for (const release of releases) {
-      const result = await resultsOf(release, files);
-      test.diagnostic(`${release} reads ${result.replaceAll('0', '').length} of ${files.length}`);
-      results.push(result);
-    }
+    const results = await releasedResults(files);
+    test.diagnostic(`the release reads ${results.replaceAll('0', '').length} of ${files.length}`);
     await assertStillRead(files, results);
   });
 });

@@ -7,13 +7,13 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const cache = join(root, 'node_modules', '.cache', 'quorate-builds');
 
 /** The commit of the latest release. */
-export const latestRelease = '5394b11';
+export const latestRelease = 'fd448c4';
 
 /**
  * The `skip` option of a test that runs these commits: `false`, or advice on how to provide them.
@@ -33,6 +33,11 @@ export function skipWithoutRelease(...commits: readonly string[]): string | fals
 /** The path of the `quorate` entry point of a commit. */
 export function releaseProgram(commit: string): string {
   return builtProgram(commit) ?? build(commit);
+}
+
+/** The entry point of the typed client of a release from 0.2.0 on. */
+export function releaseClient(commit: string): URL {
+  return new URL('../client/index.js', pathToFileURL(releaseProgram(commit)));
 }
 
 function entryIn(folder: string, commit: string): string {

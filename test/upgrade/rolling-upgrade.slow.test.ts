@@ -1,13 +1,12 @@
 /**
  * Real processes of an earlier release and of this build in one cluster. See release-build.ts.
- * The slow suite upgrades from the latest release. The long suite runs both cases from every release,
+ * The slow suite upgrades from the latest release. The long suite runs both cases from 1.0.0 too,
  * each with and without TLS.
  */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
-import { pathToFileURL } from 'node:url';
 import { encodeText } from '../../src/base/bytes.ts';
 import { QuorateClient } from '../../src/client/index.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
@@ -19,13 +18,13 @@ import { skipUnlessLong } from '../support/long-suite.ts';
 import { freePorts, runCli, until } from '../support/processes.ts';
 import { serverFlags } from '../support/security/cluster-certificates.ts';
 import { describeLapsedCertificates } from '../support/security/lapsed-certificates.ts';
-import { releaseProgram, skipWithoutRelease } from './release-build.ts';
+import { releaseClient, skipWithoutRelease } from './release-build.ts';
 import { RoundRobinCaller } from './round-robin-caller.ts';
 import { type Release, releases, UpgradeCluster } from './upgrade-cluster.ts';
 import { UpgradeTraffic } from './upgrade-traffic.ts';
 
 /** Keys that share token 0 with the key `0`, whose tombstone raises the GC threshold above them. */
-const [canary = '', agedCounter = '', ...crashCounters] = Array.from(
+const [agedCounter = '', ...crashCounters] = Array.from(
   { length: 3_000 },
   (_, index) => `aged/${index}`,
 ).filter((key) => hashPartitioner.tokenOf(encodeText(key)) === 0);
@@ -36,13 +35,11 @@ for (const release of releases) {
 
 // These cases are in this file so that the release is built only once.
 for (const release of releases) {
-  const { commit, version, client, rejectedCertificateCode: rejectedCode } = release;
-  if (rejectedCode === undefined) continue;
+  const { commit, version } = release;
   const skip = (release !== releases.at(-1) && skipUnlessLong) || skipWithoutRelease(commit);
   describe(`release ${commit}`, { skip }, () => {
-    const load = () => import(new URL(client, pathToFileURL(releaseProgram(commit))).href);
-    const failsRefusedWrites = /^(0\.|1\.0\.[01]$)/.test(version);
-    describeLapsedCertificates({ version, load, rejectedCode, failsRefusedWrites });
+    const load = () => import(releaseClient(commit).href);
+    describeLapsedCertificates({ version, load, failsRefusedWrites: version === '1.0.0' });
   });
 }
 
@@ -76,7 +73,7 @@ function describeUpgrade(release: Release, isUpgradeSecure: boolean): void {
 async function upgradeUnderTraffic(cluster: UpgradeCluster, t: TestContext): Promise<void> {
   await cluster.start();
   const old: { QuorateClient: typeof QuorateClient } = await import(
-    new URL(cluster.release.client, pathToFileURL(cluster.oldProgram)).href
+    releaseClient(cluster.release.commit).href
   );
   const target = `quorate://${cluster.names.map((node) => cluster.address(node)).join()}`;
   const clients = await Promise.all(
@@ -106,7 +103,6 @@ async function upgradeUnderTraffic(cluster: UpgradeCluster, t: TestContext): Pro
     await cluster.restartAs(node, release);
     await cluster.untilMet();
     await assertVersions(cluster);
-    if (!cluster.release.hasSocketLinks) await untilTransportMatches(cluster);
     await traffic.progress();
   }
   traffic.phase = 'upgraded';
@@ -116,11 +112,7 @@ async function upgradeUnderTraffic(cluster: UpgradeCluster, t: TestContext): Pro
     `rounds ${JSON.stringify([...traffic.attempts])}, ${traffic.failures.length} failed`,
   );
   t.diagnostic([...new Set(traffic.failures.map(({ kind, code }) => `${kind} ${code}`))].join());
-  const unexpected = traffic.failures.filter(
-    ({ kind, phase }) =>
-      !cluster.release.rejectsAgedKeys || kind !== 'aged' || phase === 'upgraded',
-  );
-  assert.deepEqual(unexpected, []);
+  assert.deepEqual(traffic.failures, []);
 }
 
 async function rollBackWithProposals(cluster: UpgradeCluster, t: TestContext): Promise<void> {
@@ -149,15 +141,14 @@ async function rollBackWithProposals(cluster: UpgradeCluster, t: TestContext): P
   }
   t.diagnostic(`${pending} proposals pending at the rollback`);
   await Promise.all([cluster.restartAs('replica0', 'old'), cluster.restartAs('replica2', 'new')]);
-  // f59b9b3 does not finish comparing clocks while a node is down, so untilMet would time out.
-  await cluster.untilSeen('replica2', 'replica0', 'up');
-  await assertNotStale(cluster, acknowledged, 'may fail');
+  await cluster.untilMet(['replica0', 'replica2']);
+  await assertNotStale(cluster, acknowledged);
   await cluster.restartAs('replica1', 'old');
   await cluster.untilMet();
-  await assertNotStale(cluster, acknowledged, 'may fail');
+  await assertNotStale(cluster, acknowledged);
   await Promise.all(pair.map((node) => cluster.restartAs(node, 'new')));
   await cluster.untilMet();
-  await assertNotStale(cluster, acknowledged, 'must succeed');
+  await assertNotStale(cluster, acknowledged);
   await Promise.all(crashCounters.map((key) => cluster.clientOf('replica2').increment(key, 1n)));
 }
 
@@ -167,14 +158,12 @@ async function ageCluster(cluster: UpgradeCluster): Promise<void> {
   await Promise.all(cluster.names.map((node) => cluster.restart(node, '--tombstone-age=1s')));
   await cluster.untilMet();
   const client = cluster.clientOf('replica0');
-  const counters = [canary, agedCounter, ...crashCounters];
+  const counters = [agedCounter, ...crashCounters];
   await Promise.all(counters.map((key) => client.increment(key, 0n)));
   await client.delete('0', { consistency: 'ALL' });
   for (const node of cluster.names) cluster.skew(node, 0);
   const isCollected = (node: string) => cluster.node(node).stderr.includes('old tombstones');
   await until('the tombstone is collected', () => cluster.names.every(isCollected), 90_000);
-  if (cluster.release.rejectsAgedKeys)
-    await assert.rejects(client.increment(canary, 1n), { code: 'REPLICA_FAILURE' });
 }
 
 async function assertVersions(cluster: UpgradeCluster): Promise<void> {
@@ -194,15 +183,6 @@ async function assertVersions(cluster: UpgradeCluster): Promise<void> {
     ...serverFlags(cluster.address('replica0'), cluster.credentials),
   ]);
   assert.match(stdout + stderr, new RegExp(`${versionOf('replica2')} on (all nodes|.*replica2)`));
-}
-
-/** The link from replica0 to replica1 uses a socket exactly while replica1 is upgraded. */
-function untilTransportMatches(cluster: UpgradeCluster): Promise<void> {
-  const expected = cluster.isUpgraded('replica1') ? 'socket' : 'gRPC';
-  return until(`the link uses ${expected}`, () => {
-    const changes = cluster.node('replica0').stderr.matchAll(/"replica1","transport":"(\w+)"/g);
-    return [...changes].at(-1)?.[1] === expected;
-  });
 }
 
 /** Counts in a copy, because opening a directory replays its journal. */
@@ -227,21 +207,15 @@ async function countProposals(cluster: UpgradeCluster, node: string): Promise<nu
 async function assertNotStale(
   cluster: UpgradeCluster,
   versions: Map<string, string>,
-  reads: 'may fail' | 'must succeed',
 ): Promise<void> {
-  const client = cluster.clientOf('replica2');
-  const check = async ([key, known]: readonly [string, string]) => {
-    const untilMs = performance.now() + (reads === 'may fail' ? 1_000 : Infinity);
-    await until(`${key} is readable`, async () => {
-      const entry = await client
-        .within(1_000)
-        .get(key)
-        .catch(() => undefined);
-      if (entry === undefined) return performance.now() > untilMs;
+  const client = cluster.clientOf('replica2').within(1_000);
+  const check = ([key, known]: readonly [string, string]) =>
+    until(`${key} is readable`, async () => {
+      const entry = await client.get(key).catch(() => undefined);
+      if (entry === undefined) return false;
       assert.ok(entry.version >= known, `${key} went back from ${known} to ${entry.version}`);
       versions.set(key, entry.version);
       return true;
     });
-  };
   await Promise.all([...versions].map(check));
 }

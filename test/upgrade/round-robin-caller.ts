@@ -18,7 +18,6 @@ import type { UpgradeCluster } from './upgrade-cluster.ts';
 
 /** A gRPC caller that sends each call to the next node, as the supplied service config does. */
 export class RoundRobinCaller {
-  readonly hasLockService: boolean;
   readonly #locks: readonly LockServiceClient[];
   readonly #nodes: readonly NodeClient[];
   #calls = 0;
@@ -26,7 +25,6 @@ export class RoundRobinCaller {
   constructor(cluster: UpgradeCluster) {
     const options = { 'grpc.max_reconnect_backoff_ms': 200 };
     const credentials = channelCredentials(cluster.credentials, () => undefined);
-    this.hasLockService = cluster.release.hasLockService ?? false;
     this.#nodes = cluster.names.map((node) => cluster.clientOf(node));
     this.#locks = cluster.names.map(
       (node) => new LockServiceClient(cluster.address(node), credentials, options),

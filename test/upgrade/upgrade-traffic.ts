@@ -50,7 +50,7 @@ export class UpgradeTraffic {
     for (let index = 0; index < 3; index++) {
       this.#loops.push(this.#repeat('shared', () => this.#incrementShared(caller)));
       const lock = () => caller.lock('job', (lock) => this.#hold(lock));
-      if (caller.hasLockService) this.#loops.push(this.#repeat('lock service', lock));
+      this.#loops.push(this.#repeat('lock service', lock));
     }
   }
 

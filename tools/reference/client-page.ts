@@ -94,7 +94,6 @@ function renderComment(comment: string): string {
     .replace(/\s*@param (\w+)/g, '\n\n`$1`:')
     .replace(/\s*@returns/g, '\n\nReturns')
     .replace(/\s*@throws/g, '\n\nThrows')
-    .replace(/\s*@deprecated/g, '\n\nDeprecated.')
     .trim()
     .split('\n\n')
     .map((block) =>

@@ -52,7 +52,7 @@ function serviceSection({ typeName, methods }: DescService): readonly string[] {
 
 function messageSection({ typeName, fields }: DescMessage): readonly string[] {
   const rows = fields.map((field) => [
-    `${code(field.name)}${field.deprecated ? ' (deprecated)' : ''}`,
+    code(field.name),
     String(field.number),
     fieldType(field),
     comment(typeName, field.name),

@@ -38,7 +38,7 @@ export interface DescribeClusterResponse {
   clusterName: string;
   /**
    * Distinguishes clusters with the same name and survives a snapshot restore. Empty until the node
-   * has joined a cluster, and from nodes of older releases.
+   * has joined a cluster.
    */
   clusterId: string;
   /** Lifecycle state of this node. */
@@ -104,10 +104,7 @@ export interface DescribeClusterResponse {
    * are a certificate that expires soon and a node that is exposed without authentication.
    */
   warnings: string[];
-  /**
-   * The distinct kinds of those warnings, such as "access" or "blocked". Empty from version 0.3.0
-   * and earlier.
-   */
+  /** The distinct kinds of those warnings, such as "access" or "blocked". */
   warningKinds: string[];
   /** The ring change in progress; unset if there is none. */
   ringChange:
@@ -399,7 +396,7 @@ export interface NodeDescription {
   mayLackSince:
     | Timestamp
     | undefined;
-  /** The node's report on itself; unset if it is unreachable or runs an older release. */
+  /** The node's report on itself; unset if it is unreachable. */
   health:
     | NodeHealth
     | undefined;
@@ -503,10 +500,7 @@ export interface NodeHealth_DiskUse {
   freeBytes: number;
   /** Size of its file system. */
   sizeBytes: number;
-  /**
-   * Free pages inside the data file, which new data reuses and `quorate compact` removes. Unset
-   * from version 0.3.0 and earlier.
-   */
+  /** Free pages inside the data file, which new data reuses and `quorate compact` removes. */
   reclaimableBytes?:
     | number
     | undefined;
@@ -548,10 +542,6 @@ export interface ListEntriesRequest {
   limit: number;
   /** The `next_page_token` of an earlier response; empty to start at the first key. */
   pageToken: Buffer;
-  /** Sends the keys "0" to "255" as `key` instead of `text_key`, as the first release did. */
-  numberKeys?:
-    | boolean
-    | undefined;
   /** Returns only one batch, with its `coverage`. */
   withCoverage?: boolean | undefined;
 }
@@ -562,7 +552,7 @@ export interface ListEntriesResponse {
   entries: Entry[];
   /** Token for resuming after this batch; empty after the last entry. */
   nextPageToken: Buffer;
-  /** Set if the request has `with_coverage`, except by releases up to 0.3.0. */
+  /** Set if the request has `with_coverage`. */
   coverage?: EntryCoverage | undefined;
 }
 
@@ -593,7 +583,7 @@ export interface Entry {
   /** The key: text if it is valid UTF-8, else raw bytes. */
   keyForm:
     | //
-    /** Sent only for `number_keys`. In an import it stands for its decimal text. */
+    /** Accepted in an import, where it stands for its decimal text. Nodes never send it. */
     { $case: "key"; value: number }
     | //
     /** A key that is valid UTF-8. */
@@ -2948,7 +2938,7 @@ export const LocateKeyResponse: MessageFns<LocateKeyResponse> = {
 };
 
 function createBaseListEntriesRequest(): ListEntriesRequest {
-  return { limit: 0, pageToken: Buffer.alloc(0), numberKeys: undefined, withCoverage: undefined };
+  return { limit: 0, pageToken: Buffer.alloc(0), withCoverage: undefined };
 }
 
 export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
@@ -2958,9 +2948,6 @@ export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
     }
     if (message.pageToken.length !== 0) {
       writer.uint32(18).bytes(message.pageToken);
-    }
-    if (message.numberKeys !== undefined) {
-      writer.uint32(24).bool(message.numberKeys);
     }
     if (message.withCoverage !== undefined) {
       writer.uint32(32).bool(message.withCoverage);
@@ -2997,14 +2984,6 @@ export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
             message.pageToken = Buffer.from(reader.bytes());
             continue;
           }
-          case 3: {
-            if (tag !== 24) {
-              break;
-            }
-
-            message.numberKeys = reader.bool();
-            continue;
-          }
           case 4: {
             if (tag !== 32) {
               break;
@@ -3032,7 +3011,6 @@ export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
     const message = createBaseListEntriesRequest();
     message.limit = object.limit ?? 0;
     message.pageToken = object.pageToken ?? Buffer.alloc(0);
-    message.numberKeys = object.numberKeys ?? undefined;
     message.withCoverage = object.withCoverage ?? undefined;
     return message;
   },

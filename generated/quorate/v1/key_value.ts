@@ -80,8 +80,7 @@ export interface GetRequest {
   explain: boolean;
   /**
    * Requests a JSON value as its stored text, in `value` and with `value_is_json` set. This is
-   * faster for large documents. Nodes up to 0.4.0 ignore this field in a binary request and respond
-   * with `json`; they reject it in a JSON request.
+   * faster for large documents.
    */
   jsonAsText?: boolean | undefined;
 }

@@ -81,8 +81,7 @@ export interface AcquireRequest {
   /**
    * The TTL of the lease until its first renewal: at least 2 s, and capped at `ttl`. 5 s suits most
    * callers that renew while they work. It limits how long a lost grant blocks the lock, and saves the
-   * renewal after a short wait, because `valid_for` then includes the wait. 0.3.0 ignores this field in
-   * binary requests, and rejects it in JSON.
+   * renewal after a short wait, because `valid_for` then includes the wait.
    */
   firstTtl?: Duration | undefined;
 }

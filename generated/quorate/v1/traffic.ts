@@ -89,8 +89,6 @@ export const MissingNode_Reason = {
   UNSPECIFIED: 0,
   /** UNREACHABLE - The node is down or did not respond in time. */
   UNREACHABLE: 1,
-  /** UNSUPPORTED - The node runs Quorate 0.3.0 or earlier. */
-  UNSUPPORTED: 2,
   /** BUSY - The node takes part in too many other samples. */
   BUSY: 3,
   /** PARTIAL - The node joined the sample late, for example after a restart. */
@@ -102,7 +100,6 @@ export type MissingNode_Reason = typeof MissingNode_Reason[keyof typeof MissingN
 export namespace MissingNode_Reason {
   export type UNSPECIFIED = typeof MissingNode_Reason.UNSPECIFIED;
   export type UNREACHABLE = typeof MissingNode_Reason.UNREACHABLE;
-  export type UNSUPPORTED = typeof MissingNode_Reason.UNSUPPORTED;
   export type BUSY = typeof MissingNode_Reason.BUSY;
   export type PARTIAL = typeof MissingNode_Reason.PARTIAL;
 }

@@ -8,7 +8,7 @@ const quickMs = slowMs / 2;
 
 /**
  * The number of records in an import batch. Large batches are cheaper for a node that handles them
- * in bulk, but delay the heartbeats of an older or degraded node, which handles each record
+ * in bulk, but delay the heartbeats of a degraded node, which handles each record
  * separately. The response time tells the two apart.
  */
 export class BatchSize {

@@ -53,7 +53,7 @@ export function keyvLayout(namespace: string | undefined): {
   readonly prefix: string;
   /** Prefix of the keys that Keyv passed without the namespace. */
   readonly unprefixed: string;
-  /** Written by `clear`, so that the migration and adapters up to 0.6.0 ignore the raw keys of 0.1.0. */
+  /** Written by `clear`, so that `migrateKeyvKeys` ignores the raw keys of 0.1.0. */
   readonly clearedKey: string;
 } {
   const prefix = namespace ? `${namespace}:` : 'keyv#';

@@ -133,7 +133,7 @@ export class Calls {
     take: (response: CallResponse) => Result,
     recovery?: WriteRecovery,
   ): Promise<Result> {
-    // Subscribers may handle the released operations exhaustively, so that set cannot grow.
+    // Subscribers may handle the documented operations exhaustively, so that set cannot grow.
     const operation = outgoing.kind === 'expire' ? 'put' : outgoing.kind;
     const trace = CallTrace.start(this.clock, operation, outgoing.level);
     const result = new Promise<Result>((resolve, reject) => {

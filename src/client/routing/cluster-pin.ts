@@ -4,9 +4,6 @@ import type { DescribedCluster } from '../transport/responses.ts';
 /**
  * Keeps a client on one cluster when an address is reassigned to a node of another. Every
  * connection is verified before it carries a request.
- *
- * Nodes of older releases report no cluster ID. They are checked by cluster name only, so that a
- * rolling upgrade or rollback does not lock clients out.
  */
 export class ClusterPin {
   readonly #option: string | undefined;
@@ -20,15 +17,17 @@ export class ClusterPin {
   }
 
   /**
-   * Checks the description of a ready node, and pins its cluster if none is pinned yet.
+   * Checks the description of a node, and pins its cluster if none is pinned yet.
    *
    * @throws QuorateError CONNECTION_FAILED if the node belongs to another cluster.
    */
-  verify({ clusterName, clusterId, storage }: DescribedCluster): void {
+  verify({ clusterName, clusterId, status, storage }: DescribedCluster): void {
     if (this.#name !== undefined && clusterName !== this.#name) {
       throw mismatch(`is named "${clusterName}", expected "${this.#name}"`);
     }
-    if (this.#id !== undefined && clusterId !== '' && clusterId !== this.#id) {
+    // Only a ready node is certain to have an ID. A proxy can forward a later check to a node that is starting.
+    if (status !== 'ready' && clusterId === '') return;
+    if (this.#id !== undefined && clusterId !== this.#id) {
       throw mismatch(
         `has ID ${clusterId}, expected ${this.#id}; if it was recreated on purpose, create a new client or set the option clusterId: 'any'`,
       );
@@ -36,7 +35,7 @@ export class ClusterPin {
     this.#name = clusterName;
     // An in-memory cluster gets a new ID at every full restart.
     const shouldPin = this.#option === undefined ? storage !== 'memory' : this.#option !== 'any';
-    if (shouldPin && clusterId !== '') this.#id = clusterId;
+    if (shouldPin) this.#id = clusterId;
   }
 }
 

@@ -6,7 +6,7 @@ export type Protocol = 'http1' | 'http2' | 'tls' | 'peer';
 
 /**
  * Both ends of a peer link on a socket send this first. It is invalid HTTP/1.1 and longer than the
- * HTTP/2 preface, so that older nodes and HTTP proxies reject it instead of waiting for more.
+ * HTTP/2 preface, so that gRPC servers and HTTP proxies reject it instead of waiting for more.
  */
 export const peerPreface: Buffer = Buffer.from('\0quorate peer link, version 1\r\n\r\n');
 /** The ALPN name of a peer link on a TLS socket. */

@@ -4,8 +4,7 @@
  *     #!revoke user ada 2027-01-31T12:00:00Z
  *
  * A line revokes every certificate of that user or node whose validity began at or before the time.
- * Unlike a serial number, this also covers certificates that a renewal has replaced. Releases up to
- * 0.3.0 read the line as a comment; they would reject a whole file that has an unknown keyword.
+ * Unlike a serial number, this also covers certificates that a renewal has replaced.
  */
 import type { CertificateName } from '../../model/certificate-name.ts';
 import { formatTime, parseZonedTime } from '../../runtime/format-time.ts';

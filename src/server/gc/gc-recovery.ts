@@ -147,7 +147,7 @@ export class GcRecovery {
     );
     this.#futileBallots = outcome === undefined && areAllUp ? this.#futileBallots + 1 : 0;
     if (outcome !== undefined) return this.#apply(outcome, this.#undecided(vote));
-    // After a rollback or a restore, only a new round with every node can resolve the tokens.
+    // After a restore, only a new round with every node can resolve the tokens.
     if (this.#futileBallots > futileBallotsMax) await gcVotes.delete(vote.round);
   }
 

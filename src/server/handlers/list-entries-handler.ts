@@ -10,7 +10,6 @@ import type { RingView } from '../../model/ring.ts';
 import { clockToMs } from '../../model/version.ts';
 import { type KeyedRecord, recordBytes } from '../../model/versioned-value.ts';
 import { entryToWire, firstMessageOf } from '../../wire/codecs/entry-proto.ts';
-import { withNumberKey } from '../../wire/key-proto.ts';
 import type { StreamContext } from '../api/request/engine.ts';
 import { Retained } from '../api/request/response-quota.ts';
 import type { LinkSet } from '../peers/link-set.ts';
@@ -61,10 +60,9 @@ export function* listEntries(
     const coverage = request.withCoverage
       ? { ...coverageOf(components, { start, end: next }), snapshotClusterId, snapshotTimeMs }
       : undefined;
-    yield withLazyEntries({ nextPageToken: Buffer.from(next ?? []), coverage }, () => {
-      const entries = slice.map((keyed) => entryToWire(keyed, ring.current));
-      return request.numberKeys ? entries.map(withNumberKey) : entries;
-    });
+    yield withLazyEntries({ nextPageToken: Buffer.from(next ?? []), coverage }, () =>
+      slice.map((keyed) => entryToWire(keyed, ring.current)),
+    );
     if (next === undefined || request.withCoverage) return;
     start = next;
     remaining -= slice.length;

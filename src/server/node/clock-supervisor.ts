@@ -14,14 +14,11 @@
 
 import { clockToMs, laterClock } from '../../model/version.ts';
 import { readClock, sleep, type Timer } from '../../runtime/clock.ts';
-import type { LinkSet } from '../peers/link-set.ts';
 import { ClockMonitor, type ClockVerdict } from '../protocol/clock-monitor.ts';
 import { clockDriftMsMax, HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { ClockConfirmation } from './clock-confirmation.ts';
 import type { Disk } from './disk.ts';
-
-type Links = Pick<LinkSet, 'linkTo'>;
 
 const checkEveryMs = 500;
 const comparisonWaitMsMax = 2_000;
@@ -59,11 +56,11 @@ export class ClockSupervisor {
     this.#confirmation = new ClockConfirmation(clock, this.monitor, disk.clockConfirmation);
   }
 
-  start(links: Links, onVerdict?: (verdict: ClockVerdict) => void): void {
-    this.#recoverVersionClock(links);
+  start(onVerdict?: (verdict: ClockVerdict) => void): void {
+    this.#recoverVersionClock();
     this.#confirmation.update();
     this.#report(onVerdict);
-    this.#timer = this.#context.clock.schedule(checkEveryMs, () => this.start(links, onVerdict));
+    this.#timer = this.#context.clock.schedule(checkEveryMs, () => this.start(onVerdict));
   }
 
   stop(): void {
@@ -116,8 +113,8 @@ export class ClockSupervisor {
     }
   }
 
-  #recoverVersionClock(links: Links): void {
-    const { clock, ring } = this.#context;
+  #recoverVersionClock(): void {
+    const { clock } = this.#context;
     const { gcThresholds, promises } = this.#disk;
     const now = readClock(clock);
     if (!this.monitor.isConfirmedByQuorum(now)) return;
@@ -129,12 +126,7 @@ export class ClockSupervisor {
     ];
     const highestMs = clockToMs(clocks.reduce(laterClock)) + 1;
     if (highestMs - this.hybridClock.timeAt(now.realtimeMs) <= versionLeadMsMin) return;
-    // A release without a version clock would reject every write from this node.
-    const hasOlderPeer = ring.current.nodes.some((node) => {
-      const link = links.linkTo(node);
-      return link?.isLive() && link.heartbeatStats?.versionTimeMsMin === undefined;
-    });
-    if (!hasOlderPeer) this.advanceVersionClock(highestMs);
+    this.advanceVersionClock(highestMs);
   }
 
   #report(onVerdict: ((verdict: ClockVerdict) => void) | undefined): void {

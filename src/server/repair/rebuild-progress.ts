@@ -7,7 +7,7 @@ import type { Tables } from '../storage/tables/tables.ts';
 export interface RebuildState {
   /** Identifies the ring from which the sources and their tokens were derived. */
   readonly ringDigest: string;
-  /** That ring's `lastMove`. Releases up to 0.5.0 neither store nor read it. */
+  /** That ring's `lastMove`. Absent from the rows that releases up to 0.5.0 stored. */
   readonly lastMove?: number | undefined;
   readonly sources: ReadonlyMap<string, SourceProgress>;
   readonly keysCopied: number;

@@ -1,6 +1,6 @@
 /**
  * Explains rebuilds, repairs and ring changes that wait for other nodes. Every node derives this from
- * its own view, so it also covers procedures that run on older releases.
+ * its own view.
  */
 import { type ChangeProgress, changeObstacle } from './change-summary.ts';
 import { isFull } from './disk-space.ts';

@@ -30,8 +30,8 @@ export class Watcher {
   isOverrun = false;
   /**
    * Whether the watch may resume after its last overflow. A resume reports deletions; a restart does not.
-   * Releases up to 0.7.0 did not count {@link changeObjectBytes}, so an overflow that only those bytes cause
-   * must not force a restart. The client must also have been told that it had caught up: its position
+   * An overflow that only {@link changeObjectBytes} causes must not force a restart, because the changes
+   * themselves are small. The client must also have been told that it had caught up: its position
    * does not advance until then, so a second resume would repeat the first.
    */
   canResume = false;

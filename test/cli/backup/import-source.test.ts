@@ -60,6 +60,26 @@ describe('import formats', () => {
     });
   }
 
+  it('reads UTF-16 without a byte order mark only if it is named', async () => {
+    for (const key of ['city', 'город']) {
+      const littleEndian = Buffer.from(`${key},é\nzip,007\n`, 'utf16le');
+      const files = { 'utf-16le': littleEndian, 'utf-16be': Buffer.from(littleEndian).swap16() };
+      for (const [encoding, content] of Object.entries(files)) {
+        const { values, code, messages } = await read(content);
+        assert.deepEqual([values, code === 0], [{}, false]);
+        assert.match(messages, /NUL bytes.*--encoding/);
+        assert.deepEqual((await read(content, { encoding })).values, { [key]: 'é', zip: '007' });
+      }
+    }
+  });
+
+  it('prefers a byte order mark to --encoding', async () => {
+    const options = { encoding: 'windows-1252' };
+    assert.deepEqual((await read('\ufeffkey,value\na,€\n', options)).values, { a: '€' });
+    const unmarked = Buffer.from('key,value\na,\x80\n', 'latin1');
+    assert.deepEqual((await read(unmarked, options)).values, { a: '€' });
+  });
+
   it('reads the output of a real etcdctl', async () => {
     const path = new URL('../../../../test/fixtures/import/etcdctl-get.txt', import.meta.url);
     const { values, messages } = await read(readFileSync(path));

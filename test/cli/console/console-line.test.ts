@@ -455,7 +455,7 @@ describe('credentials in a console', () => {
 });
 
 describe('input that may not mean what it seems to', () => {
-  it('draws a warning in a script, and is refused at the prompt', async () => {
+  it('is refused in a script and at the prompt', async () => {
     for (const line of [
       'delete old # see config',
       'delete a; get b',
@@ -466,9 +466,8 @@ describe('input that may not mean what it seems to', () => {
       'put k --from-file=k.json',
     ]) {
       const { session, said, calls } = startSession();
-      assert.equal(await runLine(session, line), 0);
-      assert.match(said.join(), /read as (keys|a key)/, line);
-      calls.length = 0;
+      assert.equal(await runLine(session, line), 2);
+      assert.match(said.join(), /read as keys|is not a flag/, line);
       session.terminal = new PassThrough();
       assert.equal(await runLine(session, line), 2);
       assert.deepEqual(calls, []);
@@ -493,9 +492,9 @@ describe('input that may not mean what it seems to', () => {
   for (const [line, message] of [
     ['put caf\ufffd 1', /use UTF-8/],
     ['put k --json {"id":1541815603606036480}', /stored rounded/],
-    ['delete --dry-run 0 1', /put --dry-run last; to turn the flag off/],
-    ['delete --dryRun false k', /is not a dry run/],
-    ['delete --dry-run false k', /is not a dry run/],
+    ['delete --dry-run 0 1', /is ambiguous/],
+    ['delete --dryRun false k', /is ambiguous/],
+    ['delete --dry-run false k', /is ambiguous/],
   ] as const) {
     it(`is explained: ${line}`, async () => {
       const { session, said } = startSession();

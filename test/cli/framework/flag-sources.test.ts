@@ -210,25 +210,50 @@ describe('command syntax', () => {
   });
 });
 
-describe('deprecated syntax', () => {
-  it('treats a surplus boolean argument as the value of the preceding flag', async () => {
-    await parses('put k --json true 5', { json: true, value: '5' });
-    assert.equal(await parses('put k --json false', { json: true, value: 'false' }), '');
-    await parses('delete k --explain false', { explain: false, key: ['k'] });
-    await rejects('delete k --explain no', /ambiguous/);
-    assert.match(await parses('get 7 --explain false', { key: ['7', 'false'] }), /--explain=false/);
+describe('ambiguous words', () => {
+  it('are refused if they look like the value of a switch', async () => {
+    for (const line of [
+      'delete k --explain true',
+      'delete k --explain no',
+      'delete k --json true',
+      'delete --dry-run 0 k',
+      'get 7 --explain false',
+      'put k --if-absent true',
+      'put k v --if-absent true',
+    ])
+      await rejects(line, /is ambiguous.*put the flag last/);
   });
 
-  it('accepts positional arguments that start with a dash in a console', async () => {
-    await parses('get -k ONE', { key: ['-k'], consistency: 'ONE' }, {}, true);
-    await parses('put -k -5', { key: '-k', value: '-5' }, {}, true);
+  it('are arguments if they follow the advice or have one meaning', async () => {
+    await parses('delete k true --explain', { explain: true, key: ['k', 'true'] });
+    await parses('delete k --explain=false', { explain: false, key: ['k'] });
+    await parses('get --explain 1', { explain: true, key: ['1'] });
+    await parses('get -- --explain true', { explain: false, key: ['--explain', 'true'] });
+    await parses('put k --json false', { json: true, value: 'false' });
+    await parses('lock l -- job --json true', { command: ['job', '--json', 'true'] });
+  });
+
+  it('are refused in a console if they start with a dash, unless quoted or numbers', async () => {
+    for (const line of ['get -k ONE', 'put k -v'])
+      await assert.rejects(runLine(commands, line, {}, true), /goes after --/);
     await assert.rejects(runLine(commands, 'put k --jsno', {}, true), /Did you mean --json/);
+    await parses('put -- -k -v', { key: '-k', value: '-v' }, {}, true);
+    await parses('put -1 -5', { key: '-1', value: '-5' }, {}, true);
+  });
+});
+
+describe('legacy-keys', () => {
+  it('is refused from every source by a command that takes keys', async () => {
+    await rejects('get text:7 --legacy-keys', /--legacy-keys/);
+    for (const settings of [{ 'legacy-keys': '1' }, config({ legacyKeys: true })]) {
+      for (const line of ['get text:7', 'put text:7 v', 'delete text:7'])
+        await assert.rejects(runLine(commands, line, settings), /apply only to import/);
+    }
   });
 
-  it('strips text: from keys only on request', async () => {
-    assert.match(await parses('get text:7', { key: ['text:7'] }), /--legacy-keys/);
-    assert.equal(await parses('get text:7 --no-legacy-keys', { key: ['text:7'] }), '');
-    await parses('get text:7 text:hex:', { key: ['7', 'hex:6865783a'] }, { 'legacy-keys': '1' });
+  it('may be off, and still applies to import', async () => {
+    assert.equal(await parses('get text:7', { key: ['text:7'] }, { 'legacy-keys': 'no' }), '');
+    await parses('import f', { legacyKeys: true }, { 'legacy-keys': 'yes' });
   });
 });
 
@@ -292,8 +317,8 @@ describe('ignored input', () => {
     assert.match(await parses('console', {}, { dryrun: '1' }), /mean QUORATE_DRY_RUN\?/);
   });
 
-  it('warns about a flag with a typographic dash', async () => {
-    assert.match(await parses('delete k —dry-run', { dryRun: false }), /typographic dash/);
+  it('refuses a flag with a typographic dash', async () => {
+    await rejects('delete k —dry-run', /typographic dash/);
     assert.equal(await parses('delete —other -- —dry-run', {}), '');
   });
 

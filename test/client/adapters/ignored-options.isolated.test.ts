@@ -1,4 +1,4 @@
-/** An adapter applies each setting or warns of it. The settings are those of untyped programs. */
+/** An adapter applies each setting, refuses it or warns of it. The settings are those of untyped programs. */
 import assert from 'node:assert/strict';
 import { it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
@@ -38,7 +38,6 @@ const hosts: Record<
   string,
   { minute: string; write(client: QuorateClient, id: string, ttl: never): Promise<unknown> }
 > = {
-  session: { minute: '60000', write: (client, id, ttlMs) => saveSession(client, id, { ttlMs }) },
   keyv: {
     minute: '60000',
     write: (client, id, ttl) => new Keyv({ store: keyvStore(client) }).set(id, 1, ttl),
@@ -76,7 +75,7 @@ for (const [prefix, { minute, write }] of Object.entries(hosts)) {
 
 it('does not delete keys because of text that means no expiry', async (test) => {
   const { client, minutesAfter } = await start(test);
-  const cases = { session: ['0', '-1', ''], keyv: ['0', '-1', ''], storage: ['0', ''] };
+  const cases = { keyv: ['0', '-1', ''], storage: ['0', ''] };
   for (const [prefix, ttls] of Object.entries(cases)) {
     for (const ttl of ttls) {
       const write = hosts[prefix]?.write(client, `a${ttl}`, untyped(ttl)) ?? assert.fail();
@@ -85,47 +84,49 @@ it('does not delete keys because of text that means no expiry', async (test) => 
   }
 });
 
-it('keeps sessions if ttlMs is 0 or negative', async (test) => {
+it('applies a session TTL given as digits or as Infinity', async (test) => {
   const { client, minutesAfter } = await start(test);
-  for (const ttlMs of [0, -1, -Infinity]) {
-    const save = saveSession(client, `b${ttlMs}`, { ttlMs });
-    assert.equal(await minutesAfter(save, `session:b${ttlMs}`), Infinity);
+  assert.equal(await minutesAfter(saveSession(client, 'a', { ttlMs: '60000' }), 'session:a'), 1);
+  const endless = saveSession(client, 'b', { ttlMs: Infinity });
+  assert.equal(await minutesAfter(endless, 'session:b'), Infinity);
+});
+
+it('refuses a session TTL that is not a positive number', async (test) => {
+  const { client } = await start(test);
+  for (const ttlMs of [0, -1, -Infinity, Number.NaN, '0', '-1', '', '1h', {}])
+    assert.throws(() => saveSession(client, 'a', { ttlMs }), { code: 'INVALID_TTL' }, `${ttlMs}`);
+});
+
+it("refuses connect-redis's options, without showing their values", async (test) => {
+  const { client } = await start(test);
+  for (const [name, value] of Object.entries({ ttl: 60, url: 'redis://:secret@cache' })) {
+    const message = `unknown option "${name}": use prefix, ttlMs, touchAfterMs`;
+    assert.throws(() => saveSession(client, 'a', { [name]: value }), { message });
   }
 });
 
-it("warns of connect-redis's options, without their values", async (test) => {
-  const { client, warnings, minutesAfter } = await start(test);
-  const options = { ttl: 60, url: 'redis://:secret@cache', disableTouch: undefined };
-  assert.equal(await minutesAfter(saveSession(client, 'a', options), 'session:a'), 1_440);
-  assert.deepEqual(warnings(), [
-    'sessionStore() ignores the option "ttl": its options are prefix and ttlMs, in milliseconds',
-    'sessionStore() ignores the option "url": its options are prefix and ttlMs, in milliseconds',
-  ]);
-});
-
-it('warns of arguments that an adapter does not take', async (test) => {
-  const { client, warnings } = await start(test);
+it('refuses arguments that an adapter does not take', async (test) => {
+  const { client } = await start(test);
   const options = { ttl: 60 };
   const calls: [(...args: never[]) => unknown, ...unknown[]][] = [
     [keyvStore, client, options],
     [runCoordinator, client, options],
     [rateLimitStore, client, 'a:', options],
+    [rateLimitStore, client, options],
     [unstorageDriver, client, 'a:', options],
+    [unstorageDriver, client, options],
     [sessionStore, session, client, 'a:'],
   ];
-  for (const [index, [create, ...args]] of calls.entries()) {
-    Reflect.apply(create, undefined, args);
-    assert.ok(warnings()[index]?.startsWith(`${create.name}() ignores`), create.name);
-  }
+  for (const [create, ...args] of calls)
+    assert.throws(() => Reflect.apply(create, undefined, args), { code: 'INVALID_ARGUMENT' });
 });
 
-it('warns of options in place of a prefix, and still finds the keys stored that way', async (test) => {
-  const { time, client, warnings } = await start(test);
-  const options = untyped({ prefix: 'a:' });
-  await time.settle(client.put('[object Object]hits', '7'));
-  assert.equal(await time.settle(unstorageDriver(client, options).getItem('hits')), '7');
-  assert.equal((await time.settle(rateLimitStore(client, options).get('hits')))?.totalHits, 7);
-  assert.equal(warnings().filter((warning) => warning.includes('expects a string')).length, 2);
+it('reaches the keys that earlier releases stored with options in place of a prefix', async (test) => {
+  const { time, client } = await start(test);
+  const prefix = '[object Object]';
+  await time.settle(client.put(`${prefix}hits`, '7'));
+  assert.equal(await time.settle(unstorageDriver(client, prefix).getItem('hits')), '7');
+  assert.equal((await time.settle(rateLimitStore(client, prefix).get('hits')))?.totalHits, 7);
 });
 
 it("warns of an unstorage call's options unless unstorage applies them", async (test) => {

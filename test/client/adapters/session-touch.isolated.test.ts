@@ -213,16 +213,12 @@ describe('touchAfterMs', () => {
     assert.match(warnings.join(), /touchAfterMs beyond half of a session's lifetime/);
   });
 
-  it("accepts a number as text, and warns of other values and of connect-mongo's name", async (test) => {
-    const cases: [object, readonly string[], RegExp][] = [
-      [{ touchAfterMs: '600000' }, skipped, /^$/],
-      [{ touchAfterMs: '10m' }, touched, /^sessionStore\(\) ignores the option "touchAfterMs"/],
-      [{ touchAfter: 600 }, touched, /ignores the option "touchAfter": set touchAfterMs/],
-    ];
-    for (const [options, calls, warning] of cases) {
-      const { visit, warnings } = await start(test, options);
-      assert.deepEqual(await visit(), calls);
-      assert.match(warnings().join(), warning);
-    }
+  it("accepts a number as text, and refuses other values and connect-mongo's name", async (test) => {
+    assert.deepEqual(
+      await (await start(test, { touchAfterMs: '600000' as never })).visit(),
+      skipped,
+    );
+    for (const options of [{ touchAfterMs: '10m' }, { touchAfter: 600 }])
+      await assert.rejects(start(test, options as never), /touchAfterMs/);
   });
 });

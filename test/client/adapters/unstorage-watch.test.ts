@@ -30,15 +30,3 @@ it('warns once about a failing unstorage watch, retries it and reports what it m
   assert.deepEqual(events, ['update changed', 'remove gone']);
   assert.equal(warn.mock.callCount(), 1);
 });
-
-it('watches through a client of 0.5.0, which rejects onProblem', async () => {
-  async function* watch(_range: unknown, options: object): AsyncIterable<object> {
-    if ('onProblem' in options) throw QuorateError.invalid('options', 'unknown option "onProblem"');
-    yield* [{ type: 'current' }, { type: 'put', key: Buffer.from('a'), version: '1' }];
-  }
-  const keys: string[] = [];
-  const client = { watch } as Pick<QuorateClient, 'watch'>;
-  const stop = await watchStorage(client, '', (_event, key) => keys.push(key));
-  await stop();
-  assert.deepEqual(keys, ['a']);
-});

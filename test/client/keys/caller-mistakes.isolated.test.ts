@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, it } from 'node:test';
-import type { QuorateClient } from '../../../src/client/index.ts';
+import { QuorateClient, text } from '../../../src/client/index.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 
 let cluster: TestCluster;
@@ -14,15 +14,14 @@ before(async () => {
 });
 after(() => cluster.stop());
 
-it('refuses a put with two conditions, and warns of a delete with two', async (test) => {
-  const warn = test.mock.method(process, 'emitWarning', () => undefined);
+it('refuses a put or a delete with two conditions', async () => {
   const { version: ifVersion } = await client.put('seat', 'ada');
   await assert.rejects(
     client.put('seat', 'bob', { ifVersion, ifAbsent: true } as never),
     /not both/,
   );
-  assert.ok((await client.delete('seat', { ifVersion, ifPresent: true } as never)).applied);
-  assert.match(String(warn.mock.calls[0]?.arguments[0]), /ignores ifPresent/);
+  await assert.rejects(client.delete('seat', { ifVersion, ifPresent: true } as never), /not both/);
+  assert.equal(await client.get('seat'), 'ada');
 });
 
 it("refuses a lock that is named like another lock's queue", async () => {
@@ -62,15 +61,20 @@ it('writes to the key that a reused buffer held at the call', async () => {
   assert.deepEqual(await client.getMany(['x', 'y']), ['xx', 'yy']);
 });
 
-it('warns of a built-in object in place of options', async (test) => {
-  const warn = test.mock.method(process, 'emitWarning', () => undefined);
-  for (const options of [new Date(), AbortSignal.abort(), /a/, new Map(), new URLSearchParams()]) {
-    await client.put('a', '1', options as never);
-    assert.match(
-      String(warn.mock.calls.at(-1)?.arguments[0]),
-      new RegExp(options.constructor.name),
-    );
-  }
+it('refuses a built-in object in place of options', async () => {
+  for (const options of [new Date(), AbortSignal.abort(), /a/, new Map(), new URLSearchParams()])
+    await assert.rejects(client.put('unwritten', '1', options as never), /must be an object/);
+  assert.equal(await client.get('unwritten'), undefined);
+});
+
+it('refuses an option that belongs to another method', async () => {
+  for (const options of [{ prefix: 'a:' }, { ttlMs: 1 }, { numberKeys: 'byte' }])
+    await assert.rejects(cluster.connect(options as never), /unknown option/);
+  const target = `quorate://${cluster.address('replica0')}?number-keys=byte`;
+  await assert.rejects(QuorateClient.connect(target), /number-keys/);
+  assert.throws(() => client.view(text, { ttlMs: 1 } as never), /unknown option "ttlMs"/);
+  await assert.rejects(client.put('unwritten', '1', { prefix: 'a:' } as never), /"prefix"/);
+  await assert.rejects(client.delete('unwritten', { ttlMs: 1 } as never), /"ttlMs"/);
 });
 
 it('warns if the callback of a claim returns after an abort', async (test) => {

@@ -11,7 +11,7 @@ describe('a client whose node is replaced', () => {
   const own = { clusterId: 'own', storage: 'lmdb' };
   const other = { clusterId: 'other', storage: 'lmdb' };
   const inMemory = { clusterId: 'transient', storage: 'memory' };
-  const old = { clusterId: '', storage: 'lmdb' };
+  const withoutId = { clusterId: '', storage: 'lmdb' };
   type Case = [
     name: string,
     option: string | undefined,
@@ -26,9 +26,8 @@ describe('a client whose node is replaced', () => {
     ['does not pin an in-memory cluster', undefined, [inMemory, other], true],
     ["pins an in-memory cluster with 'first'", 'first', [inMemory, other], false],
     ["follows a recreated cluster with 'any'", 'any', [own, other], true],
-    ['accepts a rolled-back node', undefined, [own, old], true],
-    ['pins after an upgrade and keeps the pin', undefined, [old, own, old, other], false],
-    ['accepts only a configured ID', 'own', [old, other], false],
+    ['rejects a ready node without an ID', undefined, [own, withoutId], false],
+    ['accepts only a configured ID', 'own', [own, other], false],
   ];
   for (const [name, clusterId, [first = {}, ...later], isAccepted] of cases) {
     it(name, async () => {

@@ -219,12 +219,12 @@ describe('a write that may have been applied', () => {
     assert.equal(puts.length, 1);
   });
 
-  it('fails if the node predates conditional writes', async () => {
+  it('fails if the response has no outcome', async () => {
     const old = { $case: 'put' as const, value: PutResponse.fromPartial({ version }) };
     const { cluster, client } = await planned(old);
     const failed = client.put(key, 'x', { ifAbsent: true });
     await assert.rejects(cluster.time.settle(failed), {
-      code: 'UNIMPLEMENTED',
+      code: 'INTERNAL',
       mayHaveApplied: true,
     });
   });

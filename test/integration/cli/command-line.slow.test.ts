@@ -5,6 +5,9 @@ import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { importCommand } from '../../../src/cli/commands/import-command.ts';
+import { NodeClient } from '../../../src/client/transport/node-client.ts';
+import { runLine } from '../../support/cli/run-line.ts';
 import {
   CliProcess,
   freePorts,
@@ -38,18 +41,40 @@ describe('client commands', () => {
     return JSON.parse(stdout) as Record<string, unknown>;
   };
 
-  it('warn about an empty variable only if they lose a condition or a prefix', async () => {
+  it('refuse an empty variable only if they would lose a condition or a prefix', async () => {
     const names = ['IF_VERSION', 'IF_ABSENT', 'PREFIX', 'TTL'];
     const env = Object.fromEntries(names.map((name) => [`QUORATE_${name}`, '']));
-    const warned = async (line: string) => {
+    const refused = async (line: string) => {
       const words = [...line.split(' '), '-s', cluster.address('replica0')];
       return (await runCli(words, { env })).stderr.match(/QUORATE_\w+(?= is empty)/g)?.join();
     };
-    assert.equal(await warned('put unguarded ada'), 'QUORATE_IF_ABSENT,QUORATE_IF_VERSION');
-    assert.equal(await warned('put unguarded bob --if-absent'), 'QUORATE_IF_VERSION');
-    assert.equal(await warned('import - --verify'), 'QUORATE_PREFIX');
-    assert.equal(await warned('get unguarded'), undefined);
-    assert.equal(await warned('delete unguarded'), 'QUORATE_IF_VERSION');
+    assert.equal(await refused('put unguarded ada'), 'QUORATE_IF_ABSENT');
+    assert.equal(await refused('put unguarded bob --if-absent'), 'QUORATE_IF_VERSION');
+    assert.equal(await refused('import - --verify'), 'QUORATE_PREFIX');
+    assert.equal(await refused('get unguarded'), undefined);
+    assert.equal(await refused('delete unguarded'), 'QUORATE_IF_VERSION');
+    assert.equal((await run('replica0', ['get', 'unguarded'])).code, 1);
+  });
+
+  it('spread a large import over the nodes that they are given', async (context) => {
+    const path = join(cluster.folder.path, 'spread.ndjson');
+    const version = '01a2833b13fe0000-replica0';
+    const lineOf = (index: number) =>
+      JSON.stringify({ key: `spread${index}`, tombstone: true, version });
+    writeFileSync(path, Array.from({ length: 3_000 }, (_, index) => lineOf(index)).join('\n'));
+    const connect = context.mock.method(NodeClient.prototype, 'connect');
+    const servers = [cluster.address('replica0'), cluster.address('replica1')];
+    await runLine([importCommand], `import ${path} --foreign`, { server: servers.join() });
+    const targets = connect.mock.calls.map((call) => (call.this as NodeClient).target);
+    assert.deepEqual(new Set(targets), new Set(servers));
+  });
+
+  it('read JSON in UTF-16 only with a byte order mark', async () => {
+    const put = (text: string) =>
+      run('replica0', ['put', 'wide', '-', '--json'], Buffer.from(text, 'utf16le'));
+    assert.equal((await put('\ufeff["é"]')).code, 0);
+    assert.match((await put('["a"]')).stderr, /is not UTF-8 text: save it as UTF-8/);
+    assert.deepEqual((await json('replica0', ['get', 'wide']))['value'], ['é']);
   });
 
   it('warn that a list rounds long integers, but not about short numbers', async () => {

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
-import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
 import { QuorateClient } from '../../../src/client/index.ts';
 import { callDynamically, dynamicMethods } from '../../../src/client/transport/dynamic-call.ts';
@@ -164,17 +163,6 @@ describe('quorate top', () => {
     assert.match(command.stdout, /^0 reads and 0 writes in/);
     const isIdle = (sampler: unknown) => !(sampler as TrafficSampler).isSampling;
     await until('no node samples', () => mock.calls.every((each) => isIdle(each.this)), 5_000);
-  });
-
-  it('gathers through the next node if the first is too old', async (context) => {
-    const unimplemented = () => {
-      throw new QuorateError('UNIMPLEMENTED');
-    };
-    context.mock.method(NodeClient.prototype, 'sampleTraffic', unimplemented, { times: 2 });
-    await assert.rejects(top('--duration 1s'), /0\.3\.0 or earlier.*upgraded node/);
-    const servers = cluster.nodes.map((node) => cluster.address(node));
-    const { stdout } = await top('--duration 1s', [servers[0], servers[2], servers[1]].join());
-    assert.match(stdout, /on 2 of 3 nodes/);
   });
 
   it('rejects a duration or a limit that is out of bounds', async () => {

@@ -162,7 +162,8 @@ describe('the table of changing calls', () => {
   });
 
   it('lists every method of the typed client', () => {
-    const names = Object.getOwnPropertyNames(QuorateClient.prototype);
+    // Only views have `clear`.
+    const names = [...Object.getOwnPropertyNames(QuorateClient.prototype), 'clear'];
     assertLists(table.clientCalls, table.readOnlyClientCalls, names);
   });
 

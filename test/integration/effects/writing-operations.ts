@@ -17,9 +17,10 @@ export function rowOf<Row>(rows: Readonly<Record<string, Row>>, name: string): R
   return rows[name] ?? assert.fail(`${name} is not covered: add it to this test's table`);
 }
 
-export const writingMethods = Object.getOwnPropertyNames(QuorateClient.prototype).filter(
-  (name) => !table.readOnlyClientCalls.includes(name),
-);
+export const writingMethods = [
+  ...Object.getOwnPropertyNames(QuorateClient.prototype),
+  'clear',
+].filter((name) => !table.readOnlyClientCalls.includes(name));
 
 type ClientCall = (fixture: Fixture, options: object) => Promise<unknown>;
 const work = () => undefined;

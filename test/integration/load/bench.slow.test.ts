@@ -35,30 +35,11 @@ describe('quorate bench', () => {
     await noKeyIsLeft();
   });
 
-  it('selects the full benchmark from command-line flags but not from settings', async () => {
-    const brief = [
-      'bench',
-      '--seconds=0.1',
-      '--in-flight=2',
-      '--keys=20',
-      '-s',
-      cluster.address('replica1'),
-    ];
-    const full = await runCli([...brief, '--json', '--rounds=1', '--levels=ALL', '--no-echo'], {
-      cwd: '.',
-    });
-    assert.equal(full.code, 0, full.stderr);
-    const { server, results } = JSON.parse(full.stdout);
-    assert.equal(server, cluster.address('replica1'));
-    assert.deepEqual(
-      results.map(({ operation, errors }: Record<string, unknown>) => [operation, errors]),
-      [
-        ['get ALL', 0],
-        ['put ALL', 0],
-      ],
-    );
-    await noKeyIsLeft();
-
+  it('refuses the flags of npm run bench, and ignores the settings of other commands', async () => {
+    const server = cluster.address('replica1');
+    const brief = ['bench', '--seconds=0.1', '--in-flight=2', '--keys=20', '-s', server];
+    const refused = await runCli([...brief, '--rounds=1']);
+    assert.deepEqual([refused.code, refused.stderr.includes('--rounds')], [2, true]);
     const plain = await runCli([...brief, '-o', 'json'], { env: { QUORATE_MODE: 'BOTH' } });
     assert.deepEqual(JSON.parse(plain.stdout).results[0].errors, {});
   });

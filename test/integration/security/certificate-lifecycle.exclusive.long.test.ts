@@ -30,7 +30,6 @@ const ada = () => ({ certificate: cluster.certificate('users/ada') });
 describeLapsedCertificates({
   version: 'this build',
   load: async () => ({ QuorateClient }),
-  rejectedCode: /UNAUTHENTICATED/,
 });
 
 describe('the audit log', () => {

@@ -29,11 +29,7 @@ import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { nodeRing } from '../../../src/server/node/node-ring.ts';
 import { DataDirectory } from '../../../src/server/storage/directory/data-directory.ts';
-import {
-  decodeIdentity,
-  encodeIdentity,
-  metaKeys,
-} from '../../../src/server/storage/directory/directory-identity.ts';
+import { metaKeys } from '../../../src/server/storage/directory/directory-identity.ts';
 import { DirectoryLock } from '../../../src/server/storage/directory/directory-lock.ts';
 import type { DataDirectoryOptions } from '../../../src/server/storage/directory/open-directory.ts';
 import { DiskStateFile } from '../../../src/server/storage/state/disk-state-file.ts';
@@ -180,18 +176,29 @@ describe('a data directory', () => {
     await refuses(copy(), /not of node replica0 of cluster other/, { clusterName: 'other' });
   });
 
+  async function relabel(directory: string, format: number | undefined): Promise<void> {
+    const opened = await open(directory);
+    const identity = JSON.parse(
+      Buffer.from(opened.tables.get('meta', metaKeys.identity) ?? []).toString(),
+    );
+    const value = Buffer.from(JSON.stringify({ ...identity, format }));
+    await opened.tables.write([{ table: 'meta', key: metaKeys.identity, value }]);
+    await opened.close();
+  }
+
+  it('is refused in a format that was never released, with the release that converts it', async () => {
+    for (const format of [2, 3, 4]) {
+      const directory = copy();
+      await relabel(directory, format);
+      await refuses(directory, /development build .*start it once with Quorate 1\.0\.2/);
+    }
+  });
+
   it('is refused in format 1, even with --rebuild, and the error suggests migrate', async () => {
     // The refusal probes sibling directories, so keep this one apart from the other tests' copies.
     const directory = join(folder, 'format-1', 'replica0');
     cpSync(sound, directory, { recursive: true });
-    const former = await open(directory);
-    const identity = JSON.parse(
-      Buffer.from(former.tables.get('meta', metaKeys.identity) ?? []).toString(),
-    );
-    delete identity.format;
-    const value = Buffer.from(JSON.stringify(identity));
-    await former.tables.write([{ table: 'meta', key: metaKeys.identity, value }]);
-    await former.close();
+    await relabel(directory, undefined);
     const sentence = /an earlier release.*Run: quorate migrate \S+/;
     for (const rebuild of [false, true]) await refuses(directory, sentence, { rebuild });
     await refuses(directory, sentence, { restore: true });
@@ -219,20 +226,6 @@ describe('a data directory', () => {
     } finally {
       process.env['NODE_OPTIONS'] = NODE_OPTIONS;
     }
-  });
-
-  it('opens in the format that predates the journal', async () => {
-    const directory = copy((at) => rmSync(join(at, 'journal')));
-    const former = new LmdbTables(components, join(directory, 'data.mdb'));
-    const identity = decodeIdentity(former.get('meta', metaKeys.identity) ?? new Uint8Array());
-    assert(identity !== undefined);
-    const value = encodeIdentity({ ...identity, format: 4 });
-    former.writeNow([{ table: 'meta', key: metaKeys.identity, value }]);
-    await former.close();
-    const opened = await open(directory);
-    assert.equal(Buffer.from(opened.tables.get('data', key) ?? []).toString(), 'v');
-    await opened.close();
-    await (await open(directory)).close();
   });
 
   it('names the command that changes the replication factor', async () => {

@@ -68,20 +68,17 @@ async function replace(cluster: OperatedCluster, key: number, text: string): Pro
 }
 
 describe('a salvage', () => {
-  for (const withCoverage of [true, false]) {
-    it(`keeps the changes since the export (thresholds reported: ${withCoverage})`, async () => {
-      const cluster = await start(3, [1, 2, 3, 4, 9]);
-      const exported = await exportOf(cluster, 'replica0');
-      await purge(cluster, Uint8Array.of(1), Uint8Array.of(9));
-      await cluster.delete('replica0', 2, 'ALL');
-      for (const key of [3, 5]) await cluster.put('replica0', key, 'new', 'ALL');
-      await keepOnly(cluster, 'replica0');
-      const { entries, salvage } = await salvageFrom(cluster, ['replica0'], exported, withCoverage);
-      assert.deepEqual(valuesOf(entries), { 3: 'new', 4: 'old', 5: 'new' });
-      assert.deepEqual(salvage.lostTokens, []);
-      assert.equal(/no GC thresholds/.test([...salvage.warnings()].join()), !withCoverage);
-    });
-  }
+  it('keeps the changes since the export', async () => {
+    const cluster = await start(3, [1, 2, 3, 4, 9]);
+    const exported = await exportOf(cluster, 'replica0');
+    await purge(cluster, Uint8Array.of(1), Uint8Array.of(9));
+    await cluster.delete('replica0', 2, 'ALL');
+    for (const key of [3, 5]) await cluster.put('replica0', key, 'new', 'ALL');
+    await keepOnly(cluster, 'replica0');
+    const { entries, salvage } = await salvageFrom(cluster, ['replica0'], exported);
+    assert.deepEqual(valuesOf(entries), { 3: 'new', 4: 'old', 5: 'new' });
+    assert.deepEqual(salvage.lostTokens, []);
+  });
 
   it('takes missed writes and corrupt keys from the export', async () => {
     const cluster = await start(3, [1, 2, 4, 5, 6, 7]);
@@ -128,11 +125,9 @@ describe('a salvage', () => {
     await purge(cluster, Uint8Array.of(1, 0));
     const exported = await exportOf(cluster, 'replica0');
     await cluster.loseDisk('replica2');
-    for (const withCoverage of [true, false]) {
-      const { entries, salvage } = await salvageFrom(cluster, ['replica2'], exported, withCoverage);
-      assert.deepEqual(valuesOf(entries), { 1: 'old' });
-      assert.equal(salvage.lostTokens.length, 256);
-    }
+    const { entries, salvage } = await salvageFrom(cluster, ['replica2'], exported);
+    assert.deepEqual(valuesOf(entries), { 1: 'old' });
+    assert.equal(salvage.lostTokens.length, 256);
   });
 
   it('merges a single snapshot with an older or a newer export', async () => {
@@ -153,21 +148,19 @@ describe('a salvage', () => {
     assert.deepEqual(await merged(newer), { 2: 'second', 3: 'new' });
   });
 
-  it('rejects a blank node, but not a restored node that reports no ID', async () => {
+  it('rejects a blank node, but not a restored node that has not joined', async () => {
     const cluster = await start(3, [1]);
     const exported = await exportOf(cluster, 'replica0');
     const snapshots = await cluster.time.settle(takeSnapshots(cluster));
     await keepOnly(cluster);
     cluster.restore('replica1', snapshots?.get('replica1'));
     await keepOnly(cluster, 'replica1');
-    const { entries } = await salvageFrom(cluster, ['replica1'], exported, false);
+    const { entries } = await salvageFrom(cluster, ['replica1'], exported);
     assert.deepEqual(valuesOf(entries), { 1: 'old' });
     const blank = new OperatedCluster({ nodes: 3 });
     await keepOnly(blank, 'replica1');
-    for (const withCoverage of [true, false]) {
-      const salvaged = salvageFrom(blank, ['replica1'], exported, withCoverage);
-      await assert.rejects(salvaged, /replica1 is not a survivor/);
-    }
+    const salvaged = salvageFrom(blank, ['replica1'], exported);
+    await assert.rejects(salvaged, /replica1 is not a survivor/);
   });
 
   it('rejects inputs from different clusters, and an unsorted export', async () => {

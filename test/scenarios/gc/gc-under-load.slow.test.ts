@@ -221,7 +221,7 @@ describe('a GC round during the dry run of a full replica', () => {
     return { cluster, time, settles, target: gcParticipant.trackedBelow(7) };
   }
 
-  it('asks only the others to settle, since 0.7.0 would spend its reserve', async (context) => {
+  it('asks only the others to settle, to protect its reserve', async (context) => {
     const { cluster, time, settles, target } = await open(context);
     await time.advance(15_000);
     assert.ok(settles.other() > 0);

@@ -248,7 +248,7 @@ describe('the waiters of LockService', () => {
           1_000,
         );
       }
-      // A client of version 0.1.0 ignores the queue and needs to find the lock free.
+      // A plain conditional put ignores the queue and needs to find the lock free.
       const take = () => client.put('lock:a', 1, { ifAbsent: true, ttlMs: 100 });
       const untilMs = time.nowMs + 5_000;
       while (!(await time.settle(take())).applied) assert.ok(time.nowMs < untilMs);

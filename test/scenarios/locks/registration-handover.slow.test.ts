@@ -27,8 +27,8 @@ const withTtl =
     client.register(key, value, { ttlMs: ttl });
 const current = withTtl(ttlMs);
 
-/** As in 0.4.0: each write overwrites the key conditionally, and closing deletes the last renewal. */
-const released: Register = async ({ host, client }, key, value) => {
+/** An application's own registration: each write overwrites the key conditionally, and closing deletes the last renewal. */
+const manual: Register = async ({ host, client }, key, value) => {
   const closing = new AbortController();
   let { version } = await client.update(key, () => value, { ttlMs });
   const closed = (async () => {
@@ -110,9 +110,8 @@ describe('a key that two processes register', () => {
       await reload([withTtl(2 * ttlMs), current], survivor);
     });
 
-    it(`stays present for the ${survivor} process if that one runs 0.4.0`, async () => {
-      const both =
-        survivor === 'old' ? ([released, current] as const) : ([current, released] as const);
+    it(`stays present for the ${survivor} process if that one renews with update`, async () => {
+      const both = survivor === 'old' ? ([manual, current] as const) : ([current, manual] as const);
       await reload(both, survivor);
       await reload(both, survivor, ['up', 'up']);
     });

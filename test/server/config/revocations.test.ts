@@ -20,7 +20,7 @@ describe('a revocation', () => {
     );
   });
 
-  it('is a comment in the syntax of earlier releases', () => {
+  it('does not change the users of the file', () => {
     assert.deepEqual(parseUsers(text, ''), parseUsers('user ada admin', ''));
   });
 

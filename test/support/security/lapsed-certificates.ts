@@ -15,8 +15,6 @@ import { SecureCluster } from './secure-cluster.ts';
 export interface ClientRelease {
   readonly version: string;
   readonly load: () => Promise<{ readonly QuorateClient: typeof QuorateClient }>;
-  /** The code of a call while the nodes reject the certificate. */
-  readonly rejectedCode: RegExp;
   /** A known defect: on Node.js 24 and later, it does not resend a pending write that was refused. */
   readonly failsRefusedWrites?: boolean | undefined;
 }
@@ -66,7 +64,7 @@ const usersFileOf = ({ folder }: SecureCluster): string => join(folder.path, 'us
 async function run(
   context: TestContext,
   cluster: SecureCluster,
-  { load, rejectedCode, failsRefusedWrites }: ClientRelease,
+  { load, failsRefusedWrites }: ClientRelease,
   { cause, pipelining, isReplaced, user }: Case,
 ): Promise<void> {
   const nowMs = Date.now();
@@ -117,6 +115,10 @@ async function run(
   await Promise.all([
     lapse(),
     assert.rejects(change, { code: 'UNAUTHENTICATED', message }),
-    assert.rejects(Promise.all(writers), { code: rejectedCode, message, mayHaveApplied: false }),
+    assert.rejects(Promise.all(writers), {
+      code: 'UNAUTHENTICATED',
+      message,
+      mayHaveApplied: false,
+    }),
   ]);
 }

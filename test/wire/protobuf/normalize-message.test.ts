@@ -37,6 +37,7 @@ describe('a JSON value with no kind', () => {
     'at the top': withJson(noKind),
     'with only an unknown field': withJson(field(7)),
     'with a kind of the wrong wire type': withJson(field(1)),
+    'in a list': withJson(list(noKind, nullValue)),
     'in a list, with an unknown field': withJson(list(nullValue, field(7))),
     'in a struct': withJson(struct(noKind)),
     'as a member without a value': withJson(field(5, field(1, name))),
@@ -47,19 +48,6 @@ describe('a JSON value with no kind', () => {
     it(`is rejected by ${route}`, () => {
       for (const [place, message] of Object.entries(messages)) {
         assert.throws(() => decode(message), { code: 'INVALID_VALUE', message: /no kind/ }, place);
-      }
-    });
-
-    it(`is null in a list sent to ${route}, as a 0.2.0 client encodes undefined`, () => {
-      for (const place of [
-        (item: Buffer) => withJson(list(item, nullValue, item)),
-        (item: Buffer) => withJson(struct(list(list(item)))),
-        (item: Buffer) => withJson(list(item), list(nullValue)),
-      ]) {
-        assert.equal(
-          JSON.stringify(decode(place(noKind))),
-          JSON.stringify(decode(place(nullValue))),
-        );
       }
     });
   }

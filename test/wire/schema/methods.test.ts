@@ -3,10 +3,8 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { describe, it } from 'node:test';
-import { promisify } from 'node:util';
 import { createFileRegistry, fromBinary } from '@bufbuild/protobuf';
 import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
-import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { callDynamically, dynamicMethods } from '../../../src/client/transport/dynamic-call.ts';
 import { fileDescriptorSet } from '../../../src/wire/schema/descriptors.ts';
@@ -53,25 +51,6 @@ describe('the method table', () => {
       ({ isWrite, retry }) => isWrite && retry !== 'none',
     );
     assert.deepEqual(retried, [methods.acquire, methods.renew, methods.release]);
-  });
-});
-
-describe('a call that the node does not implement', () => {
-  it('names the release that added the method', async (context) => {
-    const server = new Server();
-    context.after(() => server.forceShutdown());
-    const bind = promisify(server.bindAsync.bind(server));
-    const target = `127.0.0.1:${await bind('127.0.0.1:0', ServerCredentials.createInsecure())}`;
-    for (const [name, message] of [
-      ['KeyValueService/Expire', /needs Quorate 0\.3\.0 or later/],
-      ['LockService/Acquire', /needs Quorate 0\.3\.0 or later/],
-      ['TrafficService/SampleTraffic', /needs Quorate 0\.4\.0 or later/],
-      ['KeyValueService/Get', /^(?!.*needs Quorate)/],
-    ] as const) {
-      const responses = callDynamically(name, {}, { target, timeoutMs: 5_000 });
-      const first = responses[Symbol.asyncIterator]().next();
-      await assert.rejects(first, { code: 'UNIMPLEMENTED', message }, name);
-    }
   });
 });
 

@@ -24,10 +24,10 @@ import { NodeHealth } from "../../v1/cluster.ts";
 
 /**
  * The internal protocol between Quorate nodes. It is not an API for clients, but nodes of different
- * releases use it during a rolling upgrade, so it may only grow: never remove, renumber or redefine
- * a field or an operation. The handshake rejects a node with a different protocol version, so that
- * version stays fixed and new features are gated on capabilities. See
- * docs/adr/0021-capability-negotiation.md.
+ * releases use it during a rolling upgrade, so never remove, renumber or redefine a field or an
+ * operation that 1.0.0 or a later release needs. The handshake rejects a node with a different
+ * protocol version, so that version stays fixed, and a node sends a new operation only to peers whose
+ * release has it. See docs/adr/0021-capability-negotiation.md.
  *
  * Terms used in names and comments:
  * - reclaim: tombstone garbage collection (GC), which runs in rounds.
@@ -84,11 +84,11 @@ export interface JoinRequest {
     | undefined;
   /** The capabilities of its release. */
   capabilities: string[];
-  /** Whether the node has a users file. Version 0.3.0 and earlier omit it. */
+  /** Whether the node has a users file. */
   hasUsers?:
     | boolean
     | undefined;
-  /** ID of the node's data directory; empty if it has none. Version 0.7.0 and earlier omit it. */
+  /** ID of the node's data directory; empty if it has none. */
   dataId: string;
   /** The latest markers of that directory; see Hello.marks. */
   marks: bigint[];
@@ -106,7 +106,7 @@ export interface JoinResponse {
   ring: string;
   /** The id of the cluster. */
   clusterId: string;
-  /** Set if the node was refused because of its address. Version 0.4.0 and earlier omit it. */
+  /** Set if the node was refused because of its address. */
   addressFault?: AddressFault | undefined;
 }
 
@@ -197,30 +197,27 @@ export interface Hello {
   formerDataIds: string[];
   /** The epoch of its ring. */
   epoch: number;
-  /** The software that the node runs. Version 0.1.0 omits it. */
+  /** The software that the node runs. */
   release:
     | Release
     | undefined;
-  /** The version baseline of its ring, or 0. Version 0.2.0 and earlier omit it. */
+  /** The version baseline of its ring, or 0. */
   versionBaseline?:
     | bigint
     | undefined;
   /** Whether the node's data comes from a snapshot, or the node is taking part in a restore. */
   isRestored: boolean;
-  /**
-   * If the cluster was restored from snapshots, when the first one was taken, in Unix milliseconds.
-   * Version 0.3.0 and earlier omit it.
-   */
+  /** If the cluster was restored from snapshots, when the first one was taken, in Unix milliseconds. */
   snapshotTimeMs?:
     | number
     | undefined;
-  /** Whether the node has a users file. Version 0.3.0 and earlier omit it. */
+  /** Whether the node has a users file. */
   hasUsers?: boolean | undefined;
 }
 
 /** The software that a node runs. */
 export interface Release {
-  /** The package version, for display only. */
+  /** The package version. The handshake refuses releases before 1.0.0. */
   version: string;
   /** The optional features that the node supports. Receivers ignore unknown names. */
   capabilities: string[];
@@ -265,7 +262,7 @@ export interface Refusal {
   reason: Refusal_Reason;
   /** Human-readable description that includes both mismatched values. */
   message: string;
-  /** Set if an address caused the refusal. Version 0.4.0 and earlier omit it. */
+  /** Set if an address caused the refusal. */
   addressFault?: AddressFault | undefined;
 }
 
@@ -345,20 +342,20 @@ export interface NodeNews {
   loads: Buffer;
   /**
    * Lower bound of the node's version clock, in milliseconds since 1970; 0 unless clocks were set
-   * back. Older releases omit it.
+   * back.
    */
   versionTimeMsMin?:
     | bigint
     | undefined;
-  /** The node's report on itself. Older releases omit it. */
+  /** The node's report on itself. */
   health:
     | NodeHealth
     | undefined;
-  /** Version 0.3.0 and earlier omit it. */
+  /** The node's warnings and access settings. */
   operatorReport:
     | OperatorReport
     | undefined;
-  /** The members that the node cannot reach. Needs the capability down-peers. */
+  /** The members that the node cannot reach. */
   downPeers: string[];
 }
 
@@ -368,7 +365,7 @@ export interface OperatorReport {
   warnings: string[];
   /** Whether the node has a users file. */
   hasUsers: boolean;
-  /** The distinct kinds of the warnings. */
+  /** The kind of each warning. */
   warningKinds: string[];
   /** A hash of the users, permissions and revocations in effect; empty without a users file. */
   usersDigest: string;
@@ -467,7 +464,7 @@ export interface PeerRequest {
   batch:
     | Batch
     | undefined;
-  /** The requesting node: of an advisory lease or of a lock. 0.4.0 also sets it on some accepts. */
+  /** The requesting node: of an advisory lease or of a lock. */
   sender?:
     | string
     | undefined;
@@ -502,8 +499,6 @@ export const PeerRequest_Operation = {
   JOIN_RECLAIM: 9,
   /** OPEN_RECLAIM - Adopt the replicas' existing GC thresholds, and start tracking writes below the new one. */
   OPEN_RECLAIM: 10,
-  /** SEAL_RECLAIM - Reject records below the new GC threshold, unless the replica already has them. */
-  SEAL_RECLAIM: 11,
   /** RAISE_RECLAIM - Raise the GC threshold, which reads of absent keys then report. */
   RAISE_RECLAIM: 12,
   /** COMPARE - Report the keys in `compared` for which the replica has a different version. */
@@ -525,8 +520,6 @@ export const PeerRequest_Operation = {
   SETTLE_RECLAIM: 19,
   /** END_RECLAIM - End a GC round in which no replica was told to raise its threshold. */
   END_RECLAIM: 20,
-  /** LEAVE_RECLAIM - Take no further step in a GC round. The reply has the replica's GC thresholds. */
-  LEAVE_RECLAIM: 21,
   /** WATCH - Return the changes to a key range since a position, optionally as a long poll. */
   WATCH: 22,
   /** READ_SLICE - Read a slice of the records of some tokens. */
@@ -546,7 +539,7 @@ export const PeerRequest_Operation = {
    */
   TAKE_TURN: 28,
   /**
-   * END_TURN - Release the advisory lease, or stop waiting for it. With the capability "ballot-handoff",
+   * END_TURN - Release the advisory lease, or stop waiting for it.
    * `vote` and `record` give the next holder the ballot that chose the key's last record.
    */
   END_TURN: 29,
@@ -557,10 +550,7 @@ export const PeerRequest_Operation = {
   DIGEST: 30,
   /** HAND_OVER - Report whether a decommissioning node has handed off all its data. */
   HAND_OVER: 31,
-  /**
-   * PREPARE_RECLAIM - Like OPERATION_SEAL_RECLAIM, in a GC round whose outcome the replicas decide by Paxos.
-   * This operation and the next three require the capability "gc-consensus".
-   */
+  /** PREPARE_RECLAIM - Reject records below the new GC threshold, unless the replica already has them. */
   PREPARE_RECLAIM: 32,
   /** PROMISE_RECLAIM - Promise the ballot in `clock` for a GC round. */
   PROMISE_RECLAIM: 33,
@@ -574,10 +564,7 @@ export const PeerRequest_Operation = {
   ACCEPT_BATCH: 37,
   /** SPREAD_BATCH - OPERATION_SPREAD for each record of `batch`. */
   SPREAD_BATCH: 38,
-  /**
-   * ACQUIRE_LOCK - Wait for the lock `key` on behalf of a caller of `sender`. `round` identifies the call.
-   * This operation and the next four require the capability "lock-forwarding".
-   */
+  /** ACQUIRE_LOCK - Wait for the lock `key` on behalf of a caller of `sender`. `round` identifies the call. */
   ACQUIRE_LOCK: 39,
   /** CANCEL_ACQUIRE - End the wait of the call `round`. */
   CANCEL_ACQUIRE: 40,
@@ -592,7 +579,7 @@ export const PeerRequest_Operation = {
   RELEASE_LOCK: 43,
   /**
    * POLL_SAMPLE - Start or continue the traffic sample `round`, and return its counts. A sample that is not
-   * polled for 10 s ends. This operation and the next require the capability "traffic-sampling".
+   * polled for 10 s ends.
    */
   POLL_SAMPLE: 44,
   /** END_SAMPLE - End the traffic sample `round`, and return its counts. */
@@ -613,7 +600,6 @@ export namespace PeerRequest_Operation {
   export type READ_FLOORS = typeof PeerRequest_Operation.READ_FLOORS;
   export type JOIN_RECLAIM = typeof PeerRequest_Operation.JOIN_RECLAIM;
   export type OPEN_RECLAIM = typeof PeerRequest_Operation.OPEN_RECLAIM;
-  export type SEAL_RECLAIM = typeof PeerRequest_Operation.SEAL_RECLAIM;
   export type RAISE_RECLAIM = typeof PeerRequest_Operation.RAISE_RECLAIM;
   export type COMPARE = typeof PeerRequest_Operation.COMPARE;
   export type QUERY_CLOCK = typeof PeerRequest_Operation.QUERY_CLOCK;
@@ -623,7 +609,6 @@ export namespace PeerRequest_Operation {
   export type LIST_RECLAIM = typeof PeerRequest_Operation.LIST_RECLAIM;
   export type SETTLE_RECLAIM = typeof PeerRequest_Operation.SETTLE_RECLAIM;
   export type END_RECLAIM = typeof PeerRequest_Operation.END_RECLAIM;
-  export type LEAVE_RECLAIM = typeof PeerRequest_Operation.LEAVE_RECLAIM;
   export type WATCH = typeof PeerRequest_Operation.WATCH;
   export type READ_SLICE = typeof PeerRequest_Operation.READ_SLICE;
   export type PROMISE_RING = typeof PeerRequest_Operation.PROMISE_RING;
@@ -682,7 +667,7 @@ export interface LockCall {
   firstTtlMs?: number | undefined;
 }
 
-/** Part of an import. Sent only to nodes with the `import-batches` capability. */
+/** Part of an import. */
 export interface Batch {
   /** The Paxos ballot of a prepare or an accept. */
   ballot:
@@ -756,7 +741,7 @@ export interface SliceRequest {
   groups: Buffer[];
   /**
    * If set, tombstones and values that expired by this Unix time in milliseconds are only digested:
-   * they are neither returned nor counted against the limits. Releases up to 0.2.0 ignore it.
+   * they are neither returned nor counted against the limits.
    */
   expiredByMs?: bigint | undefined;
 }
@@ -1160,11 +1145,6 @@ export const Promise_Known = {
   NEVER: 4,
   /** FORGOTTEN - The attempt is too old for the acceptor to know. */
   FORGOTTEN: 5,
-  /**
-   * ACCEPTED_FROM_ASKER - Sent only by releases up to 0.4.0, and treated as KNOWN_ACCEPTED. Those releases claim that
-   * only the requester proposed the request, which they cannot know.
-   */
-  ACCEPTED_FROM_ASKER: 6,
 } as const;
 
 export type Promise_Known = typeof Promise_Known[keyof typeof Promise_Known];
@@ -1176,7 +1156,6 @@ export namespace Promise_Known {
   export type ACCEPTED = typeof Promise_Known.ACCEPTED;
   export type NEVER = typeof Promise_Known.NEVER;
   export type FORGOTTEN = typeof Promise_Known.FORGOTTEN;
-  export type ACCEPTED_FROM_ASKER = typeof Promise_Known.ACCEPTED_FROM_ASKER;
 }
 
 /** A key's accepted proposal. */

@@ -2,12 +2,12 @@
  * Export format 2: the lines of `entry-line.ts`, with fields that reveal edits and truncation.
  *
  * Every record has `format` and a `checksum` of its fields. The last record also has `total`: the
- * number of records and the sum of their checksums. There is no header or trailer line, so earlier
- * releases can import the file, and it stays valid when sorted or concatenated with another export.
+ * number of records and the sum of their checksums. There is no header or trailer line, so the
+ * file stays valid when sorted or concatenated with another export.
  * The export of an empty cluster is one line with only `format` and `total`.
  *
  * `cluster` is the exporting cluster's ID, a dot and a hash of that ID. It has its own hash because
- * releases up to 0.3.0 verify `checksum` without it.
+ * `checksum` does not cover it.
  *
  * `total.afterSnapshot` is the time of the exporting node's latest snapshot, hashed in the same way.
  * It shows that the export is newer than that snapshot. Unlike the time of the export itself, it

@@ -12,10 +12,8 @@ import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { KeySpelling } from '../../../model/key-bytes.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { AcquireResult } from '../../../model/lock-request.ts';
-import type { Proof } from '../../../model/proof.ts';
 import type { CallContext } from '../../../model/request.ts';
-import { type Clock, sleep, type Timer } from '../../../runtime/clock.ts';
-import { hasExpired } from '../../../tls/proof.ts';
+import type { Clock, Timer } from '../../../runtime/clock.ts';
 import { methods } from '../../../wire/schema/methods.ts';
 import type { User } from '../../config/users-file.ts';
 import type { Handlers, StreamContext } from '../request/engine.ts';
@@ -121,16 +119,11 @@ export class Authorizer {
       return lease && Promise.resolve(handlers.release(lease, { timeoutMs: timeoutMsDefault }));
     };
     return (request, context) => {
-      const credentials = this.#credentialsOf(context, name === 'watch');
+      const credentials = this.#credentialsOf(context);
       const { peer, proof } = credentials;
       const authorize = () =>
         this.#authorize(method, credentials, (user) => requirePermission(user, verb, request));
-      let user: string | undefined;
-      try {
-        user = authorize()?.name;
-      } catch (error: unknown) {
-        return this.#reject(error, proof, responseStream ? 0 : context.timeoutMs);
-      }
+      const user = authorize()?.name;
       for (const event of eventsOf?.(request) ?? []) audit.done({ user, peer, method }, event);
       if (user === undefined || !responseStream) return handle(request, context);
       const readable = (): readonly KeyRange[] => {
@@ -147,24 +140,14 @@ export class Authorizer {
     };
   }
 
-  /**
-   * Fails a call. The error would make a client drop a lapsed connection, so a unary call first waits
-   * for the connection's drain, but leaves half of its timeout for a retry.
-   */
-  #reject(error: unknown, proof: Proof | undefined, timeoutMs = 0): Promise<never> {
-    const delayMs = Math.min(this.#certificates.delayMs(proof), timeoutMs / 2);
-    if (delayMs <= 0) throw error;
-    return sleep(this.#components.clock, delayMs).then(() => Promise.reject(error));
-  }
-
-  #credentialsOf(context: Pick<CallContext, 'caller'>, isWatch = false): CallerCredentials {
+  #credentialsOf(context: Pick<CallContext, 'caller'>): CallerCredentials {
     const caller = context.caller?.();
     if (caller === undefined) return {};
     const { connection, authorization } = caller;
     const { peer, proof } = connection;
     if (this.#components.users === undefined || authorization !== undefined)
       return { peer, authorization };
-    if (proof?.name !== undefined) this.#certificates.track(connection, proof, isWatch);
+    if (proof?.name !== undefined) this.#certificates.track(connection, proof);
     return { peer, proof };
   }
 
@@ -179,10 +162,10 @@ export class Authorizer {
     credentials: CallerCredentials,
     check: (user: User) => void,
   ): User | undefined {
-    const { audit, users } = this.#components;
+    const { audit, clock, users } = this.#components;
     let user: User | undefined;
     try {
-      user = users?.current.find(credentials, this.#validationTimeMs(credentials));
+      user = users?.current.find(credentials, clock.realtimeMs());
       if (user !== undefined) check(user);
       return user;
     } catch (thrown: unknown) {
@@ -195,15 +178,6 @@ export class Authorizer {
       const details = { mayHaveApplied: false, reason: error.message, cause: error.code };
       throw new QuorateError('CONNECTION_FAILED', details, error.message);
     }
-  }
-
-  /** The time at which the caller's certificate must be valid. An expiry also starts the drain. */
-  #validationTimeMs({ proof }: CallerCredentials): number {
-    const nowMs = this.#components.clock.realtimeMs();
-    if (proof?.name === undefined || !hasExpired(proof, nowMs)) return nowMs;
-    const graceMs = this.#certificates.graceMs(proof);
-    if (graceMs > 0 && !this.#certificates.isDraining(proof)) this.#sweepEarly();
-    return nowMs - graceMs;
   }
 
   /** The streams are checked in a later turn, because one of their checks may be the caller. */

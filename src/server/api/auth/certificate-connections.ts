@@ -6,16 +6,6 @@
  * that no call fails if the client has a renewed file. A certificate has **lapsed** if it became invalid
  * while in use. The owner must call `sweep` periodically, because nothing else starts a drain.
  *
- * A typed client of 0.3.0 or earlier learns that its certificate is rejected only if a watch reopens
- * while the client's connection for calls is still up; otherwise the watch retries forever. If a lapsed
- * certificate has watches, its other connections are therefore drained a moment later. So are all those
- * of an expired certificate: after the early drain, the client's connection to the node that serves its
- * watch may be gone, and the watch can reopen only through another node.
- *
- * That moment is the second of the certificate's `notAfter` time, which is still part of its validity
- * (RFC 5280, section 4.1.2.5). Those connections serve calls during it, so that a client whose file was
- * replaced after the early drain does not stall.
- *
  * Connections that use only API tokens are not affected.
  */
 
@@ -40,16 +30,11 @@ interface Connection {
   readonly wasValid: boolean;
   /** Wall-clock time. */
   readonly drainAtMs: number;
-  hasWatches: boolean;
-  /** Monotonic time; set when the connection becomes due. */
-  goAwayAtMs?: number;
+  /** Monotonic time at which the drain started. */
+  drainedAtMs?: number;
 }
 
 const drainLeadMs = 3_000;
-/** Time for a watch to reopen on a new connection. */
-const watchLeadMs = 1_000;
-/** Certificates state times in whole seconds. */
-const lastSecondMs = 1_000;
 /** A connection that stays open after it was asked to reconnect is closed once its requests have ended. */
 const cutOffAfterMs = drainLeadMs + requestLifeMsMax;
 
@@ -69,9 +54,13 @@ export class CertificateConnections {
   }
 
   /** Registers a call on a connection. */
-  track(client: ClientConnection, proof: VerifiedCertificate, isWatch: boolean): void {
-    const connection = this.#open.get(proof) ?? this.#add(client, proof);
-    connection.hasWatches ||= isWatch;
+  track(client: ClientConnection, proof: VerifiedCertificate): void {
+    if (this.#open.has(proof)) return;
+    const earlyMs = proof.validUntilMs - drainLeadMs;
+    // A client that reconnects with the same certificate may use it until it expires.
+    const drainAtMs = this.#components.clock.realtimeMs() < earlyMs ? earlyMs : proof.validUntilMs;
+    this.#open.set(proof, { client, wasValid: this.#isValid(proof), drainAtMs });
+    this.expiring.note(proof);
   }
 
   /** Whether the connection's certificate became invalid while it was in use. */
@@ -79,66 +68,23 @@ export class CertificateConnections {
     return this.#open.get(proof)?.wasValid === true && !this.#isValid(proof);
   }
 
-  /** For how long after its certificate's `notAfter` time a connection still serves calls. */
-  graceMs(proof: VerifiedCertificate): number {
-    const connection = this.#open.get(proof);
-    return connection?.wasValid === true && !connection.hasWatches ? lastSecondMs : 0;
-  }
-
   isDraining(proof: Proof | undefined): boolean {
-    return this.#goAwayAtMs(proof) !== undefined;
-  }
-
-  /** How long a draining connection must still appear to be up. */
-  delayMs(proof: Proof | undefined): number {
-    return Math.max(0, (this.#goAwayAtMs(proof) ?? 0) - this.#components.clock.monotonicMs());
+    return proof?.name !== undefined && this.#open.get(proof)?.drainedAtMs !== undefined;
   }
 
   /** Drains the connections that are due, and closes those whose clients have not left in time. */
   sweep(): void {
-    const { clock } = this.#components;
-    const due: (readonly [VerifiedCertificate, Connection])[] = [];
-    for (const [proof, connection] of this.#open) {
-      const { client, drainAtMs, goAwayAtMs } = connection;
-      if (client.isClosed) this.#open.delete(proof);
-      else if (goAwayAtMs !== undefined) this.#cutOffIfLate(client, goAwayAtMs);
-      else if (clock.realtimeMs() >= drainAtMs || !this.#isValid(proof))
-        due.push([proof, connection]);
-      else this.expiring.note(proof);
-    }
-    this.#drain(due);
-  }
-
-  #drain(due: readonly (readonly [VerifiedCertificate, Connection])[]): void {
     const { clock, drain } = this.#components;
-    const watching = due.filter(([proof, { hasWatches }]) => hasWatches && !this.#isValid(proof));
-    const watchers = new Set(watching.map(([{ name }]) => name.name));
-    for (const [proof, connection] of due) {
-      const isExpired = connection.wasValid && hasExpired(proof, clock.realtimeMs());
-      const mayWatch = isExpired || watchers.has(proof.name.name);
-      const delayMs = mayWatch && !connection.hasWatches ? watchLeadMs : 0;
-      connection.goAwayAtMs = clock.monotonicMs() + delayMs;
-      if (delayMs === 0) drain(connection.client);
-      else clock.schedule(delayMs, () => drain(connection.client));
+    for (const [proof, connection] of this.#open) {
+      const { client, drainAtMs, drainedAtMs } = connection;
+      if (client.isClosed) this.#open.delete(proof);
+      else if (drainedAtMs !== undefined) {
+        if (clock.monotonicMs() >= drainedAtMs + cutOffAfterMs) client.close();
+      } else if (clock.realtimeMs() >= drainAtMs || !this.#isValid(proof)) {
+        connection.drainedAtMs = clock.monotonicMs();
+        drain(client);
+      } else this.expiring.note(proof);
     }
-  }
-
-  #add(client: ClientConnection, proof: VerifiedCertificate): Connection {
-    const earlyMs = proof.validUntilMs - drainLeadMs;
-    // A client that reconnects with the same certificate may use it until it expires.
-    const drainAtMs = this.#components.clock.realtimeMs() < earlyMs ? earlyMs : proof.validUntilMs;
-    const connection = { client, wasValid: this.#isValid(proof), drainAtMs, hasWatches: false };
-    this.#open.set(proof, connection);
-    this.expiring.note(proof);
-    return connection;
-  }
-
-  #goAwayAtMs(proof: Proof | undefined): number | undefined {
-    return proof?.name === undefined ? undefined : this.#open.get(proof)?.goAwayAtMs;
-  }
-
-  #cutOffIfLate(client: ClientConnection, goAwayAtMs: number): void {
-    if (this.#components.clock.monotonicMs() >= goAwayAtMs + cutOffAfterMs) client.close();
   }
 
   #isValid(proof: VerifiedCertificate): boolean {

@@ -38,10 +38,10 @@ const unenforcedSuffix = ' without a kernel lock';
  * An exclusive lock on a data directory, in two parts.
  *
  * The first is the kernel's lock on `lock/holder`, which excludes processes in other containers too. That
- * file describes its holder. Releases up to 0.2.0 do not take this lock, and some platforms lack it. A
- * process in another container is then detected by the lock that LMDB holds while the database is open.
+ * file describes its holder. Some platforms lack this lock. A process in another container is then
+ * detected by the lock that LMDB holds while the database is open.
  *
- * The second is a record of the holder's process identity, which those releases also write and check. The
+ * The second is a record of the holder's process identity, which works on every platform. The
  * `lock` folder holds numbered generations, and the highest names the holder. If that process is dead,
  * a contender creates the next generation exclusively: one succeeds and the others retry. Releasing
  * creates a generation without a holder. Only much older generations are deleted. A stalled contender

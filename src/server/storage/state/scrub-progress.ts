@@ -13,7 +13,7 @@ export interface ScrubPosition {
 const rowKey = encodeText('scrub-progress');
 const format = 1;
 
-/** Persists the scrub position, best-effort. Releases up to 0.3.0 ignore the row. */
+/** Persists the scrub position, best-effort. */
 export class ScrubProgress {
   readonly #tables: Pick<Tables, 'get' | 'write'>;
 

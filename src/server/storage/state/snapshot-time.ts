@@ -12,7 +12,7 @@ const format = 1;
  * that was acknowledged before it, and an absent key with an older record was therefore deleted.
  *
  * A restored node starts with the time of its own snapshot. Handshakes spread the earliest one, also
- * to nodes that join or rebuild later, and replace a corrupt row. Releases up to 0.3.0 ignore the row.
+ * to nodes that join or rebuild later, and replace a corrupt row.
  */
 export class SnapshotTime {
   readonly #tables: Pick<Tables, 'get' | 'write'>;

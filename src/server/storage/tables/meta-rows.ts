@@ -1,10 +1,9 @@
 /**
  * Checksums for the rows of the `meta` table.
  *
- * A node must be able to roll back to release 0.1.0, which reads and rewrites these rows without checksums.
- * The CRC-32C of key and value is therefore stored inside the value, where that release ignores it: as 32
- * whitespace characters, a tab for 0 and a line feed for 1. A row that the older release rewrites loses its
- * checksum instead of keeping a stale one, and gets a new one the next time the directory is opened.
+ * The CRC-32C of key and value is stored inside the value as 32 whitespace characters, a tab for 0 and a
+ * line feed for 1. Release 0.1.0 stored these rows without a checksum. Such a row gets one when the
+ * directory is opened.
  *
  * The `ring` row is compared byte for byte, so it is protected by a checksummed copy in a second row.
  */
@@ -70,7 +69,7 @@ export function findCorruptRow(rows: readonly Entry[]): string | undefined {
   const [ring, copy, checkpoint] = [ringRow, ringCopyRow, checkpointRow].map((name) =>
     rows.find(({ key }) => latin1(key) === name),
   );
-  // An older release wrote the last checkpoint, so it may have changed the ring row but not the copy.
+  // Release 0.1.0 wrote the last checkpoint, so it may have changed the ring row but not the copy.
   if (checkpoint !== undefined && !hasChecksum(checkpoint.value)) return undefined;
   if (copy === undefined) return undefined;
   return ring && addChecksum(copy.key, ring.value).equals(copy.value) ? undefined : ringRow;

@@ -5,7 +5,7 @@ import { fakeConnection } from '../../../support/network/fake-connection.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 /** Opens a connection whose certificate expires in `leftMs`. @returns when it is drained. */
-async function drainedAfterMs(leftMs: number, isWatch: boolean) {
+async function drainedAfterMs(leftMs: number) {
   const time = new SimulatedTime();
   const clock = new SimulatedHost(time);
   const startMs = time.nowMs;
@@ -22,7 +22,7 @@ async function drainedAfterMs(leftMs: number, isWatch: boolean) {
     drain: () => drains.push(time.nowMs - startMs),
   });
   const close = () => assert.fail('the client still has time to leave');
-  certificates.track(fakeConnection({ proof, close }), proof, isWatch);
+  certificates.track(fakeConnection({ proof, close }), proof);
   while (time.nowMs < startMs + 10_000) {
     certificates.sweep();
     await time.advance(500);
@@ -31,17 +31,13 @@ async function drainedAfterMs(leftMs: number, isWatch: boolean) {
 }
 
 it('drains a connection 3 s before its certificate expires', async () => {
-  assert.deepEqual(await drainedAfterMs(5_000, false), [2_000]);
+  assert.deepEqual(await drainedAfterMs(5_000), [2_000]);
 });
 
-it('drains a later connection with a watch at the expiry', async () => {
-  assert.deepEqual(await drainedAfterMs(2_000, true), [2_000]);
-});
-
-it('keeps a later connection for calls for another second, although this node has no watch', async () => {
-  assert.deepEqual(await drainedAfterMs(2_000, false), [3_000]);
+it('drains a later connection at the expiry', async () => {
+  assert.deepEqual(await drainedAfterMs(2_000), [2_000]);
 });
 
 it('drains a connection at once if its certificate had already expired', async () => {
-  assert.deepEqual(await drainedAfterMs(-1_000, false), [0]);
+  assert.deepEqual(await drainedAfterMs(-1_000), [0]);
 });

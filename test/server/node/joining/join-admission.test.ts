@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { JoinRequest } from '../../../../generated/quorate/internal/v1/peer.ts';
 import type { NodeAddress } from '../../../../src/model/node-address.ts';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
 import { AddressBook } from '../../../../src/server/handlers/address-book.ts';
@@ -34,7 +35,7 @@ async function seeded(nodes: number, file: readonly NodeAddress[] = []) {
     cluster,
     addresses,
     logged,
-    announce: async (directory?: Partial<JoinParams['data']>) => {
+    announce: async (directory?: Partial<JoinParams['data']>, fields?: Partial<JoinRequest>) => {
       const data = directory && {
         dataId: '',
         marks: [],
@@ -42,7 +43,7 @@ async function seeded(nodes: number, file: readonly NodeAddress[] = []) {
         epoch: 2,
         ...directory,
       };
-      const request = joinRequestOf({ ...params, data }, moved, '');
+      const request = { ...joinRequestOf({ ...params, data }, moved, ''), ...fields };
       return (await cluster.time.settle(admission.admit(request, undefined))).refusal;
     },
     hostInRing: () => cluster.ring.addresses.find(({ name }) => name === moved.name)?.host,
@@ -62,6 +63,13 @@ describe('a member that announces a new address', () => {
     cluster.network.cut('replica0', 'replica1');
     await cluster.time.advance(10_000);
     assert.match(await announce(), /a node named replica1 already exists/);
+    assert.equal(hostInRing(), 'replica1');
+  });
+
+  it('is refused before the ring changes if it lacks a capability of 1.0.0', async () => {
+    const { cluster, announce, hostInRing } = await seeded(3);
+    cluster.kill('replica1');
+    assert.match(await announce(undefined, { capabilities: ['zones'] }), /upgrade replica1$/);
     assert.equal(hostInRing(), 'replica1');
   });
 

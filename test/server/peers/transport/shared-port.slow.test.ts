@@ -1,13 +1,11 @@
-/** Opt-ins for deployments of the first release: one port per node, and number keys in listings. */
+/** Nodes whose peer links use the client port. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { JoinRequest } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { QuorateClient } from '../../../../src/client/index.ts';
-import { Channel } from '../../../../src/client/transport/channel.ts';
 import { channelCredentials } from '../../../../src/client/transport/credentials.ts';
 import { parseReplicas } from '../../../../src/server/config/replicas-file.ts';
 import { GrpcDialer, requestJoin } from '../../../../src/server/peers/transport/peer-stream.ts';
-import { methods } from '../../../../src/wire/schema/methods.ts';
 import { SecureCluster } from '../../../support/security/secure-cluster.ts';
 
 describe('nodes whose peer port is their client port', () => {
@@ -22,28 +20,13 @@ describe('nodes whose peer port is their client port', () => {
   });
   after(() => cluster.stop());
 
-  it('replicate writes, and list number keys on request', async (context) => {
-    const credentials = { certificate: cluster.authority };
-    const client = await QuorateClient.connect(
-      `quorate://${target}?consistency=all&timeout=20s`,
-      credentials,
-    );
-    const channel = new Channel(target, credentials);
-    context.after(() => Promise.all([client.close(), channel.close()]));
-    for (const key of [0, '007', 255, 256, 'a']) await client.put(key, 'x');
-    const listed = async (numberKeys: boolean | undefined) => {
-      const keys: unknown[] = [];
-      for await (const { entries } of channel.stream(methods.listEntries, {
-        limit: 0,
-        pageToken: Buffer.of(),
-        numberKeys,
-      })) {
-        keys.push(...entries.map(({ keyForm }) => keyForm?.value));
-      }
-      return keys;
-    };
-    assert.deepEqual(await listed(true), [0, '007', 255, '256', 'a']);
-    assert.deepEqual(await listed(undefined), ['0', '007', '255', '256', 'a']);
+  it('replicate writes', async (context) => {
+    const client = await QuorateClient.connect(`quorate://${target}?consistency=all&timeout=20s`, {
+      certificate: cluster.authority,
+    });
+    context.after(() => client.close());
+    await client.put('key', 'x');
+    assert.equal(await client.get('key'), 'x');
   });
 
   it('deny the peer service to callers without a node certificate', async () => {

@@ -52,7 +52,7 @@ describe('metadata checksums', () => {
     assert.equal(findCorruptRow(otherRing), undefined);
   });
 
-  it('are invisible to the parsers of release 0.1.0', () => {
+  it('are stored as whitespace inside the value', () => {
     assert.deepEqual(JSON.parse(`${current[1]?.value}`), [[7, { enteredAt: 0, isWhole: true }]]);
     const [mark, ...ids] = `${current[2]?.value}`.split(' ');
     assert.deepEqual([BigInt(`0x${mark}`), ...ids], [0x1f00n, 'a'.repeat(32), 'b'.repeat(32)]);

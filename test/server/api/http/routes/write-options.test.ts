@@ -136,8 +136,8 @@ describe('a Connect write', () => {
     };
     assert.match(await acquire('a', 'ttl=1h'), /does not read ttl/);
     assert.match(await acquire('a', 'ttl=1h', { ttl: '60s' }), /"lease"/);
-    for (const query of ['ttl=30s', 'ttl=30', 'ttl=30000'])
-      assert.match(await acquire(query, query), /"lease"/);
+    assert.match(await acquire('b', 'ttl=30s'), /"lease"/);
+    assert.match(await acquire('c', 'ttl=30'), /unit/);
   });
 
   it('refuses the dry run of a restore', async () => {
