@@ -3,8 +3,8 @@
  * outcome is never shown as failed, because it may still take effect.
  */
 import { encodeText } from '../src/base/bytes.ts';
+import { formatHexKey } from '../src/config/key-spelling.ts';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
-import { formatHexKey } from '../src/server/config/key-spelling.ts';
 
 export interface KeyRequest {
   readonly verb: Verb;

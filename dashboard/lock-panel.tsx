@@ -1,4 +1,5 @@
 import { useMemo, useState } from 'preact/hooks';
+import { formatKey } from '../src/config/key-spelling.ts';
 import {
   formatWaiters,
   holderLabel,
@@ -6,7 +7,6 @@ import {
   type LockRow,
   lockKinds,
 } from '../src/model/lock-listing.ts';
-import { formatKey } from '../src/server/config/key-spelling.ts';
 import { formatSpan } from './format.ts';
 import { type ListedLocks, listLocks } from './list-locks.ts';
 import { usePoll } from './use-poll.ts';

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { formatKey } from '../src/config/key-spelling.ts';
 import {
   describeMissing,
   formatTrafficShare,
@@ -7,7 +8,6 @@ import {
   type TrafficReport,
   trafficLists,
 } from '../src/model/traffic.ts';
-import { formatKey } from '../src/server/config/key-spelling.ts';
 import { formatCount, formatSpan } from './format.ts';
 import { sampleTraffic } from './sample-traffic.ts';
 

@@ -6,7 +6,7 @@
 
 import { Execution } from '../base/execution.ts';
 import { QuorateError } from '../base/quorate-error.ts';
-import { emptySettingsOfEnvironment, settingsOfEnvironment } from '../server/config/settings.ts';
+import { emptySettingsOfEnvironment, settingsOfEnvironment } from '../config/settings.ts';
 import { allCommands } from './all-commands.ts';
 import { versionCommand } from './commands/version-command.ts';
 import { closedOutput } from './framework/closed-output.ts';

@@ -6,7 +6,7 @@ import { formatTokens } from '../../src/cli/commands/hints-command.ts';
 import { describeError, exitCodeOf } from '../../src/cli/framework/exit-code.ts';
 import { formatTable } from '../../src/cli/framework/table.ts';
 import { shorten, visible, visibleLines } from '../../src/cli/framework/terminal.ts';
-import { nearest } from '../../src/server/config/suggestion.ts';
+import { nearest } from '../../src/config/suggestion.ts';
 
 describe('exit codes', () => {
   it('tell a script whether to retry', () => {

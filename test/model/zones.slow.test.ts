@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { parseReplicas } from '../../src/config/replicas-file.ts';
 import type { Ring } from '../../src/model/ring.ts';
 import { ringOfOrigin } from '../../src/model/ring-origin.ts';
 import { parseZones } from '../../src/model/zones.ts';
-import { parseReplicas } from '../../src/server/config/replicas-file.ts';
 import { nodeRing } from '../../src/server/node/node-ring.ts';
 import {
   abortChange,

@@ -4,7 +4,7 @@ import type { Command, Flag } from '../../src/cli/framework/command.ts';
 import { usageOf } from '../../src/cli/framework/command-parser.ts';
 import { exitCodesHelp } from '../../src/cli/framework/exit-code.ts';
 import { kebab, targetFlags } from '../../src/cli/framework/flags.ts';
-import { environmentName } from '../../src/server/config/settings.ts';
+import { environmentName } from '../../src/config/settings.ts';
 import { code, fence, headingLink, page, prose, table } from './markdown.ts';
 
 type NamedFlag = readonly [string, Flag];

@@ -14,9 +14,9 @@ import {
 } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { EntryResult, ImportedEntry } from '../../client/transport/responses.ts';
+import type { Warn } from '../../config/source-line.ts';
 import type { KeySpelling } from '../../model/key-bytes.ts';
 import { commitFile } from '../../runtime/replace-file.ts';
-import type { Warn } from '../../server/config/source-line.ts';
 import { entryFromFields, type Fields } from '../framework/entry-line.ts';
 import { usageError } from '../framework/exit-code.ts';
 import { elementsOf } from './formats/chunked.ts';

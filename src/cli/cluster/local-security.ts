@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Credentials } from '../../client/transport/credentials.ts';
+import { withUser } from '../../config/users-file.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
-import { withUser } from '../../server/config/users-file.ts';
 import { CertificateFolder } from '../../tls/certificate-folder.ts';
 import { hashOf, makeSecret } from '../../tls/secret.ts';
 import { rootDefault } from '../framework/data-flags.ts';

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { Revocations } from '../../config/revocations.ts';
+import type { Warn } from '../../config/source-line.ts';
+import { invalidUserName, isUserName } from '../../config/users-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
-import { Revocations } from '../../server/config/revocations.ts';
-import type { Warn } from '../../server/config/source-line.ts';
-import { invalidUserName, isUserName } from '../../server/config/users-file.ts';
 import { CertificateFolder } from '../../tls/certificate-folder.ts';
 import { defineCommand, type Flag } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { type Settings, settingsOfEnvironment } from '../../config/settings.ts';
 import { parseMode } from '../../model/choices.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
@@ -7,7 +8,6 @@ import { ignoreSignals } from '../../runtime/ignore-signals.ts';
 import { formatLogLine, isRoutine } from '../../runtime/log-line.ts';
 import { openStderrQueue } from '../../runtime/stderr-queue.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import { type Settings, settingsOfEnvironment } from '../../server/config/settings.ts';
 import { nodesOnDisk } from '../../server/node/nodes-on-disk.ts';
 import { banner } from '../cluster/banner.ts';
 import {

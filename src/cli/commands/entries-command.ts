@@ -1,7 +1,7 @@
 import type { NodeClient } from '../../client/transport/node-client.ts';
 import type { EntryResult } from '../../client/transport/responses.ts';
+import { formatKey } from '../../config/key-spelling.ts';
 import { formatTime } from '../../runtime/format-time.ts';
-import { formatKey } from '../../server/config/key-spelling.ts';
 import { closedOutput } from '../framework/closed-output.ts';
 import { defineCommand } from '../framework/command.ts';
 import { formatEntryLine } from '../framework/entry-line.ts';

@@ -1,5 +1,5 @@
+import { parseKey } from '../../config/key-spelling.ts';
 import { formatDuration, parseDuration } from '../../model/duration.ts';
-import { parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { clientFlags, keyArgument, required } from '../framework/flags.ts';

@@ -1,11 +1,11 @@
 import { appendFileSync, existsSync, fstatSync, statSync } from 'node:fs';
 import { credentialsOf } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
+import type { Warn } from '../../config/source-line.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import { isStream, replaceFile, syncFile } from '../../runtime/replace-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import type { Warn } from '../../server/config/source-line.ts';
 import { ExportFile, partialOf } from '../backup/export-file.ts';
 import { exportLines } from '../backup/formats/export-format.ts';
 import { closedOutput } from '../framework/closed-output.ts';

@@ -1,5 +1,5 @@
 import type { GetResult } from '../../client/transport/responses.ts';
-import { parseKey } from '../../server/config/key-spelling.ts';
+import { parseKey } from '../../config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { keyFlags, keysArgument } from '../framework/flags.ts';

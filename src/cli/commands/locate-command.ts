@@ -1,4 +1,4 @@
-import { parseKey } from '../../server/config/key-spelling.ts';
+import { parseKey } from '../../config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { clientFlags, keyArgument } from '../framework/flags.ts';

@@ -3,6 +3,7 @@ import { ListCall } from '../../client/keys/list-call.ts';
 import { listRequest } from '../../client/keys/range-requests.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
 import { toListedResult } from '../../client/transport/responses.ts';
+import { formatKey } from '../../config/key-spelling.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
 import { formatDuration } from '../../model/duration.ts';
 import {
@@ -15,7 +16,6 @@ import {
 } from '../../model/lock-listing.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import { formatKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import {

@@ -1,8 +1,8 @@
+import { parseKey } from '../../config/key-spelling.ts';
 import { parseChoice } from '../../model/choices.ts';
 import { keyBytes } from '../../model/key-bytes.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
-import { parseKey } from '../../server/config/key-spelling.ts';
 import type { MigrationStep } from '../../server/migration/migrate.ts';
 import { byteKeyModes } from '../../server/migration/migrated-records.ts';
 import type { MigrationReport } from '../../server/migration/migration-report.ts';

@@ -1,7 +1,7 @@
+import { parseKey } from '../../config/key-spelling.ts';
 import { formatDuration } from '../../model/duration.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import { parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import {

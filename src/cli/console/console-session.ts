@@ -2,11 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Seed } from '../../client/routing/seeds.ts';
 import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
+import type { Settings } from '../../config/settings.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import { sleep } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import type { Settings } from '../../server/config/settings.ts';
 import { closedOutput } from '../framework/closed-output.ts';
 import {
   type CoordinatorSelector,

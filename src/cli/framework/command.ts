@@ -1,5 +1,5 @@
 import type { Execution } from '../../base/execution.ts';
-import type { Settings } from '../../server/config/settings.ts';
+import type { Settings } from '../../config/settings.ts';
 import type { ExitCode } from './exit-code.ts';
 import type { Session } from './session.ts';
 

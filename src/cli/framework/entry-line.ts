@@ -5,9 +5,9 @@
  */
 import { valueBytesMax } from '../../base/limits.ts';
 import type { EntryResult, ImportedEntry, PlainValue } from '../../client/transport/responses.ts';
+import { formatHexKey, formatKey, parseKey } from '../../config/key-spelling.ts';
 import { parseVersion } from '../../model/version.ts';
 import { formatTime, parseTime } from '../../runtime/format-time.ts';
-import { formatHexKey, formatKey, parseKey } from '../../server/config/key-spelling.ts';
 import { jsonOf } from './key-value-output.ts';
 
 /**

@@ -1,8 +1,8 @@
 /** Recognizes a word that was probably meant as a consistency level. */
 import { quote } from '../../base/quote.ts';
+import type { Warn } from '../../config/source-line.ts';
+import { nearest } from '../../config/suggestion.ts';
 import { type ConsistencyLevel, consistencyLevels } from '../../model/consistency-level.ts';
-import type { Warn } from '../../server/config/source-line.ts';
-import { nearest } from '../../server/config/suggestion.ts';
 import type { Word } from './command.ts';
 import { usageError } from './exit-code.ts';
 

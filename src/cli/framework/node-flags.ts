@@ -1,10 +1,10 @@
 /** The flags that `replica` and `cluster` share. */
 
+import { isNodeName } from '../../config/replicas-file.ts';
 import { parseChoice, parsePartitioner } from '../../model/choices.ts';
 import { parseDuration } from '../../model/duration.ts';
 import { parseHost } from '../../model/node-address.ts';
 import { logLevels } from '../../runtime/log-line.ts';
-import { isNodeName } from '../../server/config/replicas-file.ts';
 import type { Flag, RawArgument, ValuesOf } from './command.ts';
 import { usageError } from './exit-code.ts';
 import { kebab, optional, optionalList, preset } from './flags.ts';

@@ -1,7 +1,7 @@
+import type { Revocable } from '../../config/revocations.ts';
 import { parseCertificateName } from '../../model/certificate-name.ts';
 import { parseCertificateTime } from '../../runtime/format-time.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
-import type { Revocable } from '../../server/config/revocations.ts';
 import { parsePem } from '../../tls/pem.ts';
 
 /** Reads the user and node certificates in a PEM file. @throws QuorateError CONFIGURATION */

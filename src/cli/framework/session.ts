@@ -1,6 +1,6 @@
 import type { NodeClient } from '../../client/transport/node-client.ts';
+import type { Warn } from '../../config/source-line.ts';
 import { parseTarget } from '../../model/target.ts';
-import type { Warn } from '../../server/config/source-line.ts';
 import {
   type CoordinatorSelector,
   nameOf,

@@ -2,7 +2,7 @@
 import type { QuorateError } from '../../base/quorate-error.ts';
 import { quote } from '../../base/quote.ts';
 import { redact } from '../../base/redact.ts';
-import { nearest, similarSetting } from '../../server/config/suggestion.ts';
+import { nearest, similarSetting } from '../../config/suggestion.ts';
 import type { Command } from './command.ts';
 import { usageError } from './exit-code.ts';
 import { kebab } from './flags.ts';

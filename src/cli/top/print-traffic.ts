@@ -1,3 +1,4 @@
+import { formatKey } from '../../config/key-spelling.ts';
 import { formatDuration } from '../../model/duration.ts';
 import {
   describeMissing,
@@ -7,7 +8,6 @@ import {
   type TrafficReport,
   trafficLists,
 } from '../../model/traffic.ts';
-import { formatKey } from '../../server/config/key-spelling.ts';
 import type { OutputFormat } from '../framework/flags.ts';
 import { countOf, formatCount } from '../framework/progress-line.ts';
 import { type Session, warnTo } from '../framework/session.ts';

@@ -2,7 +2,7 @@
  * Sums records by prefix. Records arrive in key order, so those of one prefix are adjacent. Keeping
  * only the current prefix and the largest finished ones gives exact results in bounded memory.
  */
-import { formatKey } from '../../server/config/key-spelling.ts';
+import { formatKey } from '../../config/key-spelling.ts';
 
 export interface SizedRecord {
   readonly key: Buffer;

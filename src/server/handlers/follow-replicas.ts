@@ -1,11 +1,11 @@
 import { statSync } from 'node:fs';
+import { parseReplicas } from '../../config/replicas-file.ts';
+import { errorAt } from '../../config/source-line.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { FollowedFile } from '../../runtime/followed-file.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
-import { parseReplicas } from '../config/replicas-file.ts';
-import { errorAt } from '../config/source-line.ts';
 
 /** The current lines of the replicas file. */
 export interface ReplicasView {

@@ -20,6 +20,7 @@ import { bytesToMapKey, compareBytes, keyAfter } from '../../base/bytes.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
+import { formatKey } from '../../config/key-spelling.ts';
 import {
   clockToMs,
   formatVersion,
@@ -33,7 +34,6 @@ import {
   thresholdTombstone,
   type VersionedValue,
 } from '../../model/versioned-value.ts';
-import { formatKey } from '../config/key-spelling.ts';
 import { refusalDetails } from '../coordinator/quorum/write-core.ts';
 import { type GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import { isTooFarAhead } from '../protocol/hybrid-clock.ts';

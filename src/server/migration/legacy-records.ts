@@ -1,9 +1,9 @@
 import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
+import { formatKey } from '../../config/key-spelling.ts';
 import { murmur3 } from '../../model/murmur3.ts';
 import type { Ring } from '../../model/ring.ts';
 import { compareVersions, thresholdVersion } from '../../model/version.ts';
 import { reconcile, type VersionedValue } from '../../model/versioned-value.ts';
-import { formatKey } from '../config/key-spelling.ts';
 import { type GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import { decodeHint } from '../storage/records/hint-row.ts';
 import { decodeRecord } from '../storage/records/record-format.ts';

@@ -1,7 +1,7 @@
 import { keyBytesMax } from '../../base/limits.ts';
+import { formatKey } from '../../config/key-spelling.ts';
+import { mapLegacyKey } from '../../config/legacy-keys.ts';
 import type { VersionedValue } from '../../model/versioned-value.ts';
-import { formatKey } from '../config/key-spelling.ts';
-import { mapLegacyKey } from '../config/legacy-keys.ts';
 import type { LegacyRecords } from './legacy-records.ts';
 import { migrationError } from './migration-error.ts';
 

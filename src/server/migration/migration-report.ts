@@ -1,4 +1,4 @@
-import { formatKey } from '../config/key-spelling.ts';
+import { formatKey } from '../../config/key-spelling.ts';
 import type { MigratedRecord } from './migrated-records.ts';
 
 interface KeyChange {

@@ -1,9 +1,9 @@
+import { formatKey } from '../../config/key-spelling.ts';
 import type { Ring } from '../../model/ring.ts';
 import { compareVersions, laterClock } from '../../model/version.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { drawId, type Random } from '../../runtime/random.ts';
-import { formatKey } from '../config/key-spelling.ts';
 import { DataDirectory } from '../storage/directory/data-directory.ts';
 import {
   type DirectoryIdentity,

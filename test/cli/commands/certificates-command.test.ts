@@ -15,9 +15,9 @@ import { certificatesCommand } from '../../../src/cli/commands/certificates-comm
 import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { revocablesIn } from '../../../src/cli/framework/revocables.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
+import { withRevocation } from '../../../src/config/revocations.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../src/runtime/system-random.ts';
-import { withRevocation } from '../../../src/server/config/revocations.ts';
 import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
 import { runLine } from '../../support/cli/run-line.ts';
 import { runCli, temporaryFolder } from '../../support/processes.ts';

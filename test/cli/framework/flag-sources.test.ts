@@ -10,8 +10,8 @@ import { consoleCommand } from '../../../src/cli/console/console-command.ts';
 import type { Command } from '../../../src/cli/framework/command.ts';
 import { completionScript } from '../../../src/cli/framework/command-parser.ts';
 import { targetOf } from '../../../src/cli/framework/target.ts';
+import type { Settings } from '../../../src/config/settings.ts';
 import { resourceLimits, workersThatFit } from '../../../src/runtime/resource-limits.ts';
-import type { Settings } from '../../../src/server/config/settings.ts';
 import { runLine } from '../../support/cli/run-line.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 

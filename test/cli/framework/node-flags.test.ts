@@ -9,7 +9,7 @@ import {
 } from '../../../src/cli/commands/replica-flags.ts';
 import { defineCommand } from '../../../src/cli/framework/command.ts';
 import { forwardedArgs, forwardedFlags } from '../../../src/cli/framework/node-flags.ts';
-import type { Settings } from '../../../src/server/config/settings.ts';
+import type { Settings } from '../../../src/config/settings.ts';
 import type { NodeSettings } from '../../../src/server/node/node-settings.ts';
 import { runLine } from '../../support/cli/run-line.ts';
 import { repositoryRoot } from '../../support/docs/pages.ts';

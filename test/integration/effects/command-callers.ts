@@ -7,7 +7,7 @@ import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
 import type { Command } from '../../../src/cli/framework/command.ts';
 import { exitCodes } from '../../../src/cli/framework/exit-code.ts';
 import { kebab } from '../../../src/cli/framework/flags.ts';
-import { environmentName, settingsOfEnvironment } from '../../../src/server/config/settings.ts';
+import { environmentName, settingsOfEnvironment } from '../../../src/config/settings.ts';
 import { runLine } from '../../support/cli/run-line.ts';
 import type { Caller, Reply, Spellings } from './inputs.ts';
 import { type Fixture, timeoutMs } from './observed-node.ts';

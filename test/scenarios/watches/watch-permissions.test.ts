@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { decodeText } from '../../../src/base/bytes.ts';
+import { parseUsers } from '../../../src/config/users-file.ts';
 import { everything } from '../../../src/model/key-range.ts';
 import type { WatchEvents } from '../../../src/model/range-request.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
@@ -8,7 +9,6 @@ import { Audit } from '../../../src/server/api/auth/audit.ts';
 import { Authorizer } from '../../../src/server/api/auth/authorizer.ts';
 import { Users } from '../../../src/server/api/auth/users.ts';
 import type { Handlers } from '../../../src/server/api/request/engine.ts';
-import { parseUsers } from '../../../src/server/config/users-file.ts';
 import { rangeHandlers } from '../../../src/server/handlers/range-handlers.ts';
 import { hashOf } from '../../../src/tls/secret.ts';
 import { fakeConnection } from '../../support/network/fake-connection.ts';

@@ -4,7 +4,7 @@ import { ImportReport } from '../../../src/cli/backup/import-report.ts';
 import { ImportSource, type SourceOptions } from '../../../src/cli/backup/import-source.ts';
 import { textOf } from '../../../src/cli/framework/key-value-output.ts';
 import type { ImportedEntry } from '../../../src/client/transport/responses.ts';
-import { formatKey } from '../../../src/server/config/key-spelling.ts';
+import { formatKey } from '../../../src/config/key-spelling.ts';
 
 /** Writes a file and reads it as `quorate import` does. */
 export async function readImport(

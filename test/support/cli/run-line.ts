@@ -1,7 +1,7 @@
 import type { Command } from '../../../src/cli/framework/command.ts';
 import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
-import type { Settings } from '../../../src/server/config/settings.ts';
+import type { Settings } from '../../../src/config/settings.ts';
 
 export interface LineResult {
   readonly code: number;

@@ -6,11 +6,11 @@
  */
 import { bytesToMapKey, compareBytes } from '../../../base/bytes.ts';
 import type { ImportedEntry } from '../../../client/transport/responses.ts';
+import { formatKey } from '../../../config/key-spelling.ts';
+import { mapLegacyKey } from '../../../config/legacy-keys.ts';
 import { keyBytes } from '../../../model/key-bytes.ts';
 import { murmur3 } from '../../../model/murmur3.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../../model/partitioner.ts';
-import { formatKey } from '../../../server/config/key-spelling.ts';
-import { mapLegacyKey } from '../../../server/config/legacy-keys.ts';
 import { entryFromFields, type Fields, formerTextPrefix } from '../../framework/entry-line.ts';
 import { elementsOf } from './chunked.ts';
 import { hasChecksum } from './export-format.ts';

@@ -5,12 +5,12 @@ import {
   type ImportEntriesRequest,
 } from '../../../../generated/quorate/v1/cluster.ts';
 import { startsWith } from '../../../base/bytes.ts';
+import { formatKey } from '../../../config/key-spelling.ts';
 import { type KeySpelling, keyBytes } from '../../../model/key-bytes.ts';
 import type { LogData } from '../../../runtime/logger.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
 import { plainKeyFromWire } from '../../../wire/key-proto.ts';
 import { methods } from '../../../wire/schema/methods.ts';
-import { formatKey } from '../../config/key-spelling.ts';
 import type { Handlers } from '../request/engine.ts';
 
 /** Returns the details of each audit event for a request. */

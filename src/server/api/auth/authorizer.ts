@@ -8,6 +8,7 @@
 
 import { timeoutMsDefault } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import type { User } from '../../../config/users-file.ts';
 import type { ClientConnection } from '../../../model/client-connection.ts';
 import type { KeySpelling } from '../../../model/key-bytes.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
@@ -15,7 +16,6 @@ import type { AcquireResult } from '../../../model/lock-request.ts';
 import type { CallContext } from '../../../model/request.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 import { methods } from '../../../wire/schema/methods.ts';
-import type { User } from '../../config/users-file.ts';
 import type { Handlers, StreamContext } from '../request/engine.ts';
 import type { Audit } from './audit.ts';
 import { auditPolicy } from './audit-policy.ts';

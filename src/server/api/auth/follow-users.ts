@@ -1,9 +1,9 @@
+import { Revocations } from '../../../config/revocations.ts';
+import { parseUsers } from '../../../config/users-file.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { FollowedFile } from '../../../runtime/followed-file.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { readTextFile } from '../../../runtime/text-file.ts';
-import { Revocations } from '../../config/revocations.ts';
-import { parseUsers } from '../../config/users-file.ts';
 import { Audit } from './audit.ts';
 import { Users, type UsersView } from './users.ts';
 

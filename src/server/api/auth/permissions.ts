@@ -1,10 +1,10 @@
 import { compareBytes, startsWith } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import { formatKey } from '../../../config/key-spelling.ts';
+import type { KeyVerb } from '../../../config/role-line.ts';
+import type { User } from '../../../config/users-file.ts';
 import { commonRange, type KeyRange, rangeOfPrefix } from '../../../model/key-range.ts';
 import type { Verb } from '../../../wire/schema/methods.ts';
-import { formatKey } from '../../config/key-spelling.ts';
-import type { KeyVerb } from '../../config/role-line.ts';
-import type { User } from '../../config/users-file.ts';
 
 /** Whether a user's prefix permissions allow `verb` on a key. */
 function mayUse({ isAdmin, prefixes }: User, verb: KeyVerb, key: Uint8Array): boolean {

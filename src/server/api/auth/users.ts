@@ -2,11 +2,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { formatHex } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
+import { Revocations } from '../../../config/revocations.ts';
+import type { User } from '../../../config/users-file.ts';
 import type { Proof, VerifiedCertificate } from '../../../model/proof.ts';
 import { hasExpired } from '../../../tls/proof.ts';
 import { hashOf } from '../../../tls/secret.ts';
-import { Revocations } from '../../config/revocations.ts';
-import type { User } from '../../config/users-file.ts';
 
 /** The credentials of a call. */
 export interface CallerCredentials {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { decodeText, encodeText } from '../../../../src/base/bytes.ts';
+import { parseUsers } from '../../../../src/config/users-file.ts';
 import { rangeOfPrefix } from '../../../../src/model/key-range.ts';
 import { readableParts } from '../../../../src/server/api/auth/permissions.ts';
-import { parseUsers } from '../../../../src/server/config/users-file.ts';
 
 describe('readable subranges', () => {
   const partsOf = (prefixes: readonly string[], range: string) => {

@@ -4,7 +4,7 @@ import { after, before, describe, it } from 'node:test';
 import { JoinRequest } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { QuorateClient } from '../../../../src/client/index.ts';
 import { channelCredentials } from '../../../../src/client/transport/credentials.ts';
-import { parseReplicas } from '../../../../src/server/config/replicas-file.ts';
+import { parseReplicas } from '../../../../src/config/replicas-file.ts';
 import { GrpcDialer, requestJoin } from '../../../../src/server/peers/transport/peer-stream.ts';
 import { SecureCluster } from '../../../support/security/secure-cluster.ts';
 

@@ -1,4 +1,4 @@
-import { asBuffer, decodeText, encodeText } from '../../base/bytes.ts';
+import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
 
 /**
  * Maps the keys of data format 1 to current keys. Format 1 stored the number n as the single byte n,

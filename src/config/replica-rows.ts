@@ -2,7 +2,7 @@
  * Splits a replicas file into rows of `name host port [peer-port] [zone=NAME]`, whichever way it was typed or saved:
  * separated by spaces, tabs, commas or semicolons, with quoted cells, `host:port` and a header row.
  */
-import { quote } from '../../base/quote.ts';
+import { quote } from '../base/quote.ts';
 import { hasAmbiguousBlank } from './blank-cell.ts';
 import { errorAt, type SourceLine } from './source-line.ts';
 

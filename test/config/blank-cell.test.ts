@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { parseReplicas } from '../../../src/server/config/replicas-file.ts';
+import { parseReplicas } from '../../src/config/replicas-file.ts';
 
 function read(header: string, row: string) {
   const warnings: string[] = [];

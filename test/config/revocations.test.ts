@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Revocations, withRevocation } from '../../../src/server/config/revocations.ts';
-import { parseUsers } from '../../../src/server/config/users-file.ts';
+import { Revocations, withRevocation } from '../../src/config/revocations.ts';
+import { parseUsers } from '../../src/config/users-file.ts';
 
 const ada = (validFromMs: number, kind: 'user' | 'node' = 'user') => ({
   name: { kind, name: 'ada' },

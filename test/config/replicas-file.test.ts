@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import { QuorateError } from '../../../src/base/quorate-error.ts';
-import { peerPortOf } from '../../../src/model/node-address.ts';
-import { parseReplicas } from '../../../src/server/config/replicas-file.ts';
+import { QuorateError } from '../../src/base/quorate-error.ts';
+import { parseReplicas } from '../../src/config/replicas-file.ts';
+import { peerPortOf } from '../../src/model/node-address.ts';
 
 /** The error message for an invalid file. */
 function refusal(text: string): string {
@@ -103,7 +103,7 @@ describe('the replicas file', () => {
   });
 
   it('ships with four nodes on localhost', () => {
-    const path = new URL('../../../../replicas.txt', import.meta.url);
+    const path = new URL('../../../replicas.txt', import.meta.url);
     assert.deepEqual(
       parseReplicas(readFileSync(path, 'utf8'), 'replicas.txt'),
       [0, 1, 2, 3].map((index) => ({

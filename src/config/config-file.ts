@@ -3,7 +3,7 @@
  * time, because `JSON.parse` on the whole file hides duplicate keys, gives no line numbers and quotes
  * the surrounding text, which may be an API token, in its errors.
  */
-import { quote } from '../../base/quote.ts';
+import { quote } from '../base/quote.ts';
 import { errorAt, type SourceLine } from './source-line.ts';
 
 type Scalar = string | number | boolean;

@@ -3,9 +3,9 @@
  * ambiguous line that could grant more than intended is rejected. One that probably grants less keeps
  * its literal meaning and causes a warning. A prefix in double quotes is a JSON string, taken literally.
  */
-import { encodeText } from '../../base/bytes.ts';
-import { quote } from '../../base/quote.ts';
-import { keyBytes } from '../../model/key-bytes.ts';
+import { encodeText } from '../base/bytes.ts';
+import { quote } from '../base/quote.ts';
+import { keyBytes } from '../model/key-bytes.ts';
 import { formatKey, parseKey } from './key-spelling.ts';
 import { isNodeName } from './replicas-file.ts';
 import { errorAt, messageAt, type SourceLine, type Warn } from './source-line.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { formatPrefix } from '../../../src/server/config/role-line.ts';
-import { parseUsers, withUser } from '../../../src/server/config/users-file.ts';
-import { fc } from '../../support/fast-check.ts';
+import { formatPrefix } from '../../src/config/role-line.ts';
+import { parseUsers, withUser } from '../../src/config/users-file.ts';
+import { fc } from '../support/fast-check.ts';
 
 const hash = 'a'.repeat(64);
 

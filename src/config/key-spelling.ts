@@ -1,6 +1,6 @@
-import { decodeText, parseHex } from '../../base/bytes.ts';
-import { QuorateError } from '../../base/quorate-error.ts';
-import { type KeySpelling, keyBytes } from '../../model/key-bytes.ts';
+import { decodeText, parseHex } from '../base/bytes.ts';
+import { QuorateError } from '../base/quorate-error.ts';
+import { type KeySpelling, keyBytes } from '../model/key-bytes.ts';
 
 /**
  * Key syntax for the command line, the console, HTTP queries and the users file: text, or

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { parseLevel, parseMode } from '../../../src/model/choices.ts';
-import { formatDuration, parseDuration } from '../../../src/model/duration.ts';
-import { parseHostPort } from '../../../src/model/node-address.ts';
-import { settingsOfEnvironment } from '../../../src/server/config/settings.ts';
+import { settingsOfEnvironment } from '../../src/config/settings.ts';
+import { parseLevel, parseMode } from '../../src/model/choices.ts';
+import { formatDuration, parseDuration } from '../../src/model/duration.ts';
+import { parseHostPort } from '../../src/model/node-address.ts';
 
 describe('settings', () => {
   it('are read from environment variables named after the flags', () => {

@@ -6,8 +6,8 @@
  * A line revokes every certificate of that user or node whose validity began at or before the time.
  * Unlike a serial number, this also covers certificates that a renewal has replaced.
  */
-import type { CertificateName } from '../../model/certificate-name.ts';
-import { formatTime, parseZonedTime } from '../../runtime/format-time.ts';
+import type { CertificateName } from '../model/certificate-name.ts';
+import { formatTime, parseZonedTime } from '../runtime/format-time.ts';
 import { errorAt } from './source-line.ts';
 import { isUserName } from './users-file.ts';
 

@@ -1,4 +1,4 @@
-import { QuorateError } from '../../base/quorate-error.ts';
+import { QuorateError } from '../base/quorate-error.ts';
 
 /** A position in a settings file. */
 export interface SourceLine {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { mapLegacyKey } from '../../../src/server/config/legacy-keys.ts';
-import { fc } from '../../support/fast-check.ts';
+import { mapLegacyKey } from '../../src/config/legacy-keys.ts';
+import { fc } from '../support/fast-check.ts';
 
 const bytesOf = (text: string) => Buffer.from(text, 'latin1');
 const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1');

@@ -1,5 +1,5 @@
-import { QuorateError } from '../../base/quorate-error.ts';
-import { quote } from '../../base/quote.ts';
+import { QuorateError } from '../base/quorate-error.ts';
+import { quote } from '../base/quote.ts';
 import { builtInRoles, type Grant, type KeyVerb, parseRole } from './role-line.ts';
 import { errorAt, type SourceLine, type Warn } from './source-line.ts';
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { encodeText, formatHex } from '../../../src/base/bytes.ts';
-import { type KeySpelling, keyBytes } from '../../../src/model/key-bytes.ts';
-import { formatKey, parseKey } from '../../../src/server/config/key-spelling.ts';
-import { fc } from '../../support/fast-check.ts';
+import { encodeText, formatHex } from '../../src/base/bytes.ts';
+import { formatKey, parseKey } from '../../src/config/key-spelling.ts';
+import { type KeySpelling, keyBytes } from '../../src/model/key-bytes.ts';
+import { fc } from '../support/fast-check.ts';
 
 /** The bytes that a spelling names. */
 function bytesOf(key: KeySpelling): string {

@@ -1,5 +1,5 @@
-import type { QuorateError } from '../../base/quorate-error.ts';
-import { quote } from '../../base/quote.ts';
+import type { QuorateError } from '../base/quorate-error.ts';
+import { quote } from '../base/quote.ts';
 import {
   formatHostPort,
   type NodeAddress,
@@ -7,9 +7,9 @@ import {
   parsePort,
   peerPortOf,
   portMax,
-} from '../../model/node-address.ts';
-import { tokenCount } from '../../model/partitioner.ts';
-import { zoneNameProblem } from '../../model/zones.ts';
+} from '../model/node-address.ts';
+import { tokenCount } from '../model/partitioner.ts';
+import { zoneNameProblem } from '../model/zones.ts';
 import { type ReplicaRow, replicaRows } from './replica-rows.ts';
 import { errorAt, messageAt, type SourceLine, type Warn } from './source-line.ts';
 
