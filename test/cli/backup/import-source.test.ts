@@ -73,6 +73,12 @@ describe('import formats', () => {
     }
   });
 
+  it('refuses a header that lacks the key column', async () => {
+    const { values, messages } = await read('value,ttl\nZürich,1h\n');
+    assert.deepEqual(values, {});
+    assert.match(messages, /looks like a header, but lacks the key/);
+  });
+
   it('prefers a byte order mark to --encoding', async () => {
     const options = { encoding: 'windows-1252' };
     assert.deepEqual((await read('\ufeffkey,value\na,€\n', options)).values, { a: '€' });
