@@ -2,14 +2,33 @@
  * Decodes users' files as the WHATWG Encoding Standard does: a byte order mark (BOM) selects UTF-8 or
  * UTF-16 and is dropped. Windows editors, PowerShell and spreadsheets write one. Nothing is guessed.
  */
-import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
-
-/** Decodes a whole file, as UTF-8 unless it has a BOM. Invalid bytes become U+FFFD. */
-export function decodeFile(bytes: Uint8Array): string {
-  return legacyHookDecode(bytes);
-}
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
+import { QuorateError } from '../base/quorate-error.ts';
 
 /** The encoding that the BOM at the start of a file names; `undefined` without one. */
 export function markedEncoding(head: Uint8Array): string | undefined {
   return getBOMEncoding(head) ?? undefined;
+}
+
+/**
+ * Decodes a whole file, as UTF-8 unless it has a BOM.
+ *
+ * @param isExact whether invalid UTF-8 is an error instead of U+FFFD. Invalid UTF-16 always is, because one
+ * missing byte garbles the rest of the file.
+ * @throws QuorateError CONFIGURATION for invalid or binary content.
+ */
+export function decodeFile(bytes: Uint8Array, path: string, isExact = false): string {
+  const encoding = markedEncoding(bytes) ?? 'utf-8';
+  let text: string;
+  try {
+    text = new TextDecoder(encoding, { fatal: isExact || encoding !== 'utf-8' }).decode(bytes);
+  } catch {
+    const message = `${path}: invalid ${encoding.toUpperCase()}; the file is truncated or has another encoding: save it as UTF-8`;
+    throw new QuorateError('CONFIGURATION', { path }, message);
+  }
+  const nul = text.indexOf('\0');
+  if (nul === -1) return text;
+  const line = text.slice(0, nul).split(/\r\n?|\n/).length;
+  const message = `${path}:${line}: found a NUL byte; the file is binary or has another encoding: save it as UTF-8`;
+  throw new QuorateError('CONFIGURATION', { path, line }, message);
 }

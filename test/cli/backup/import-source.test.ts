@@ -79,6 +79,13 @@ describe('import formats', () => {
     assert.match(messages, /looks like a header, but lacks the key/);
   });
 
+  it('skips only the line with an invalid byte in UTF-8 with a byte order mark', async () => {
+    const content = Buffer.from('\xef\xbb\xbfkey,value\na,1\nb,\xe9\nc,3\n', 'latin1');
+    const { values, messages } = await read(content);
+    assert.deepEqual(values, { a: '1', c: '3' });
+    assert.match(messages, /line 3 is invalid: it is not UTF-8/);
+  });
+
   it('prefers a byte order mark to --encoding', async () => {
     const options = { encoding: 'windows-1252' };
     assert.deepEqual((await read('\ufeffkey,value\na,€\n', options)).values, { a: '€' });

@@ -73,7 +73,7 @@ describe('client commands', () => {
     const put = (text: string) =>
       run('replica0', ['put', 'wide', '-', '--json'], Buffer.from(text, 'utf16le'));
     assert.equal((await put('\ufeff["é"]')).code, 0);
-    assert.match((await put('["a"]')).stderr, /is not UTF-8 text: save it as UTF-8/);
+    assert.match((await put('["a"]')).stderr, /NUL byte.*save it as UTF-8/);
     assert.deepEqual((await json('replica0', ['get', 'wide']))['value'], ['é']);
   });
 
