@@ -11,13 +11,15 @@ export const restoreScenarioMutants: readonly ScenarioMutant[] = [
         replace: `const records = request.entries.map(entryFromWire);
           const baseline = batch.hybridClock.next(batch.clock.realtimeMs());
           await batch.ringChanges.decide((ring) =>
-            ring.versionBaseline >= baseline ? undefined : withBaseline(ring, baseline));`,
+            ring.versionBaseline >= baseline ? undefined : nextEpoch(ring, {
+              versionBaseline: baseline,
+              places: ring.places.map((place) => ({ ...place, changedAt: ring.epoch + 1 })),
+            }));`,
       },
       {
         file: 'src/server/handlers/import-handler.js',
         find: 'import { restoreRecords }',
-        replace:
-          "import { withBaseline } from '../ring/ring-change.js';\nimport { restoreRecords }",
+        replace: "import { nextEpoch } from '../ring/ring-change.js';\nimport { restoreRecords }",
       },
     ],
     test: [
