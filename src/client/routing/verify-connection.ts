@@ -14,7 +14,7 @@ export interface ConnectionComponents {
 
 const connectMsMax = 2_000;
 
-/** Connects, and checks that the node is ready and in the pinned cluster. @throws QuorateError */
+/** Connects, and checks that the node is ready, supported and in the pinned cluster. @throws QuorateError */
 export async function verifyConnection(
   { clock, pin }: ConnectionComponents,
   connection: Connection,
@@ -27,6 +27,16 @@ export async function verifyConnection(
     const reason = [`the node is ${cluster.status}`, ...cluster.warnings].join('; ');
     throw new QuorateError('NODE_NOT_READY', { reason, mayHaveApplied: false });
   }
+  checkRelease(cluster);
   pin.verify(cluster);
   return { cluster, roundTripMs: clock.monotonicMs() - sentAtMs };
+}
+
+/** An older node ignores request fields that it does not know, such as an expiry time. */
+function checkRelease({ clusterId, node, nodes }: DescribedCluster): void {
+  const { version = '' } = nodes.find(({ name }) => name === node) ?? {};
+  // 0.1.0 reports neither a version nor a cluster ID.
+  if (!version.startsWith('0.') && (version || clusterId)) return;
+  const reason = `the node runs Quorate ${version || '0.1.0'}, but this client needs 1.0.0 or later: upgrade the nodes first`;
+  throw new QuorateError('CONNECTION_FAILED', { mayHaveApplied: false, reason }, reason);
 }

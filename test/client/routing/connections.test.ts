@@ -49,6 +49,14 @@ describe('a client whose node is replaced', () => {
   }
 });
 
+it('sends no request to a node before 1.0.0', async () => {
+  for (const version of [undefined, '0.2.0', '0.7.0']) {
+    const cluster = new FakeCluster(['a']);
+    cluster.node('a').description = { nodes: [{ name: 'a', version } as never] };
+    await assert.rejects(cluster.connect({}), /runs Quorate 0\..*upgrade the nodes first/);
+  }
+});
+
 describe('a client behind a TCP load balancer', () => {
   const noQuorum = new QuorateError('NOT_ENOUGH_REPLICAS', { mayHaveApplied: false });
 

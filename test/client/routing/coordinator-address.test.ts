@@ -10,7 +10,9 @@ async function connect(coordinator: string) {
   const cluster = new FakeCluster(['a', 'b', 'down']);
   cluster.node('down').kill();
   const list = (...names: string[]) => {
-    const nodes = names.map((name) => describedNode({ name, host: name, port: 1 }));
+    const nodes = names.map((name) =>
+      describedNode({ name, version: '1.0.0', host: name, port: 1 }),
+    );
     for (const node of cluster.nodes.values()) node.description = { nodes };
   };
   list('a', 'b');

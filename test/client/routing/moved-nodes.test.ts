@@ -8,7 +8,9 @@ it('a client follows nodes that all move within seconds', async () => {
   const cluster = new FakeCluster([...names, ...names.map((name) => `new-${name}`)]);
   const hosts = new Map(names.map((name) => [name, name]));
   const publish = () => {
-    const nodes = [...hosts].map(([name, host]) => describedNode({ name, host, port: 1 }));
+    const nodes = [...hosts].map(([name, host]) =>
+      describedNode({ name, version: '1.0.0', host, port: 1 }),
+    );
     for (const [node, host] of hosts) cluster.node(host).description = { node, nodes };
   };
   publish();

@@ -91,7 +91,9 @@ export class FakeCluster {
       serverId: names.indexOf(node.name) + 1,
       clusterName: node.clusterName,
       status: node.status,
-      nodes: names.map((name) => describedNode({ name, tokensOwned: ring.tokensOwned(name) })),
+      nodes: names.map((name) =>
+        describedNode({ name, version: '1.0.0', tokensOwned: ring.tokensOwned(name) }),
+      ),
       tokenRanges: ring.heldRanges().map((range) => {
         return { ...range, next: [], preferenceList: [...range.preferenceList] };
       }),
