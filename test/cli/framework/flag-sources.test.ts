@@ -215,6 +215,7 @@ describe('ambiguous words', () => {
     for (const line of [
       'delete k --explain true',
       'delete k --explain no',
+      'delete k --no-explain true',
       'delete k --json true',
       'delete --dry-run 0 k',
       'get 7 --explain false',
@@ -239,6 +240,7 @@ describe('ambiguous words', () => {
     await assert.rejects(runLine(commands, 'put k --jsno', {}, true), /Did you mean --json/);
     await parses('put -- -k -v', { key: '-k', value: '-v' }, {}, true);
     await parses('put -1 -5', { key: '-1', value: '-5' }, {}, true);
+    await parses('get -1 -.5 -1e-7', { key: ['-1', '-.5', '-1e-7'] }, {}, true);
   });
 });
 

@@ -40,6 +40,7 @@ describe('quorate bench', () => {
     const brief = ['bench', '--seconds=0.1', '--in-flight=2', '--keys=20', '-s', server];
     const refused = await runCli([...brief, '--rounds=1']);
     assert.deepEqual([refused.code, refused.stderr.includes('--rounds')], [2, true]);
+    assert.match((await runCli([...brief, '--json'])).stderr, /use -o json/);
     const plain = await runCli([...brief, '-o', 'json'], { env: { QUORATE_MODE: 'BOTH' } });
     assert.deepEqual(JSON.parse(plain.stdout).results[0].errors, {});
   });

@@ -46,6 +46,15 @@ describe('the method table', () => {
     assert.deepEqual(marked.map(({ path }) => path.replace(/.*\//, '')).sort(), writes);
   });
 
+  it('refuses the removed field number_keys', () => {
+    const decode = methods.listEntries.requestDeserialize;
+    assert.equal(decode(Buffer.of(0x08, 0x05)).limit, 5);
+    assert.throws(() => decode(Buffer.of(0x18, 0x01)), {
+      code: 'INVALID_ARGUMENT',
+      message: /number_keys/,
+    });
+  });
+
   it('retries no write outside LockService', () => {
     const retried = Object.values(methods).filter(
       ({ isWrite, retry }) => isWrite && retry !== 'none',
