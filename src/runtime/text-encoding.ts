@@ -10,6 +10,11 @@ export function markedEncoding(head: Uint8Array): string | undefined {
   return getBOMEncoding(head) ?? undefined;
 }
 
+/** The cause and the remedy for bytes that a decoder rejects. */
+export function invalidEncoding(encoding: string): string {
+  return `invalid ${encoding.toUpperCase()}; the file is truncated or has another encoding: save it as UTF-8`;
+}
+
 /**
  * Decodes a whole file, as UTF-8 unless it has a BOM.
  *
@@ -23,8 +28,7 @@ export function decodeFile(bytes: Uint8Array, path: string, isExact = false): st
   try {
     text = new TextDecoder(encoding, { fatal: isExact || encoding !== 'utf-8' }).decode(bytes);
   } catch {
-    const message = `${path}: invalid ${encoding.toUpperCase()}; the file is truncated or has another encoding: save it as UTF-8`;
-    throw new QuorateError('CONFIGURATION', { path }, message);
+    throw new QuorateError('CONFIGURATION', { path }, `${path}: ${invalidEncoding(encoding)}`);
   }
   const nul = text.indexOf('\0');
   if (nul === -1) return text;

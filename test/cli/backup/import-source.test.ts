@@ -74,9 +74,11 @@ describe('import formats', () => {
   });
 
   it('refuses a header that lacks the key column', async () => {
-    const { values, messages } = await read('value,ttl\nZürich,1h\n');
-    assert.deepEqual(values, {});
-    assert.match(messages, /looks like a header, but lacks the key/);
+    for (const content of ['value,ttl\nZürich,1h\n', 'ttl,value\n1h,Zürich\n']) {
+      const { values, messages } = await read(content);
+      assert.deepEqual(values, {});
+      assert.match(messages, /looks like a header, but lacks the key/);
+    }
   });
 
   it('skips only the line with an invalid byte in UTF-8 with a byte order mark', async () => {
@@ -84,6 +86,11 @@ describe('import formats', () => {
     const { values, messages } = await read(content);
     assert.deepEqual(values, { a: '1', c: '3' });
     assert.match(messages, /line 3 is invalid: it is not UTF-8/);
+  });
+
+  it('names the cause if UTF-16 is truncated', async () => {
+    const content = Buffer.from('\ufeffkey,value\na,1', 'utf16le').subarray(0, -1);
+    assert.match((await read(content)).messages, /invalid UTF-16LE; the file is truncated/);
   });
 
   it('prefers a byte order mark to --encoding', async () => {

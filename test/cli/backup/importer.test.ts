@@ -262,7 +262,7 @@ describe('an import', () => {
     assert.deepEqual([counts.stored, damaged], [2, 3]);
     assert.deepEqual(said, [
       'quorate: line 3 is invalid: it is not a JSON object; skipped',
-      'quorate: line 4 is invalid: it is not UTF-8 (name its encoding, as in --encoding windows-1252); skipped',
+      'quorate: line 4 is invalid: it is not UTF-8 (correct it, or name the encoding of a file without a byte order mark, as in --encoding windows-1252); skipped',
       'quorate: line 5 is invalid: it is not a JSON object (unterminated string at position 30); skipped',
     ]);
   });

@@ -32,7 +32,8 @@ export class UnreadableInput extends Error {}
 /** Stands in for the version of a record that has none, because the import request requires one. */
 export const noVersion = '0000000000000000-import';
 
-export const notUtf8 = 'it is not UTF-8 (name its encoding, as in --encoding windows-1252)';
+export const notUtf8 =
+  'it is not UTF-8 (correct it, or name the encoding of a file without a byte order mark, as in --encoding windows-1252)';
 export const tooLong = `it exceeds the limit of ${recordBytesMax / 1024 / 1024} MiB for a record`;
 
 export function itemOf(line: number, entry: ImportedEntry | string): ImportItem {
