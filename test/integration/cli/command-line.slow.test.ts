@@ -393,7 +393,7 @@ describe('client commands', () => {
     assert.match(stderr, /not UTF-8 text/);
     const json = await run('replica0', ['put', 'h', '-', '--json'], Buffer.of(0x22, 255, 0x22));
     assert.equal(json.code, 2);
-    assert.match(json.stderr, /not UTF-8 text/);
+    assert.match(json.stderr, /invalid UTF-8.*save it as UTF-8/);
     assert.equal((await run('replica0', ['get', 'h'])).code, 1);
   });
 
