@@ -29,8 +29,8 @@ export const leaseMsMax = 60 * 60 * 1_000;
 
 /**
  * The duration is stored in the low 11 bits of the record's write time: a marker bit, then an index
- * into `durationsMs`. The other five bits of the hybrid
- * clock's counter still order the writes within one millisecond.
+ * into `durationsMs`. The other five bits of the hybrid clock's counter still order the writes within
+ * one millisecond.
  */
 const durationBits = 0x7ffn;
 const durationMarker = 0x400;
