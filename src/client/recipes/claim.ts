@@ -1,6 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { create } from '../../locks/create.ts';
-import { warnOnce } from '../keys/warn-once.ts';
 import { type HeldLock, Lease } from './lease.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
 
@@ -22,6 +21,8 @@ export type Claimed<T> =
 
 const ttlMsDefault = 30_000;
 const keepMsDefault = 86_400_000;
+/** A message can quote the member names of a result, which may be too long to store. */
+const messageLengthMax = 1_000;
 
 /** Implements `QuorateClient.claim`: holds a lease while working, then stores the result in it. */
 export async function claim<T>(
@@ -52,23 +53,18 @@ export async function claim<T>(
     await lease.leave({ done: true, answer }, keepMs);
   } catch (thrown: unknown) {
     // The work has completed and must not be repeated, even if its result cannot be stored.
-    if (isInvalidValue(thrown)) await lease.leave({ done: true }, keepMs);
+    if (thrown instanceof QuorateError && thrown.code === 'INVALID_VALUE') {
+      const invalidValue = thrown.message.slice(0, messageLengthMax).toWellFormed();
+      await lease.leave({ done: true, invalidValue }, keepMs);
+    }
     throw thrown;
-  }
-  // Releasing the claim instead would repeat work that finished during a shutdown.
-  if (lease.signal.aborted) {
-    const message =
-      'claim() recorded work as done although its signal was aborted: a callback that stops early must throw, as with signal.throwIfAborted()';
-    warnOnce('QUORATE_CLAIM_ABORTED', message);
   }
   return { done: true, answer };
 }
 
-function isInvalidValue(thrown: unknown): boolean {
-  return thrown instanceof QuorateError && thrown.code === 'INVALID_VALUE';
-}
-
+/** @throws QuorateError the first caller's error, if its result could not be stored. */
 function parseClaim<T>(value: object): Claimed<T> {
-  const { done, answer } = value as { readonly done?: true; readonly answer: T };
-  return done ? { done, answer } : { done: false };
+  const { done, answer, invalidValue } = value as { done?: true; answer: T; invalidValue?: string };
+  if (invalidValue === undefined) return done ? { done, answer } : { done: false };
+  throw new QuorateError('INVALID_VALUE', { field: 'value', mayHaveApplied: true }, invalidValue);
 }

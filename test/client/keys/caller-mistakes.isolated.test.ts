@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, it } from 'node:test';
+import { valueBytesMax } from '../../../src/base/limits.ts';
 import { QuorateClient, text } from '../../../src/client/index.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 
@@ -77,13 +78,18 @@ it('refuses an option that belongs to another method', async () => {
   await assert.rejects(client.delete('unwritten', { ttlMs: 1 } as never), /"ttlMs"/);
 });
 
-it('warns if the callback of a claim returns after an abort', async (test) => {
-  const warn = test.mock.method(process, 'emitWarning', () => undefined);
+it('stores the result of a claim that finishes during a shutdown', async () => {
   const closing = await cluster.connect({ timeoutMs: 10_000 });
-  await closing.claim('finished', () => 1);
-  assert.equal(warn.mock.callCount(), 0);
-  await closing.claim('stopped', async ({ signal }) => {
+  await closing.claim('finished', async ({ signal }) => {
     await Promise.race([once(signal, 'abort'), closing.close()]);
+    return 1;
   });
-  assert.match(String(warn.mock.calls[0]?.arguments[0]), /must throw/);
+  assert.deepEqual(await client.claim('finished', () => 2), { done: true, answer: 1 });
+});
+
+it('gives duplicates of a claim the error of an oversized result', async () => {
+  for (const result of ['x'.repeat(valueBytesMax), 'small']) {
+    const claimed = client.claim('oversized', () => result);
+    await assert.rejects(claimed, { code: 'INVALID_VALUE', mayHaveApplied: true });
+  }
 });

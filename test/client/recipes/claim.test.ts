@@ -35,16 +35,35 @@ describe('claim', () => {
     }
   });
 
-  it('does not repeat work whose result cannot be stored', async () => {
+  it('gives duplicates the error of a result that cannot be stored', async () => {
     const keys = new MemoryKeys();
     let payments = 0;
     const pay = () => ({ payment: ++payments, at: new Date() });
     const ask = (name: string) => keys.time.settle(claim(keys.process(name), 'a', {}, pay));
-    await assert.rejects(ask('p'), { code: 'INVALID_VALUE' });
+    const error = { code: 'INVALID_VALUE', message: /answer\.at is .* Date/, mayHaveApplied: true };
+    await assert.rejects(ask('p'), error);
     await keys.time.advance(40_000);
-    assert.deepEqual(await ask('q'), { done: true, answer: undefined });
+    await assert.rejects(ask('q'), error);
     assert.equal(payments, 1);
   });
+
+  for (const isTaken of [false, true]) {
+    it(`${isTaken ? 'loses' : 'stores'} the result of a lost claim that ${isTaken ? 'another' : 'no other'} caller took`, async () => {
+      const keys = new MemoryKeys();
+      const [process, other] = [keys.process('p'), keys.process('q')];
+      const first = claim(process, 'a', {}, async ({ signal, token }) => {
+        await other.keys.delete('claim:a', { ifVersion: token });
+        if (isTaken) await claim(other, 'a', {}, () => 'other');
+        await pause(process, 40_000);
+        assert.ok(signal.aborted);
+        return 'first';
+      });
+      const outcome = await keys.time.settle(first.catch((error) => error.code));
+      assert.deepEqual(outcome, isTaken ? 'LOCK_LOST' : { done: true, answer: 'first' });
+      const duplicate = await keys.time.settle(claim(other, 'a', {}, () => 'repeated'));
+      assert.deepEqual(duplicate, { done: true, answer: isTaken ? 'other' : 'first' });
+    });
+  }
 
   it('lets the next caller retry after the work throws or its process crashes', async () => {
     const keys = new MemoryKeys();
