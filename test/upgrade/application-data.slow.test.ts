@@ -125,8 +125,8 @@ async function checkKeyv(client: QuorateClient): Promise<void> {
     Buffer.from([0, 255]),
   ]);
   assert.equal(await open('').get('size'), 'large');
-  for (const namespace of ['cleared', 'plain'])
-    await migrateKeyvKeys(client, ['legacy-entry'], namespace);
+  await assert.rejects(migrateKeyvKeys(client, ['legacy-entry'], 'cleared'), /has been cleared/);
+  await migrateKeyvKeys(client, ['legacy-entry'], 'plain');
   assert.equal(await open('cleared', false).get('legacy-entry'), undefined);
   const plain = open('plain', false);
   assert.deepEqual(await plain.get(['colour', 'legacy-entry']), ['blue', 'old']);

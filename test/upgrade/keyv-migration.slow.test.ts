@@ -35,7 +35,7 @@ describe('the Keyv entries of 0.1.0', { skip: skipWithoutRelease(commit) }, () =
     ['', 'keyv##unprefixed:'],
     ['cache', 'cache:#unprefixed:'],
   ] as const) {
-    it(`are copied to ${prefix}`, async (test) => {
+    it(`are copied to ${prefix}`, async () => {
       const options = { namespace, useKeyPrefix: false, throwOnErrors: true };
       const old = new Keyv({ ...options, store: oldKeyvStore(oldClient) });
       const current = new Keyv({ ...options, store: keyvStore(client) });
@@ -69,11 +69,9 @@ describe('the Keyv entries of 0.1.0', { skip: skipWithoutRelease(commit) }, () =
       assert.equal(await migrateKeyvKeys(client, keys, namespace), 0);
 
       await current.clear();
-      const warnings = test.mock.method(process, 'emitWarning', () => undefined).mock;
-      assert.equal(await migrateKeyvKeys(client, keys, namespace), 0);
+      const refusal = await migrateKeyvKeys(client, keys, namespace).catch(String);
       assert.equal(await current.get('user'), undefined);
-      const [, marker = ''] =
-        /delete the key "(.*)"/.exec(String(warnings.calls[0]?.arguments[0])) ?? [];
+      const [, marker = ''] = /delete the key "(.*)"/.exec(String(refusal)) ?? [];
       await client.delete(marker);
       assert.equal(await migrateKeyvKeys(client, ['user'], namespace), 1);
     });

@@ -41,8 +41,6 @@ export class KeyvNamespaces {
     if (this.#all.size <= 1) return;
     const names = [...this.#all].map((namespace) => JSON.stringify(namespace ?? '')).join(', ');
     const message = `clear() is ambiguous because the namespaces ${names} share one store: call keyvStore(client) once for each Keyv`;
-    // Keyv discards errors by default.
-    process.emitWarning(message);
     throw new QuorateError('CONFIGURATION', { mayHaveApplied: false }, message);
   }
 }

@@ -7,12 +7,12 @@ import { keyvLayout } from './keyv-namespaces.ts';
 
 /**
  * Copies entries that the 0.1.0 adapter stored without a prefix to the current layout, with their expiry
- * times. Run it once, before the new adapter serves. It overwrites and deletes nothing. If a `clear` has
- * marked the namespace's raw keys as removed, it warns and copies nothing.
+ * times. Run it once, before the new adapter serves. It overwrites and deletes nothing.
  *
  * @param keys the raw keys that belong to the cache, as Quorate lists them.
  * @param namespace the namespace of Keyv 5. Omit it for Keyv 6, or if the cache has none.
  * @returns the number of copied entries.
+ * @throws QuorateError CONFIGURATION if a `clear` has marked the namespace's raw keys as removed.
  */
 export async function migrateKeyvKeys(
   client: Pick<QuorateClient, 'get' | 'getEntry' | 'put'>,
@@ -27,8 +27,7 @@ export async function migrateKeyvKeys(
   const consistency = 'QUORUM';
   if ((await client.get(clearedKey, { consistency })) !== undefined) {
     const message = `migrateKeyvKeys() copied nothing, because a cache under ${JSON.stringify(prefix)} has been cleared: if the entries are still valid, delete the key ${JSON.stringify(clearedKey)} and run it again`;
-    process.emitWarning(message);
-    return 0;
+    throw new QuorateError('CONFIGURATION', { mayHaveApplied: false }, message);
   }
   return Execution.of(async (execution) => {
     let copied = 0;

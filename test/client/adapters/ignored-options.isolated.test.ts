@@ -1,7 +1,8 @@
-/** An adapter applies each setting, refuses it or warns of it. The settings are those of untyped programs. */
+/** An adapter applies each setting or refuses it. The settings are those of untyped programs. */
 import assert from 'node:assert/strict';
 import { it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
+import { rateLimit } from 'express-rate-limit';
 import session from 'express-session';
 import { Keyv } from 'keyv';
 import { createStorage } from 'unstorage';
@@ -40,7 +41,8 @@ const hosts: Record<
 > = {
   keyv: {
     minute: '60000',
-    write: (client, id, ttl) => new Keyv({ store: keyvStore(client) }).set(id, 1, ttl),
+    write: (client, id, ttl) =>
+      new Keyv({ store: keyvStore(client), throwOnErrors: true }).set(id, 1, ttl),
   },
   storage: {
     minute: '60',
@@ -52,32 +54,36 @@ const hosts: Record<
     write: (client, id, windowMs) => {
       // Limiters with different windows need their own prefixes.
       const store = rateLimitStore(client, `limit:${id}`);
-      store.init({ windowMs });
+      // The host catches an error of `init`, and only logs it.
+      rateLimit({ store, windowMs, logger: { error: () => {}, warn: () => {} } });
       return store.increment('');
     },
   },
 };
 
 for (const [prefix, { minute, write }] of Object.entries(hosts)) {
-  it(`applies a TTL given as text to ${prefix} keys, and warns once of invalid TTLs`, async (test) => {
-    const { client, warnings, minutesAfter } = await start(test);
+  it(`applies a TTL given as text to ${prefix} keys, and refuses invalid TTLs`, async (test) => {
+    const { time, client, warnings, minutesAfter } = await start(test);
     const minutesWith = (ttl: unknown) =>
       minutesAfter(write(client, `${ttl}`, untyped(ttl)), `${prefix}:${ttl}`);
     assert.equal(await minutesWith(minute), 1);
     assert.equal(await minutesWith(Infinity), Infinity);
     assert.deepEqual(warnings(), []);
-    for (const ttl of [Number.NaN, '1h', {}]) {
-      assert.equal(await minutesWith(ttl), Infinity);
-      assert.match(warnings().join('\n'), /^.* is ignored, so keys do not expire.*$/);
+    for (const ttl of [Number.NaN, '1h', '-1', {}, [60], true, new Date()]) {
+      const refused = time.settle(write(client, 'a', untyped(ttl)));
+      await assert.rejects(refused, { code: 'INVALID_TTL' }, `${ttl}`);
+      assert.equal(await time.settle(client.exists(`${prefix}:a`)), false);
     }
+    // By default, Keyv discards the error.
+    const warning = "keyvStore() is refusing writes: Keyv's ttl must be a number of milliseconds";
+    assert.deepEqual(warnings(), prefix === 'keyv' ? [warning] : []);
   });
 }
 
-it('does not delete keys because of text that means no expiry', async (test) => {
+it('stores keys without expiry if a TTL is 0 or absent', async (test) => {
   const { client, minutesAfter } = await start(test);
-  const cases = { keyv: ['0', '-1', ''], storage: ['0', ''] };
-  for (const [prefix, ttls] of Object.entries(cases)) {
-    for (const ttl of ttls) {
+  for (const prefix of ['keyv', 'storage']) {
+    for (const ttl of [0, '0', '', null, false, undefined]) {
       const write = hosts[prefix]?.write(client, `a${ttl}`, untyped(ttl)) ?? assert.fail();
       assert.equal(await minutesAfter(write, `${prefix}:a${ttl}`), Infinity, `${prefix} "${ttl}"`);
     }
@@ -129,18 +135,69 @@ it('reaches the keys that earlier releases stored with options in place of a pre
   assert.equal((await time.settle(rateLimitStore(client, prefix).get('hits')))?.totalHits, 7);
 });
 
-it("warns of an unstorage call's options unless unstorage applies them", async (test) => {
-  const { time, client, warnings } = await start(test);
+it('accepts the options of unstorage and of its other drivers', async (test) => {
+  const { time, client, warnings, minutesAfter } = await start(test);
   const storage = createStorage({ driver: unstorageDriver(client) });
-  await time.settle(storage.setItemRaw('a', { field: 1 }, { ttl: 60 }));
-  await time.settle(Promise.resolve(storage.getMeta('a', true)));
-  await time.settle(storage.getKeys('', { maxDepth: 1 }));
-  await time.settle(storage.removeItem('a', true));
-  assert.deepEqual(warnings(), []);
-  await time.settle(storage.setItems([{ key: 'a', value: 1 }], { ttlMs: 60_000 }));
-  await time.settle(storage.getItem('a', { consistency: 'ONE' }));
-  assert.match(warnings().join(), /"ttlMs".*"consistency"/);
+  const options = {
+    ...{ ttl: 60, expirationTtl: 60, expiration: undefined, onlyIfNew: false, tags: ['a'] },
+    ...{ metadata: {}, headers: {}, cacheTtl: 5, cacheControlMaxAge: 5, allowOverwrite: true },
+    ...{ consistency: 'strong', type: 'text', maxDepth: 1, removeMeta: true },
+  };
+  assert.equal(await minutesAfter(storage.setItem('a', 1, options), 'storage:a'), 1);
+  assert.equal(await time.settle(storage.getItem('a', { ...options, maxAge: 5 })), 1);
+  assert.deepEqual(await time.settle(storage.getKeys('', options)), ['a']);
+  await time.settle(storage.removeItem('a', options));
+  await time.settle(storage.clear('', options));
+  assert.deepEqual([await time.settle(client.get('storage:a')), warnings()], [undefined, []]);
 });
+
+it('refuses an expiry, condition or level that unstorageDriver would not apply', async (test) => {
+  const { time, client } = await start(test);
+  const storage = createStorage({ driver: unstorageDriver(client) });
+  await time.settle(storage.setItem('a', 'old'));
+  const refuses = (call: Promise<unknown>, field: string) =>
+    assert.rejects(time.settle(call), {
+      code: 'INVALID_ARGUMENT',
+      details: { field, mayHaveApplied: false },
+    });
+  const expiries = { ttlMs: 5, TTL: 5, expirationTtl: 5, expiresAt: new Date(), maxAge: 5, EX: 5 };
+  const conditions = {
+    ...{ ifAbsent: true, ifVersion: '', onlyIfNew: true, onlyIf: {}, NX: true },
+    ...{ allowOverwrite: false, dryRun: true, prefix: 'b:', consistency: 'ALL' },
+  };
+  for (const [name, value] of Object.entries({ ...expiries, ...conditions })) {
+    const options = { [name]: value };
+    await refuses(storage.setItem('a', 'new', options), name);
+    await refuses(storage.setItemRaw('a', 'new', { ...options, ttl: 60 }), name);
+    await refuses(storage.setItems([{ key: 'a', value: 'new', options }]), name);
+    if (name in expiries) continue;
+    await refuses(storage.removeItem('a', options), name);
+    await refuses(storage.clear('', options), name);
+  }
+  await refuses(storage.getItem('a', { consistency: 'ALL' }), 'consistency');
+  assert.equal(await time.settle(storage.getItem('a')), 'old');
+});
+
+const clears: Record<string, (client: QuorateClient, prefix: string) => Promise<unknown>> = {
+  unstorage: (client, prefix) => createStorage({ driver: unstorageDriver(client, prefix) }).clear(),
+  'express-rate-limit': (client, prefix) => rateLimitStore(client, prefix).resetAll(),
+  'express-session': (client, prefix) =>
+    promisify(sessionStore(session, client, { prefix }).clear)(),
+};
+
+for (const [host, clear] of Object.entries(clears)) {
+  it(`clears a store of ${host} only if its prefix ends in a separator`, async (test) => {
+    const { time, client } = await start(test);
+    for (const prefix of ['app', 'app1', 'café', 'cafe\u0301', '商店']) {
+      const keys = [`${prefix}:a`, `${prefix}2:a`];
+      for (const key of keys) await time.settle(client.put(key, '1'));
+      await assert.rejects(time.settle(clear(client, prefix)), /with a separator/);
+      assert.deepEqual(await time.settle(client.getMany(keys)), ['1', '1']);
+      await time.settle(clear(client, `${prefix}:`));
+      assert.deepEqual(await time.settle(client.getMany(keys)), [undefined, '1']);
+    }
+  });
+}
 
 it('remembers a cron run for a day, or for a longer distributedLease', async (test) => {
   const { client, minutesAfter } = await start(test);
@@ -155,8 +212,8 @@ function limiter(client: QuorateClient, prefix: string, windowMs: number) {
   return store;
 }
 
-it('does not warn of a limiter that is recreated with a new window', async (test) => {
-  const { time, client, warnings } = await start(test);
+it('counts with a limiter that is recreated with a new window', async (test) => {
+  const { time, client } = await start(test);
   limiter(client, 'reloaded:', 500);
   for (const windowMs of [1_000, 2_000, 1_000]) {
     const store = limiter(client, 'reloaded:', windowMs);
@@ -164,24 +221,25 @@ it('does not warn of a limiter that is recreated with a new window', async (test
     store.init({ windowMs: windowMs + 1 });
     await time.settle(store.increment('a'));
   }
-  assert.deepEqual(warnings(), []);
+  assert.equal(await time.settle(client.get('reloaded:a')), '6');
 });
 
-it("warns once if a client's limiters with different windows share a prefix", async (test) => {
-  const { time, client, warnings } = await start(test);
-  const hitTwice = async (...stores: ReturnType<typeof limiter>[]) => {
-    for (const store of [...stores, ...stores]) await time.settle(store.increment('a'));
-  };
-  const first = limiter(client, 'api:', 1_000);
-  await hitTwice(first, limiter(client, 'api:', 1_000), limiter(client, 'login:', 2_000));
-  await hitTwice(
-    first,
-    limiter(untyped({ increment: client.increment.bind(client) }), 'api:', 2_000),
-  );
-  assert.deepEqual(warnings(), []);
-  await hitTwice(first, limiter(client, 'api:', 2_000), limiter(client, 'api:', 3_000));
-  assert.equal(warnings().length, 1);
-  assert.match(warnings().join(), /share the prefix "api:"/);
+it('refuses the hits of a limiter whose prefix a later one uses with another window', async (test) => {
+  const { time, client } = await start(test);
+  const first = limiter(client, 'api:', 9_000);
+  const others = [limiter(client, 'api:', 9_000), limiter(client, 'login:', 2_000)];
+  for (const store of [first, ...others]) await time.settle(store.increment('a'));
+  const later = limiter(client, 'api:', 2_000);
+  await assert.rejects(time.settle(first.increment('a')), /another windowMs .* prefix "api:"/);
+  assert.equal((await time.settle(later.increment('a'))).totalHits, 3);
+});
+
+it('lets only one rate limit store of a client omit its prefix', async (test) => {
+  const [{ client }, other] = [await start(test), await start(test)];
+  assert.equal(rateLimitStore(client).prefix, 'limit:');
+  assert.throws(() => rateLimitStore(client), { code: 'INVALID_ARGUMENT', message: /own prefix/ });
+  assert.equal(rateLimitStore(client, 'limit:').prefix, 'limit:');
+  assert.equal(rateLimitStore(other.client).prefix, 'limit:');
 });
 
 it('shows the right call if sessionStore does not receive express-session', () => {

@@ -50,18 +50,15 @@ for (const [Host, options, prefix] of layouts) {
   });
 }
 
-it('uses the bare key if the prefixed one is too long, and warns once', async () => {
+it('reads but never changes the bare key if the prefixed one is too long', async () => {
   const store = keyvStore(client);
-  await assert.rejects(store.set('x'.repeat(1_025), 1), { code: 'INVALID_KEY' });
-  assert.equal(countWarnings('too long'), 0);
   const key = 'x'.repeat(1_024);
-  await store.set(key, 1);
-  assert.deepEqual(
-    [await store.get(key), await client.get(key), await store.get('user:1')],
-    [1, 1, undefined],
-  );
-  assert.equal(await store.delete(key), true);
-  assert.equal(countWarnings('too long'), 1);
+  await client.put(key, 'old');
+  for (const write of [store.set(key, 1), store.delete(key), store.deleteMany([key])])
+    await assert.rejects(write, { code: 'INVALID_KEY' });
+  assert.deepEqual(await store.getMany([key, 'user:1']), ['old', undefined]);
+  assert.equal(await client.get(key), 'old');
+  assert.equal(countWarnings('refusing writes'), 1);
 });
 
 /** A client that may read and write only under the given prefixes. */
@@ -79,22 +76,25 @@ function restrictedClient(read: string, write: string): QuorateClient {
   return new Proxy(client, { get: (_, name: string) => methodOf(name) });
 }
 
-for (const [read, write] of [
-  ['app:', 'app:'],
-  ['', 'app:'],
-  ['keyv#', 'keyv#'],
-] as const) {
-  it(`serves a Keyv 6 namespace to a user who reads "${read}" and writes "${write}"`, async () => {
-    const open = () =>
-      new Keyv6({ store: keyvStore(restrictedClient(read, write)), namespace: 'app' });
-    const keyv = open();
-    await keyv.set('a', 1);
-    assert.equal(await keyv.get('a'), 1);
-    await open().clear();
-    assert.equal(await keyv.get('a'), undefined);
-    assert.equal(countWarnings('not permitted'), 1);
-  });
-}
+it('serves a Keyv 6 namespace to a user who may use only its prefix', async () => {
+  const open = () =>
+    new Keyv6({ store: keyvStore(restrictedClient('keyv#', 'keyv#')), namespace: 'app' });
+  const keyv = open();
+  await keyv.set('a', 1);
+  assert.equal(await keyv.get('a'), 1);
+  await open().clear();
+  assert.equal(await keyv.get('a'), undefined);
+});
+
+it('reads but never changes the bare keys if the prefix is not permitted', async () => {
+  await client.put('app::old', '{"value":1}');
+  const keyv = new Keyv6({ store: keyvStore(restrictedClient('app:', 'app:')), namespace: 'app' });
+  for (const write of [() => keyv.set('old', 2), () => keyv.delete('old'), () => keyv.clear()])
+    await assert.rejects(write, { code: 'PERMISSION_DENIED' });
+  const entries = [];
+  for await (const entry of keyv.iterator?.(undefined) ?? []) entries.push(entry);
+  assert.deepEqual([await keyv.get('old'), entries], [1, [['old', 1]]]);
+});
 
 it('fails the clear of a namespace that the user may not read', async () => {
   const keyv = new Keyv6({ store: keyvStore(restrictedClient('x', 'x')), namespace: 'app' });
@@ -113,10 +113,11 @@ it('neither iterates over nor clears the unused bare keys of a Keyv 6 namespace'
   assert.equal(await client.get('shop::foreign'), 'not JSON');
 });
 
-it('reports a miss if the bare key is not readable', async () => {
-  const store = keyvStore(restrictedClient('keyv#', 'app:'));
-  await store.set('app:a', 1);
-  assert.equal(await store.get('other'), undefined);
+it('does not use the bare key if the prefix is read-only', async () => {
+  const store = keyvStore(restrictedClient('', 'app:'));
+  await client.put('app:a', 'foreign');
+  await assert.rejects(store.set('app:a', 1), { code: 'PERMISSION_DENIED' });
+  assert.deepEqual([await store.get('app:a'), await client.get('app:a')], [undefined, 'foreign']);
 });
 
 it('iterates over a namespace after a nested one was cleared', async () => {

@@ -125,7 +125,9 @@ for (const options of [{}, skipping]) {
             else await visitOther(logout === 'expired cookie' ? setMaxAge(0) : call(logout));
             finish(request);
           });
-          while (((await client.ttl(key)) ?? hourMs) <= 1);
+          // A key that expires may still be read for the 500 ms by which clocks may differ.
+          const deadlineMs = performance.now() + 500;
+          while (performance.now() < deadlineMs && (await stored()) !== null);
           assert.equal(await stored(), null);
         }
       });
@@ -199,18 +201,14 @@ describe('touchAfterMs', () => {
     assert.equal(await minutesLeft(), 60);
   });
 
-  it("is limited to half of the session's lifetime, with one warning", async (test) => {
-    const warnings: string[] = [];
+  it("is limited to half of the session's lifetime", async (test) => {
     for (const touchAfterMs of [hourMs / 2, hourMs - 1, 2 * hourMs, Infinity]) {
-      const { visit, leave, ...started } = await start(test, { touchAfterMs });
+      const { visit, leave, warnings } = await start(test, { touchAfterMs });
       await leave(31 * minuteMs);
       assert.deepEqual(await visit(), skipped);
       await leave(29 * minuteMs);
-      assert.deepEqual(await visit(), touched);
-      warnings.push(...started.warnings());
-      assert.equal(warnings.length, touchAfterMs === hourMs / 2 ? 0 : 1);
+      assert.deepEqual([await visit(), warnings()], [touched, []]);
     }
-    assert.match(warnings.join(), /touchAfterMs beyond half of a session's lifetime/);
   });
 
   it("accepts a number as text, and refuses other values and connect-mongo's name", async (test) => {

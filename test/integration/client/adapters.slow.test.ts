@@ -131,7 +131,7 @@ describe('a limit of express-rate-limit', () => {
   it('counts the calls to all processes', async () => {
     const apps = [1, 2].map(() => {
       const app = express();
-      app.use(rateLimit({ limit: 3, windowMs: 60_000, store: rateLimitStore(client) }));
+      app.use(rateLimit({ limit: 3, windowMs: 60_000, store: rateLimitStore(client, 'limit:') }));
       app.get('/', (_, response) => void response.json(1));
       return app;
     });

@@ -113,7 +113,7 @@ export const adapterCalls: Record<string, readonly Row<ClientCall>[]> = {
     ],
   ],
   'rate limit resetAll': [
-    [(client, { key }) => rateLimitStore(client, key).resetAll(), 'several steps'],
+    [(client, { key }) => rateLimitStore(client, `${key}:`).resetAll(), 'several steps'],
   ],
 };
 
