@@ -85,7 +85,7 @@ export class CertificateFolder {
     return [
       this.#describe('authority', this.#cluster, authority.certificate, isNew),
       ...nodes.map(({ name, host }) =>
-        this.#ensureValid(authority, 'node', name, [host], isRevoked),
+        this.#ensureValid(authority, 'node', name, hostsOf(host), isRevoked),
       ),
       ...[...all].map((name) => this.#ensureValid(authority, 'user', name, [], isRevoked)),
     ];
@@ -225,6 +225,12 @@ export class CertificateFolder {
     const nowMs = this.#components.clock.realtimeMs();
     return { fromMs: nowMs - backdateMs, untilMs: nowMs + days * dayMs };
   }
+}
+
+/** The names by which browsers and curl reach a node. */
+function hostsOf(host: string): readonly string[] {
+  if (host === 'localhost') return [host, '127.0.0.1', '::1'];
+  return host === '127.0.0.1' || host === '::1' ? [host, 'localhost'] : [host];
 }
 
 /** File mode for private keys. */

@@ -76,6 +76,8 @@ describe('a folder of certificates', () => {
     assert.equal(certificates[0].checkIP('10.0.0.2'), undefined);
     assert.equal(certificates[1]?.checkHost('db.example.com'), 'db.example.com');
     assert.ok(certificates[2]?.checkIP('2001:db8::1:0:2'));
+    for (const certificate of certificates)
+      assert.equal(certificate?.checkHost('localhost'), undefined);
   });
 
   it('renews a certificate only within 60 days of expiry or after a host change', () => {
