@@ -1,37 +1,29 @@
 /**
- * Sends single-key requests to the JSON API and describes their outcomes. A write with an unknown
- * outcome is never shown as failed, because it may still take effect.
+ * Sends single-key requests to the JSON API. A write with an unknown outcome is never reported as
+ * failed, because it may still take effect.
  */
 import { encodeText } from '../src/base/bytes.ts';
 import { formatHexKey } from '../src/config/key-spelling.ts';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
+import { isCanonicalJson } from './json-text.ts';
+import { retryWhileClockSettles } from './retry-while-clock-settles.ts';
+
+export type Verb = 'read' | 'write' | 'delete';
 
 export interface KeyRequest {
   readonly verb: Verb;
+  /** Text or `hex:00ff`, as on the command line. */
   readonly key: string;
   readonly level: ConsistencyLevel;
-  /** The value to write, interpreted according to `kind`. */
-  readonly value: string;
-  readonly kind: ValueKind;
-  /** A duration such as `60s`; empty for no expiry. */
-  readonly ttl: string;
-  /** Makes a write a compare-and-set. */
-  readonly condition?: { readonly ifVersion: string } | { readonly ifAbsent: true };
 }
-
-export type Verb = 'read' | 'write' | 'delete';
-export type ValueKind = 'text' | 'json';
 
 /** A Get, Put or Delete response in protobuf's JSON mapping, which omits default values. */
 export interface KeyResponse {
   readonly found?: boolean;
+  /** Text, or the stored text of a JSON value. */
   readonly value?: string;
-  readonly rawValue?: string;
-  /** Only in the entries of a list. */
-  readonly json?: unknown;
   readonly valueIsJson?: boolean;
-  /** The stored JSON text, pretty-printed only if that is lossless. */
-  readonly jsonText?: string;
+  readonly rawValue?: string;
   readonly version?: string;
   readonly writeTime?: string;
   readonly expireTime?: string;
@@ -48,7 +40,6 @@ interface Explanation {
   readonly received?: number;
   readonly replicas?: readonly ReplicaReport[];
   readonly repairsStarted?: number;
-  readonly superseded?: boolean;
 }
 
 export interface ReplicaReport {
@@ -62,90 +53,116 @@ export interface ReplicaReport {
 export interface KeyError {
   readonly message: string;
   readonly mayHaveApplied: boolean;
-  readonly isConflict?: true;
+  /** The node's error code. */
+  readonly reason?: string;
+  /** Why the key's state prevented a write or delete. */
+  readonly conflict?: 'changed' | 'unread' | 'absent';
+  /** The key's state after a conflict, unless it could not be read. */
+  readonly current?: KeyResponse;
 }
+
+export type KeyResult = KeyResponse | KeyError;
 
 export interface Outcome {
   readonly request: KeyRequest;
-  readonly result: KeyResponse | KeyError;
+  readonly result: KeyResult;
   /** Whether a watch event, rather than the user, triggered the read. */
   readonly isUpdate?: boolean;
 }
 
-const methods = { read: 'Get', write: 'Put', delete: 'Delete' } as const;
-
-/** A browser silently resends a request whose connection closed, so a write can conflict with itself. */
-const conflict: KeyError = {
-  message:
-    'Either another client changed it, or your write succeeded and the browser sent it twice. Your draft is kept: choose "Read it", then write again if needed.',
-  mayHaveApplied: true,
-  isConflict: true,
-};
-
-/** Sends the request. Never rejects: errors are part of the outcome. */
-export async function callKey(request: KeyRequest): Promise<Outcome> {
-  const { verb, kind, value, ttl } = request;
-  if (verb === 'write' && Number.parseFloat(ttl) <= 0) {
-    const message = 'The value expired while you were editing it: choose a new expiry.';
-    return { request, result: { message, mayHaveApplied: false } };
-  }
-  try {
-    if (verb === 'write' && kind === 'json') JSON.parse(value);
-  } catch (error: unknown) {
-    return { request, result: { message: `This is not JSON: ${error}`, mayHaveApplied: false } };
-  }
-  try {
-    return { request, result: await sendRequest(request) };
-  } catch {
-    const message = 'The connection was lost before the node responded.';
-    return { request, result: { message, mayHaveApplied: verb !== 'read' } };
-  }
+/** The fields of a conditional Put. */
+export interface KeyWrite {
+  readonly value: string;
+  readonly valueIsJson: boolean;
+  /** The version to replace; `undefined` to create the key. */
+  readonly ifVersion: string | undefined;
+  /** Empty for a value that never expires. */
+  readonly expiry: { readonly ttl?: string; readonly expireTime?: string };
 }
 
-async function sendRequest(request: KeyRequest): Promise<KeyResponse | KeyError> {
-  const { verb, key, level, value, kind, ttl, condition } = request;
-  const isJson = verb === 'write' && kind === 'json';
-  if (isJson && !isExact(value)) return putVerbatim(request);
-  const form = isJson ? { json: JSON.parse(value) as unknown } : { value };
-  const written = verb === 'write' ? { ...form, ...condition, ...(ttl !== '' && { ttl }) } : {};
-  const fields = verb === 'read' ? { jsonAsText: true } : written;
-  const response = await fetch(`./quorate.v1.KeyValueService/${methods[verb]}`, {
-    method: 'POST',
-    headers: jsonType,
-    body: JSON.stringify({ ...keyField(key), consistency: level, explain: true, ...fields }),
+export const isError = (result: KeyResult): result is KeyError => 'message' in result;
+
+/** The error of a request that the page does not send. */
+export const refused = (message: string): KeyError => ({ message, mayHaveApplied: false });
+
+/** Reads a key. Like the other calls, it never rejects. */
+export function readKey({ key, level }: KeyRequest): Promise<KeyResult> {
+  return retryWhileClockSettles(
+    () => callMethod({ verb: 'read', key, level }, { jsonAsText: true }),
+    (result) => isError(result) && result.reason === 'CLOCK_SKEW',
+  );
+}
+
+/** Deletes a key if it has the given version. */
+export function deleteKey(request: KeyRequest, ifVersion: string): Promise<KeyResult> {
+  return callMethod(request, { ifVersion });
+}
+
+/** Stores exactly the given text if the condition holds. */
+export function putKey(request: KeyRequest, write: KeyWrite): Promise<KeyResult> {
+  const { value, valueIsJson, ifVersion, expiry } = write;
+  if (valueIsJson && !isCanonicalJson(value)) return putVerbatim(request, write);
+  const form = valueIsJson ? { json: JSON.parse(value) as unknown } : { value };
+  const condition = ifVersion === undefined ? { ifAbsent: true } : { ifVersion };
+  return callMethod(request, { ...form, ...condition, ...expiry });
+}
+
+const methods = { read: 'Get', write: 'Put', delete: 'Delete' } as const;
+const jsonType = { 'content-type': 'application/json' };
+
+function callMethod(request: KeyRequest, fields: object): Promise<KeyResult> {
+  const { verb, key, level } = request;
+  return send(request, async () => {
+    const response = await fetch(`./quorate.v1.KeyValueService/${methods[verb]}`, {
+      method: 'POST',
+      headers: jsonType,
+      body: JSON.stringify({ ...keyField(key), consistency: level, explain: true, ...fields }),
+    });
+    if (!response.ok) return errorOf(response, verb);
+    return { ...((await response.json()) as KeyResponse), clockOffsetMs: clockOffsetOf(response) };
   });
-  if (!response.ok) return errorOf(response, verb);
-  const result = (await response.json()) as KeyResponse;
-  if (verb === 'write' && condition && !result.applied) return conflict;
-  const received = { ...result, clockOffsetMs: clockOffsetOf(response) };
-  return result.valueIsJson ? { ...received, jsonText: prettyPrint(result.value ?? '') } : received;
 }
 
 /**
- * Writes JSON verbatim through the REST route, because protobuf's `Value` would round long numbers
- * to doubles. This route returns no per-replica explanation.
+ * Writes JSON through the REST route, because protobuf's `Value` keeps neither long numbers nor
+ * spelling. This route returns no per-replica explanation.
  */
-async function putVerbatim({
-  key,
-  level,
-  value,
-  ttl,
-  condition,
-}: KeyRequest): Promise<KeyResponse | KeyError> {
-  const query = new URLSearchParams({ consistency: level, ...(ttl !== '' && { ttl }) });
-  const precondition =
-    condition &&
-    ('ifVersion' in condition
-      ? { 'if-match': `"${condition.ifVersion}"` }
-      : { 'if-none-match': '*' });
-  const put = { method: 'PUT', headers: { ...jsonType, ...precondition }, body: value };
-  const response = await fetch(`${urlOf(key)}&${query}`, put);
-  if (response.ok) return { version: response.headers.get('etag')?.split('"')[1] ?? '' };
-  return response.status === 412 ? conflict : errorOf(response, 'write');
+function putVerbatim(request: KeyRequest, write: KeyWrite): Promise<KeyResult> {
+  const { ttl, expireTime } = write.expiry;
+  const query = new URLSearchParams({
+    // Browsers and proxies rewrite `..` and `//` in paths.
+    key: formatHexKey(keyBytes(request.key)),
+    consistency: request.level,
+    ...(ttl !== undefined && { ttl }),
+    ...(expireTime !== undefined && { 'expire-time': expireTime }),
+  });
+  const condition =
+    write.ifVersion === undefined
+      ? { 'if-none-match': '*' }
+      : { 'if-match': `"${write.ifVersion}"` };
+  return send(request, async () => {
+    const put = { method: 'PUT', headers: { ...jsonType, ...condition }, body: write.value };
+    const response = await fetch(`./v1/keys/?${query}`, put);
+    if (response.status === 412) return { applied: false };
+    if (!response.ok) return errorOf(response, 'write');
+    return { applied: true, version: response.headers.get('etag')?.split('"')[1] ?? '' };
+  });
+}
+
+async function send({ verb, key }: KeyRequest, call: () => Promise<KeyResult>): Promise<KeyResult> {
+  if (key.startsWith('hex:') && digitsOf(key) === undefined) {
+    return refused(`Write pairs of 0-9 a-f after hex:. The text itself is ${formatHexKey(key)}.`);
+  }
+  try {
+    return await call();
+  } catch {
+    const message = 'The connection was lost before the node responded.';
+    return { message, mayHaveApplied: verb !== 'read' };
+  }
 }
 
 /** A proxy's error has no `mayHaveApplied`, and may follow a write that the node has applied. */
-async function errorOf(response: Response, verb: KeyRequest['verb']): Promise<KeyError> {
+async function errorOf(response: Response, verb: Verb): Promise<KeyError> {
   const body = (await response.json()) as Partial<KeyError>;
   const { message = `HTTP status ${response.status}`, mayHaveApplied = verb !== 'read' } = body;
   return { ...body, message, mayHaveApplied };
@@ -156,17 +173,6 @@ export function clockOffsetOf({ headers }: Response): number {
   const offsetMs = Date.parse(headers.get('date') ?? '') - Date.now();
   return Math.abs(offsetMs) > 2_000 ? offsetMs : 0;
 }
-
-const jsonType = { 'content-type': 'application/json' };
-
-/** Whether the JSON survives parsing and serialization unchanged, apart from whitespace. */
-function isExact(text: string): boolean {
-  const dense = text.replace(/("(?:[^"\\]|\\.)*")|\s+/g, '$1');
-  return dense === JSON.stringify(JSON.parse(text));
-}
-
-const prettyPrint = (json: string) =>
-  isExact(json) ? JSON.stringify(JSON.parse(json), undefined, 2) : json;
 
 /** The hex digits of a key written as `hex:00ff`, the same syntax as on the command line. */
 function digitsOf(key: string): string | undefined {
@@ -183,98 +189,3 @@ function keyField(key: string): { readonly textKey: string } | { readonly rawKey
   if (digitsOf(key) === undefined) return { textKey: key };
   return { rawKey: btoa(String.fromCharCode(...keyBytes(key))) };
 }
-
-/** Puts the key in the query, because browsers and proxies rewrite `..` and `//` in paths. */
-function urlOf(key: string): string {
-  return `./v1/keys/?key=${formatHexKey(keyBytes(key))}`;
-}
-
-export interface Draft {
-  readonly value: string;
-  readonly kind: ValueKind;
-  /** Set if the editor cannot represent the stored value. */
-  readonly warning?: string;
-}
-
-const bytesWarning =
-  'The stored value is bytes, which this editor cannot show. Writing replaces it.';
-const lineEndingWarning =
-  'The stored value has CR or CRLF line endings. Writing changes them to LF.';
-
-/** The editor's initial text and kind, taken from the last read of `key`. */
-export function draftOf(outcome: Outcome | undefined, key: string | undefined): Draft {
-  const none = { value: '', kind: 'text' } as const;
-  if (outcome === undefined || outcome.request.key !== key || isError(outcome.result)) return none;
-  const { value = '', jsonText, rawValue } = outcome.result;
-  if (rawValue !== undefined) return { ...none, warning: bytesWarning };
-  const draft: Draft = { value: jsonText ?? value, kind: jsonText === undefined ? 'text' : 'json' };
-  return draft.value.includes('\r') ? { ...draft, warning: lineEndingWarning } : draft;
-}
-
-/** Matches the `(name=value, ...)` details at the end of an error message. */
-const detailsPattern = / \((\w+=.*)\)$/s;
-
-/** An error message without its details. */
-export const withoutDetails = (message: string) => message.replace(detailsPattern, '');
-
-/** An error message with its details rewritten as a readable list. */
-export const withReadableDetails = (message: string) =>
-  message.replace(detailsPattern, (_, text: string) => {
-    const parts = text.replace('replicas=', '').split(/,? (?=\S+=)/);
-    return `: ${parts.join(', ').replaceAll('=', ' ')}`;
-  });
-
-export const isError = (result: KeyResponse | KeyError): result is KeyError => 'message' in result;
-
-/** Summarizes the outcome of a request in one line. */
-export function outcomeLabel(
-  { request: { verb }, result }: Outcome,
-  ago: (time: string) => string,
-): string {
-  const done = verb === 'delete' ? 'deleted' : 'written';
-  if (isError(result)) {
-    if (verb === 'read') return 'Read failed';
-    if (result.isConflict) return 'The key changed after you read it';
-    return result.mayHaveApplied ? `It may have been ${done}: read it again` : `Not ${done}`;
-  }
-  if (result.explanation?.superseded) {
-    return 'Superseded by a newer concurrent write';
-  }
-  if (verb === 'read') return describeRead(result, ago);
-  return verb === 'delete' ? 'Deleted' : 'Written';
-}
-
-function describeRead(
-  { found, version = '', writeTime, expireTime }: KeyResponse,
-  ago: (time: string) => string,
-): string {
-  if (found) return writeTime === undefined ? 'Found' : `Written ${ago(writeTime)} ago`;
-  if (expireTime !== undefined) return `Expired ${ago(expireTime)} ago`;
-  if (version === '') return 'Never written';
-  // After tombstone GC, the version is the token's GC threshold rather than a deletion time.
-  if (version.endsWith('!') || writeTime === undefined) return 'Not found';
-  return `Deleted ${ago(writeTime)} ago`;
-}
-
-/** A short label for one replica's response. */
-export function replicaLabel(
-  { state, hinted, version = '' }: ReplicaReport,
-  { request, result }: Outcome,
-): string {
-  if (hinted) return state === 'STATE_DOWN' ? 'down, hinted' : 'hinted';
-  // The coordinator sends a write to every replica, even if it does not wait for all of them.
-  if (state === 'STATE_PENDING' && request.verb !== 'read') return 'in flight';
-  if (state !== 'STATE_ANSWERED') return stateLabels[state] ?? 'unknown';
-  if (request.verb !== 'read') return 'acknowledged';
-  if (version === '') return 'has no record';
-  const newest = isError(result) ? '' : result.version;
-  return version === newest ? 'has this version' : 'has an older version';
-}
-
-const stateLabels: Readonly<Record<string, string>> = {
-  STATE_PENDING: 'not needed',
-  STATE_NOT_ASKED: 'not contacted',
-  STATE_TIMED_OUT: 'timed out',
-  STATE_DOWN: 'down',
-  STATE_FAILED: 'refused',
-};

@@ -1,4 +1,4 @@
-import type { TargetedKeyboardEvent } from 'preact';
+import type { TargetedKeyboardEvent, TargetedMouseEvent } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
 import { useKeys } from './use-keys.ts';
@@ -6,6 +6,8 @@ import { useKeys } from './use-keys.ts';
 interface KeyListProps {
   readonly prefix: string;
   readonly level: ConsistencyLevel;
+  /** Whether the node that serves the page is not responding. */
+  readonly isSilent: boolean;
   /** The key whose value is shown. */
   readonly chosen: string | undefined;
   /** The outcome of the last write. The list reloads when it changes. */
@@ -17,10 +19,10 @@ const pageKeys = 50;
 const limitMax = 1_000;
 
 /** A selectable list of the keys with a prefix. */
-export function KeyList({ prefix, level, chosen, written, onChoose }: KeyListProps) {
+export function KeyList({ prefix, level, isSilent, chosen, written, onChoose }: KeyListProps) {
   const [limit, setLimit] = useState(pageKeys);
   useEffect(() => setLimit(pageKeys), [prefix]);
-  const { keys, hasMore, problem } = useKeys({ prefix, level, limit }, written);
+  const { keys, hasMore, problem } = useKeys({ prefix, level, limit, isSilent }, written);
   if (problem !== undefined) return <p class="list faint">The keys cannot be listed: {problem}</p>;
   if (keys === undefined) return <ul class="list" />;
   if (keys.length === 0) {
@@ -28,6 +30,11 @@ export function KeyList({ prefix, level, chosen, written, onChoose }: KeyListPro
     return <p class="list faint">{none}</p>;
   }
   const entry = chosen !== undefined && keys.includes(chosen) ? chosen : keys[0];
+  const showMore = ({ currentTarget }: TargetedMouseEvent<HTMLButtonElement>) => {
+    // The button moves or disappears, so the focus goes to the key that the new ones follow.
+    currentTarget.closest('li')?.previousElementSibling?.querySelector('button')?.focus();
+    setLimit(limit + pageKeys);
+  };
   return (
     <ul class="list" aria-label="Keys" onKeyDown={moveFocus}>
       {keys.map((key) => (
@@ -46,7 +53,7 @@ export function KeyList({ prefix, level, chosen, written, onChoose }: KeyListPro
       {hasMore && (
         <li class="faint">
           {limit < limitMax ? (
-            <button type="button" onClick={() => setLimit(limit + pageKeys)}>
+            <button type="button" onClick={showMore}>
               More…
             </button>
           ) : (

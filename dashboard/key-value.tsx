@@ -1,4 +1,5 @@
 import { formatBytes } from './format.ts';
+import { indentJson } from './json-text.ts';
 import type { KeyResponse } from './key-call.ts';
 
 const shownCharactersMax = 4_000;
@@ -6,10 +7,10 @@ const shownBytesMax = 64;
 
 /** Renders a value as text, JSON, an image, or a hex dump of its first bytes. */
 export function KeyValue({ answer }: { readonly answer: KeyResponse }) {
-  const { found, value, rawValue, jsonText } = answer;
+  const { found, value = '', rawValue, valueIsJson } = answer;
   if (!found) return null;
   if (rawValue !== undefined) return <Bytes base64={rawValue} />;
-  return <Text text={jsonText ?? value ?? ''} />;
+  return <Text text={valueIsJson ? indentJson(value) : value} />;
 }
 
 function Text({ text }: { readonly text: string }) {

@@ -1,7 +1,9 @@
 /** Lists locks with the List RPC over Connect, because `/v1/keys` returns no values. */
 import { type LockKind, LockListing, type LockRows } from '../src/model/lock-listing.ts';
 import { bytesOf, callStream, messagesOf } from './call-stream.ts';
-import { clockOffsetOf, type KeyResponse, keyBytes, withoutDetails } from './key-call.ts';
+import { clockOffsetOf, type KeyResponse, keyBytes } from './key-call.ts';
+import { withoutDetails } from './outcome-label.ts';
+import { retryWhileClockSettles } from './retry-while-clock-settles.ts';
 
 /** The outcome of listing one kind. */
 export interface ListedLocks extends LockRows {
@@ -10,13 +12,19 @@ export interface ListedLocks extends LockRows {
   readonly listedAtMs: number;
   /** Whether the user may read none of the keys. */
   readonly isDenied?: boolean;
+  /** The Connect error code, if listing failed. */
+  readonly code?: string | undefined;
   /** The error message, if listing failed. */
   readonly problem?: string;
 }
 
 /** A `ListResponse` in protobuf's JSON mapping. */
 interface ListMessage {
-  readonly entries?: readonly (KeyResponse & { textKey?: string; rawKey?: string })[];
+  readonly entries?: readonly (KeyResponse & {
+    textKey?: string;
+    rawKey?: string;
+    json?: unknown;
+  })[];
 }
 
 const rowsMax = 50;
@@ -24,11 +32,19 @@ const rowsMax = 50;
 const bytesMax = 512 * 1_024;
 
 /** Lists the first locks or elections with a name prefix. Rejects if the node is unreachable. */
-export async function listLocks(
+export function listLocks(
   kind: LockKind,
   prefix: string,
   signal: AbortSignal,
 ): Promise<ListedLocks> {
+  return retryWhileClockSettles(
+    () => listOnce(kind, prefix, signal),
+    // The Connect code of CLOCK_SKEW.
+    ({ code }) => code === 'failed_precondition',
+  );
+}
+
+async function listOnce(kind: LockKind, prefix: string, signal: AbortSignal): Promise<ListedLocks> {
   const listing = new LockListing(kind, keyBytes(prefix), rowsMax);
   const rawPrefix = btoa(String.fromCharCode(...listing.keyPrefix));
   const request = { rawPrefix, limit: listing.keysMax };
@@ -40,7 +56,7 @@ export async function listLocks(
     if (error !== undefined) {
       const isDenied = error.code === 'permission_denied';
       const problem = withoutDetails(error.message ?? `HTTP ${response.status}`);
-      return { ...listed(), rows: [], isTruncated: false, isDenied, problem };
+      return { ...listed(), rows: [], isTruncated: false, isDenied, code: error.code, problem };
     }
     for (const { textKey, rawKey = '', json, expireTime } of entries) {
       const expireTimeMs = expireTime === undefined ? undefined : Date.parse(expireTime);

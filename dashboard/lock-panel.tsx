@@ -12,9 +12,9 @@ import { type ListedLocks, listLocks } from './list-locks.ts';
 import { usePoll } from './use-poll.ts';
 
 /** Lists the locks and elections that the user may read, with their holders and waiters. */
-export function LockPanel() {
+export function LockPanel({ isSilent }: { readonly isSilent: boolean }) {
   const [prefix, setPrefix] = useState('');
-  const lists = useLocks(prefix);
+  const lists = useLocks(prefix, isSilent);
   return (
     <section class="card locks" aria-label="Locks and elections">
       <h2>Locks and elections</h2>
@@ -54,7 +54,7 @@ export function LockPanel() {
   );
 }
 
-function useLocks(prefix: string): readonly ListedLocks[] {
+function useLocks(prefix: string, isSilent: boolean): readonly ListedLocks[] {
   const [lists, setLists] = useState<readonly ListedLocks[]>([]);
   // A denied list is not repeated, because the node writes denials to its audit log.
   const denied = useMemo(() => new Map<LockKind, ListedLocks>(), [prefix]);
@@ -65,8 +65,10 @@ function useLocks(prefix: string): readonly ListedLocks[] {
     for (const list of listed) if (list.isDenied) denied.set(list.kind, list);
     if (!signal.aborted) setLists(listed);
   };
-  usePoll(load, [prefix]);
-  return lists;
+  const hasFailed = usePoll(load, [prefix, isSilent]);
+  if (!hasFailed && !isSilent) return lists;
+  const problem = 'the node is not responding';
+  return lockKinds.map((kind) => ({ kind, rows: [], isTruncated: false, listedAtMs: 0, problem }));
 }
 
 /** Explains an empty or incomplete table. */

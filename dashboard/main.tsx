@@ -2,5 +2,20 @@
 import { render } from 'preact';
 import { Page } from './page.tsx';
 
-document.querySelector('.waiting')?.remove();
-render(<Page />, document.body);
+if (hasCredentialsInUrl()) {
+  // The browser has cached the credentials, and sends them without the URL's help.
+  location.replace(location.origin + location.pathname);
+} else {
+  document.querySelector('.waiting')?.remove();
+  render(<Page />, document.body);
+}
+
+/** Browsers hide a URL's credentials from `location`, but refuse to fetch relative to that URL. */
+function hasCredentialsInUrl(): boolean {
+  try {
+    new Request('./');
+    return false;
+  } catch {
+    return true;
+  }
+}

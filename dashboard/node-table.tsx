@@ -1,3 +1,4 @@
+import { useRef } from 'preact/hooks';
 import { formatHostPort } from '../src/model/node-address.ts';
 import { keepsHints, type RepairMode } from '../src/model/repair-mode.ts';
 import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
@@ -10,6 +11,7 @@ type NodeState = DashboardState['nodes'][number];
 /** Lists all nodes, with links to their own dashboards. */
 export function NodeTable({ state }: { readonly state: DashboardState }) {
   const hasZones = state.nodes.some(({ zone }) => zone !== undefined);
+  const backlogs = useBacklogs(state);
   return (
     <section class="card nodes">
       <h2>Nodes</h2>
@@ -20,7 +22,7 @@ export function NodeTable({ state }: { readonly state: DashboardState }) {
             <th>Address</th>
             {hasZones && <th class="number">Zone</th>}
             <th class="number">Version</th>
-            <th class="number">Keys</th>
+            <th class="number">Entries</th>
             <th class="number">Round trip</th>
             <th class="number">Clock</th>
             <th class="number">Disk</th>
@@ -34,6 +36,7 @@ export function NodeTable({ state }: { readonly state: DashboardState }) {
               key={node.name}
               node={node}
               index={index}
+              missed={backlogs[index] ?? false}
               emptyBacklog={formatEmptyBacklog(state)}
               hasZones={hasZones}
               isSelf={node.name === state.node}
@@ -41,6 +44,7 @@ export function NodeTable({ state }: { readonly state: DashboardState }) {
           ))}
         </tbody>
       </table>
+      <p class="faint">Entries include deleted and expired keys until garbage collection.</p>
     </section>
   );
 }
@@ -49,14 +53,14 @@ interface RowProps {
   readonly node: NodeState;
   readonly index: number;
   readonly isSelf: boolean;
+  readonly missed: string | false;
   readonly emptyBacklog: string | false;
   readonly hasZones: boolean;
 }
 
-function Row({ node, index, isSelf, emptyBacklog, hasZones }: RowProps) {
+function Row({ node, index, isSelf, missed, emptyBacklog, hasZones }: RowProps) {
   const address = formatHostPort(node);
   const { name, liveness, entries, roundTripMs, clockAheadMs, problem } = node;
-  const missed = formatBacklog(node);
   const isUp = liveness === 'up';
   return (
     <tr class={liveness}>
@@ -68,7 +72,7 @@ function Row({ node, index, isSelf, emptyBacklog, hasZones }: RowProps) {
       <td class="address">{address}</td>
       {hasZones && <StatCell label="zone" value={node.zone ?? false} />}
       <StatCell label="version" value={node.version ?? false} />
-      <StatCell label="keys" value={entries !== undefined && formatCount(entries)} />
+      <StatCell label="entries" value={entries !== undefined && formatCount(entries)} />
       {isUp || isSelf ? (
         <>
           <StatCell label="round trip" value={roundTripMs !== undefined && formatMs(roundTripMs)} />
@@ -127,6 +131,24 @@ function formatClockOffset(ms: number): string {
   if (Math.abs(ms) < 0.5) return '±0 ms';
   const sign = ms > 0 ? '+' : '−';
   return `${sign}${Math.abs(ms) < 10_000 ? `${Math.round(Math.abs(ms))} ms` : formatSpan(Math.abs(ms))}`;
+}
+
+/**
+ * Formats each node's missed writes. The count omits the hints on unreachable nodes, so it is then a
+ * lower bound. A node that stays down cannot catch up, so its highest count still holds.
+ */
+function useBacklogs({ nodes }: DashboardState): readonly (string | false)[] {
+  const highest = useRef(new Map<string, { count: number; downForMs: number }>()).current;
+  return nodes.map((node) => {
+    const { name, missedWrites, downForMs = 0 } = node;
+    const last = highest.get(name);
+    const hasStayedDown = node.liveness === 'down' && last && last.downForMs <= downForMs;
+    const count = Math.max(missedWrites, hasStayedDown ? last.count : 0);
+    if (node.liveness === 'down') highest.set(name, { count, downForMs });
+    else highest.delete(name);
+    const isComplete = nodes.every((other) => other === node || other.liveness === 'up');
+    return isComplete ? formatBacklog(node) : count > 0 && `at least ${formatCount(count)}`;
+  });
 }
 
 function formatBacklog({ missedWrites, mayLack }: NodeState): string | false {

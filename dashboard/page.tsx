@@ -9,6 +9,7 @@ import { NodeTable } from './node-table.tsx';
 import { Ring } from './ring.tsx';
 import { TrafficPanel } from './traffic-panel.tsx';
 import { type PolledCluster, useCluster } from './use-cluster.ts';
+import { useDraft } from './use-draft.ts';
 import type { FoundKey } from './use-outcome.ts';
 
 /** The dashboard's layout: health summary, ring, charts, key browser, nodes, traffic and locks. */
@@ -16,9 +17,12 @@ export function Page() {
   const cluster = useCluster();
   const [found, setFound] = useState<FoundKey>();
   const { state, activity, silentSinceMs } = cluster;
-  if (state === undefined) return <Connecting hasFailed={silentSinceMs !== undefined} />;
+  const isSilent = silentSinceMs !== undefined;
+  const drafts = useDraft();
+  if (cluster.isSignedOut) return <SignedOut draft={drafts.unsaved?.value} />;
+  if (state === undefined) return <Connecting hasFailed={isSilent} />;
   return (
-    <div class={silentSinceMs === undefined ? 'page' : 'page is-silent'}>
+    <div class={isSilent ? 'page is-silent' : 'page'}>
       <header>
         <Logo />
         <strong>Quorate</strong>
@@ -35,7 +39,7 @@ export function Page() {
           Failing: {line}
         </p>
       ))}
-      {state.headline.advice && silentSinceMs === undefined && (
+      {state.headline.advice && !isSilent && (
         <p class={`notice ${state.headline.tone}`}>{state.headline.advice}</p>
       )}
       {state.zones?.isTolerant === false && (
@@ -69,10 +73,10 @@ export function Page() {
           ]}
           format={formatMs}
         />
-        <KeyPanel state={state} onFound={setFound} />
+        <KeyPanel state={state} isSilent={isSilent} drafts={drafts} onFound={setFound} />
         <NodeTable state={state} />
         <TrafficPanel />
-        <LockPanel />
+        <LockPanel isSilent={isSilent} />
       </main>
     </div>
   );
@@ -108,6 +112,38 @@ function Connecting({ hasFailed }: { readonly hasFailed: boolean }) {
           {hasFailed && <span class="effect">· retrying</span>}
         </h1>
       </div>
+    </div>
+  );
+}
+
+/** The page after the node has rejected the user's credentials. It shows none of the cluster's data. */
+function SignedOut({ draft }: { readonly draft: string | undefined }) {
+  useEffect(() => {
+    document.title = 'Signed out · Quorate';
+    showIcon('bad');
+  }, []);
+  return (
+    <div class="page">
+      <header>
+        <Logo />
+        <strong>Quorate</strong>
+      </header>
+      <div class="status bad" role="alert">
+        <i class="lamp" />
+        <h1>
+          <span>You are signed out</span>{' '}
+          <span class="effect">· the node does not accept your credentials</span>
+        </h1>
+        <nav>
+          <a href="./">Sign in again</a>
+        </nav>
+      </div>
+      {draft !== undefined && (
+        <section class="card">
+          <h2>Your unsaved draft</h2>
+          <pre>{draft}</pre>
+        </section>
+      )}
     </div>
   );
 }

@@ -7,7 +7,7 @@ import {
   type TrafficReport,
 } from '../src/model/traffic.ts';
 import { bytesOf, callStream, messagesOf } from './call-stream.ts';
-import { withoutDetails } from './key-call.ts';
+import { withoutDetails } from './outcome-label.ts';
 
 /** A `SampleTrafficResponse` in protobuf's JSON mapping, which omits zeros and empty lists. */
 interface SampleMessage extends Readonly<Record<TrafficList, readonly CountMessage[]>> {

@@ -14,7 +14,7 @@ import { sampleTraffic } from './sample-traffic.ts';
 const seconds = sampleLimits.durationMsDefault / 1_000;
 const headings: Readonly<Record<TrafficList, string>> = {
   keys: 'Key',
-  prefixes: 'Prefix',
+  prefixes: 'Listed or watched prefix',
   callers: 'Caller',
 };
 
@@ -81,6 +81,12 @@ function CountTable({
   if (report[list].length === 0) return null;
   return (
     <table aria-label={list}>
+      {list === 'prefixes' && (
+        <caption class="faint">
+          Counts lists, watches and exports, including this page's, but not requests for single
+          keys.
+        </caption>
+      )}
       <thead>
         <tr>
           <th>{headings[list]}</th>

@@ -11,6 +11,8 @@ export interface PolledCluster {
   readonly activity: readonly ActivityPoint[];
   /** When polls started failing, in Unix milliseconds; `undefined` if the last poll succeeded. */
   readonly silentSinceMs: number | undefined;
+  /** Whether the node has rejected the credentials. Polling then stops, because it audits each attempt. */
+  readonly isSignedOut?: true;
 }
 
 const pollIntervalMs = 1_000;
@@ -39,6 +41,11 @@ export function useCluster(): PolledCluster {
       const polledAtMs = Date.now();
       try {
         const state = await fetchState(latestMs);
+        if (state === undefined) {
+          document.removeEventListener('visibilitychange', poll);
+          setCluster({ state, activity: [], silentSinceMs: undefined, isSignedOut: true });
+          return;
+        }
         if (wasUnreachable) await reloadIfChanged();
         wasUnreachable = false;
         latestMs = state.activity.at(-1)?.timeMs ?? latestMs;
@@ -67,9 +74,11 @@ export function useCluster(): PolledCluster {
   return cluster;
 }
 
-async function fetchState(afterMs: number): Promise<DashboardState> {
+/** @returns `undefined` if the node rejects the credentials. */
+async function fetchState(afterMs: number): Promise<DashboardState | undefined> {
   const signal = AbortSignal.timeout(timeoutMs);
   const response = await fetch(`./dashboard/state?after=${afterMs}`, { signal });
+  if (response.status === 401) return undefined;
   if (!response.ok) throw new Error(`the node responded with HTTP ${response.status}`);
   return (await response.json()) as DashboardState;
 }

@@ -1,6 +1,8 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
-import { type KeyResponse, withoutDetails } from './key-call.ts';
+import type { KeyResponse } from './key-call.ts';
+import { withoutDetails } from './outcome-label.ts';
+import { retryWhileClockSettles } from './retry-while-clock-settles.ts';
 import { usePoll } from './use-poll.ts';
 
 /** The latest result of listing a prefix. */
@@ -16,7 +18,8 @@ export interface ListedKeys {
 interface ListResponse {
   readonly keys?: readonly string[];
   readonly next?: string;
-  readonly message?: string;
+  readonly message?: string | undefined;
+  readonly reason?: string;
 }
 
 /** Throttles live updates to a readable rate. */
@@ -27,6 +30,8 @@ interface KeyQuery {
   readonly prefix: string;
   readonly level: ConsistencyLevel;
   readonly limit: number;
+  /** Whether the node that serves the page is not responding. */
+  readonly isSilent: boolean;
 }
 
 /**
@@ -35,17 +40,32 @@ interface KeyQuery {
  * @param written the outcome of the last write; a change reloads the list without waiting for the
  * next poll.
  */
-export function useKeys({ prefix, level, limit }: KeyQuery, written: unknown): ListedKeys {
+export function useKeys(query: KeyQuery, written: unknown): ListedKeys {
+  const { prefix, level, limit, isSilent } = query;
   const [listed, setListed] = useState<ListedKeys>({ keys: undefined, hasMore: false });
   const list = async (signal: AbortSignal) => {
-    const query = new URLSearchParams({ prefix, consistency: level, limit: String(limit) });
-    const response = await fetch(`./v1/keys?${query}`, { signal });
-    const failure = response.ok ? undefined : `HTTP status ${response.status}`;
-    const { keys = [], next, message = failure } = (await response.json()) as ListResponse;
+    const {
+      keys = [],
+      next,
+      message,
+    } = await retryWhileClockSettles(
+      () => listKeys(query, signal),
+      ({ reason }) => reason === 'CLOCK_SKEW',
+    );
     setListed({ keys, hasMore: next !== undefined, problem: message && withoutDetails(message) });
   };
-  usePoll(list, [prefix, level, limit, written]);
-  return listed;
+  const hasFailed = usePoll(list, [prefix, level, limit, written, isSilent]);
+  return hasFailed || isSilent ? { ...listed, problem: 'the node is not responding' } : listed;
+}
+
+async function listKeys(
+  { prefix, level, limit }: KeyQuery,
+  signal: AbortSignal,
+): Promise<ListResponse> {
+  const query = new URLSearchParams({ prefix, consistency: level, limit: String(limit) });
+  const response = await fetch(`./v1/keys?${query}`, { signal });
+  const message = response.ok ? undefined : `HTTP status ${response.status}`;
+  return { message, ...((await response.json()) as ListResponse) };
 }
 
 /** A change in a `WatchResponse`, in protobuf's JSON mapping. */

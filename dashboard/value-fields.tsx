@@ -1,8 +1,6 @@
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
-import { type ConsistencyLevel, isLinearizable } from '../src/model/consistency-level.ts';
-import { type EditBase, keepTtl } from './edit-base.ts';
-import type { Draft } from './key-call.ts';
+import { useRef } from 'preact/hooks';
+import { type Draft, type Edits, keepTtl, undecidedTtl, type ValueKind } from './draft.ts';
 
 const ttlChoices = [
   ['', 'never expires'],
@@ -12,55 +10,70 @@ const ttlChoices = [
 ] as const;
 
 interface ValueFieldsProps {
-  readonly initial: Draft;
-  /** `undefined` unless the key was read first. */
-  readonly base: EditBase | undefined;
-  readonly level: ConsistencyLevel;
+  readonly draft: Draft;
+  readonly onEdit: (change: Edits) => void;
+  /** `undefined` if there are no unsaved edits. */
+  readonly onDiscard: (() => void) | undefined;
 }
 
-/** The value editor. It starts with the value that was read, and live updates never replace the draft. */
-export function ValueFields({ initial, base, level }: ValueFieldsProps): JSX.Element {
-  const [chosenTtl, setTtl] = useState(keepTtl);
-  const canKeepTtl = base?.expiresAtMs !== undefined;
-  const [draft] = useState(initial);
+/** The value editor. */
+export function ValueFields({ draft, onEdit, onDiscard }: ValueFieldsProps): JSX.Element {
+  const editor = useRef<HTMLTextAreaElement>(null);
+  const isRefused = draft.refusal !== undefined;
+  const discard = () => {
+    editor.current?.focus();
+    onDiscard?.();
+  };
   return (
     <>
       <textarea
+        ref={editor}
         name="value"
         aria-label="Value"
         placeholder="value"
         rows={3}
-        defaultValue={draft.value}
+        value={draft.value}
+        readOnly={isRefused}
+        onInput={({ currentTarget }) => onEdit({ value: currentTarget.value })}
+        autocapitalize="off"
+        spellcheck={false}
       />
-      <select name="kind" aria-label="Kind">
-        <option value="text" selected={draft.kind === 'text'}>
-          as text
-        </option>
-        <option value="json" selected={draft.kind === 'json'}>
-          as JSON
-        </option>
+      <select
+        name="kind"
+        aria-label="Kind"
+        value={draft.kind}
+        disabled={isRefused}
+        onChange={({ currentTarget }) => onEdit({ kind: currentTarget.value as ValueKind })}
+      >
+        <option value="text">as text</option>
+        <option value="json">as JSON</option>
       </select>
       <select
         name="ttl"
         aria-label="Time to live"
-        value={chosenTtl === keepTtl && !canKeepTtl ? '' : chosenTtl}
-        onChange={({ currentTarget }) => setTtl(currentTarget.value)}
+        value={draft.ttl}
+        disabled={isRefused}
+        onChange={({ currentTarget }) => onEdit({ ttl: currentTarget.value })}
       >
-        {canKeepTtl && <option value={keepTtl}>keep current expiry</option>}
+        {draft.ttl === undecidedTtl && <option value={undecidedTtl}>choose an expiry</option>}
+        {draft.canKeepTtl && <option value={keepTtl}>keep current expiry</option>}
         {ttlChoices.map(([ttl, label]) => (
           <option key={ttl} value={ttl}>
             {label}
           </option>
         ))}
       </select>
-      {initial.warning !== undefined && (
-        <p class="sentence warning" role="alert">
-          <b>{initial.warning}</b>
-        </p>
-      )}
-      {base !== undefined && !isLinearizable(level) && (
-        <p class="faint">A write at {level} can overwrite concurrent changes.</p>
-      )}
+      <p class="sentence bad">
+        {isRefused && <b role="alert">{draft.refusal} </b>}
+        {onDiscard && (
+          <span class="faint">
+            Unsaved draft
+            <button type="button" class="plain" onClick={discard}>
+              Discard
+            </button>
+          </span>
+        )}
+      </p>
     </>
   );
 }

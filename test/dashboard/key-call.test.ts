@@ -1,22 +1,32 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it, mock } from 'node:test';
+import { writeSeen } from '../../dashboard/change-key.ts';
+import { draftOf } from '../../dashboard/draft.ts';
 import {
-  callKey,
-  draftOf,
   type KeyError,
   type KeyResponse,
   keyBytes,
+  readKey,
+  type Verb,
+} from '../../dashboard/key-call.ts';
+import {
   outcomeLabel,
   replicaLabel,
-  type Verb,
   withoutDetails,
   withReadableDetails,
-} from '../../dashboard/key-call.ts';
+} from '../../dashboard/outcome-label.ts';
 import { HttpTestServer } from '../support/network/http-test-server.ts';
 
 function outcomeOf(verb: Verb, result: KeyResponse | KeyError) {
-  const request = { verb, key: 'k', level: 'QUORUM', value: '', kind: 'text', ttl: '' } as const;
+  const request = { verb, key: 'k', level: 'QUORUM' } as const;
   return { request, result };
+}
+
+/** Creates a key with a JSON value. */
+async function create(value: string, key = 'k') {
+  const request = { verb: 'write', key, level: 'QUORUM' } as const;
+  const draft = draftOf(undefined, { value, kind: 'json' });
+  return { request, result: await writeSeen(request, undefined, draft) };
 }
 
 const ago = (time: string) => `[${time}]`;
@@ -31,11 +41,6 @@ const outcomes: readonly (readonly [Verb, KeyResponse | KeyError, string])[] = [
   ['read', { message, mayHaveApplied: false }, 'Read failed'],
   ['write', { version: '2' }, 'Written'],
   ['delete', { version: '2' }, 'Deleted'],
-  [
-    'write',
-    { version: '2', explanation: { superseded: true } },
-    'Superseded by a newer concurrent write',
-  ],
   ['write', { message, mayHaveApplied: true }, 'It may have been written: read it again'],
   ['delete', { message, mayHaveApplied: true }, 'It may have been deleted: read it again'],
   ['write', { message, mayHaveApplied: false }, 'Not written'],
@@ -85,22 +90,17 @@ describe('the outcome of a dashboard request', () => {
     assert.equal(withReadableDetails('ada may not write (yet)'), 'ada may not write (yet)');
   });
 
-  it('provides the value and kind of a read to the editor', () => {
-    const text = outcomeOf('read', { found: true, value: 'hello', version: '1' });
-    assert.deepEqual(draftOf(text, 'k'), { value: 'hello', kind: 'text' });
-    const json = outcomeOf('read', { found: true, jsonText: '[\n  1\n]', version: '1' });
-    assert.deepEqual(draftOf(json, 'k'), { value: '[\n  1\n]', kind: 'json' });
-    for (const draft of [draftOf(json, 'another'), draftOf(undefined, 'k')]) {
-      assert.deepEqual(draft, { value: '', kind: 'text' });
-    }
-  });
-
-  it('reports invalid JSON before sending a request', async () => {
-    const { request } = outcomeOf('write', {});
-    const { result } = await callKey({ ...request, kind: 'json', value: '{total: 1}' });
-    assert.match((result as KeyError).message, /^This is not JSON: /);
-    assert.equal((result as KeyError).mayHaveApplied, false);
-  });
+  for (const [key, value, message] of [
+    ['k', '{total: 1}', /^This is not JSON: /],
+    ['k', '[1.10, "\ud800"]', /unpaired surrogate/],
+    ['hex:abc', '1', /The text itself is hex:6865783a616263/],
+  ] as const) {
+    it(`refuses ${JSON.stringify(value)} under ${key} before sending a request`, async () => {
+      const { result } = await create(value, key);
+      assert.match((result as KeyError).message, message);
+      assert.equal((result as KeyError).mayHaveApplied, false);
+    });
+  }
 });
 
 it("treats a proxy's error as an unknown outcome", async (context) => {
@@ -108,7 +108,7 @@ it("treats a proxy's error as an unknown outcome", async (context) => {
     context.mock.method(globalThis, 'fetch', async () => Response.json(body, { status: 504 }));
     // The second value is written through the REST route.
     for (const value of ['1', '1.10']) {
-      const outcome = await callKey({ ...outcomeOf('write', {}).request, kind: 'json', value });
+      const outcome = await create(value);
       assert.match(outcomeLabel(outcome, ago), /^It may have been written/);
     }
     context.mock.restoreAll();
@@ -116,20 +116,14 @@ it("treats a proxy's error as an unknown outcome", async (context) => {
 });
 
 it('does not take a conflict as proof that nothing was written', async (context) => {
-  const { request } = outcomeOf('write', {});
   // The second value is written through the REST route.
   for (const [value, status] of [
     ['1', 200],
     ['1.10', 412],
   ] as const) {
     context.mock.method(globalThis, 'fetch', async () => Response.json({}, { status }));
-    const outcome = await callKey({
-      ...request,
-      kind: 'json',
-      value,
-      condition: { ifVersion: '1' },
-    });
-    assert.equal(outcomeLabel(outcome, ago), 'The key changed after you read it');
+    const outcome = await create(value);
+    assert.equal(outcomeLabel(outcome, ago), 'The key has a value that you have not read');
     assert.equal((outcome.result as KeyError).mayHaveApplied, true);
     context.mock.restoreAll();
   }
@@ -154,22 +148,23 @@ describe('JSON on the dashboard', () => {
     await server.stop();
   });
 
-  const call = (verb: Verb, key: string, value = '') =>
-    callKey({ verb, key, value, level: 'QUORUM', kind: 'json', ttl: '' });
+  async function editorOf(key: string) {
+    const stored = await readKey({ verb: 'read', key, level: 'QUORUM' });
+    const { value, kind } = draftOf(stored as KeyResponse);
+    return { value, kind };
+  }
 
   for (const key of ['ids', 'a/b?c%d é', 'hex:00ff']) {
     it(`keeps long numbers as they are, under ${key}`, async () => {
-      const text = '{"id": 12345678901234567890, "price": 1.10}';
-      const written = await call('write', key, text);
-      assert.equal(outcomeLabel(written, ago), 'Written');
-      const read = await call('read', key);
-      assert.deepEqual(draftOf(read, key), { value: text, kind: 'json' });
+      const value = '{"id": 12345678901234567890, "price": 1.10}';
+      assert.equal(outcomeLabel(await create(value, key), ago), 'Written');
+      assert.deepEqual(await editorOf(key), { value, kind: 'json' });
     });
   }
 
-  it('is pretty-printed if that is lossless', async () => {
-    await call('write', 'cart', '{"customer":"ada \\" lovelace", "total":41.5}');
-    const { value } = draftOf(await call('read', 'cart'), 'cart');
+  it('is indented if it is stored in its canonical form', async () => {
+    await create('{"customer":"ada \\" lovelace","total":41.5}', 'cart');
+    const { value } = await editorOf('cart');
     assert.equal(value, '{\n  "customer": "ada \\" lovelace",\n  "total": 41.5\n}');
   });
 });

@@ -90,7 +90,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
       await page.getByText('Written', { exact: true }).waitFor();
       const saved = await client.getEntry('session');
       assert.deepEqual(saved.value, JSON.parse(draft));
-      assert.ok(Math.abs(Number(saved.expireTimeMs) - Number(theirs.expireTimeMs)) < 10_000);
+      assert.equal(saved.expireTimeMs, theirs.expireTimeMs);
     });
   }
 
@@ -113,25 +113,11 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
       const sent = page.waitForRequest(/KeyValueService\/(Get|Put|Delete)/);
       await page.keyboard.press('Enter');
       if (verb === 'Write') {
-        assert.equal(await page.locator('textarea:focus').inputValue(), 'the first value');
+        assert.equal(await page.locator('textarea:focus').inputValue(), '');
         await choose('second');
       }
       assert.match((await sent).url(), /Get$/);
       await shown('the second value');
-    });
-  }
-
-  for (const [type, warning] of [
-    ['application/octet-stream', 'is bytes'],
-    ['text/plain', 'CRLF'],
-  ] as const) {
-    it(`warns of ${type} that the editor cannot represent`, async () => {
-      await put('file', 'one\r\ntwo', type);
-      await page.goto(server.address);
-      await choose('file');
-      await page.locator('.said pre').waitFor();
-      await turnTo('Write');
-      await page.getByRole('alert').getByText(warning).waitFor();
     });
   }
 
@@ -250,6 +236,8 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
 
   it('keeps at most one list request in flight', async () => {
     await page.clock.install();
+    // A state poll that timed out on the fake clock would cancel the list and start another.
+    await page.addInitScript('AbortSignal.timeout = () => undefined');
     let asked = 0;
     await page.route('**/v1/keys?*', () => {
       asked += 1;

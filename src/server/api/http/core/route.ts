@@ -31,6 +31,8 @@ export interface Route {
   readonly isProbe?: boolean;
   /** Skips authentication. */
   readonly isPublic?: boolean;
+  /** Adapts the 401 response to a request that fails authentication. */
+  readonly unauthenticated?: (response: HttpResponse, headers: IncomingHttpHeaders) => HttpResponse;
   readonly handle: (request: HttpRequest) => Promise<HttpResponse> | HttpResponse;
 }
 

@@ -4,12 +4,14 @@ import type { ActivityHistory } from '../../metrics/activity-history.ts';
 import type { EngineService } from '../../request/engine.ts';
 import { jsonResponse, type Route } from '../core/route.ts';
 import { dashboardState } from './dashboard-state.ts';
-import { assetFile, pageFile } from './page-files.ts';
+import { assetFile, pageFile, signInPage } from './page-files.ts';
 
 interface DashboardComponents {
   readonly engine: EngineService;
   readonly activity: Pick<ActivityHistory, 'samplesAfter'>;
 }
+
+const bearer = { 'www-authenticate': 'Bearer realm="Quorate"' };
 
 /** The dashboard page, its assets, and the state that it polls every second. */
 export function dashboardRoutes({ engine, activity }: DashboardComponents): readonly Route[] {
@@ -23,6 +25,8 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
       path: '/',
       summary: 'the dashboard, or a one-line health summary outside a browser',
       responses: { 200: 'The page, or a line of text if the client does not accept HTML.' },
+      unauthenticated: (response, { accept }) =>
+        accept?.includes('text/html') ? signInPage(response) : response,
       handle: async ({ headers, context }) => {
         if (headers.accept?.includes('text/html')) return pageFile(headers);
         const { state, effect } = (await stateAfter(0, context)).headline;
@@ -38,6 +42,9 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
       responses: {
         200: 'The cluster state, and the activity samples newer than `after` (Unix milliseconds).',
       },
+      // A Basic challenge would hold the poll behind the browser's dialog, as if the node were down.
+      unauthenticated: (response, { authorization }) =>
+        authorization ? { ...response, headers: { ...response.headers, ...bearer } } : response,
       handle: async ({ query, context, user }) =>
         jsonResponse(200, {
           ...(await stateAfter(Number(query.get('after') ?? 0), context)),

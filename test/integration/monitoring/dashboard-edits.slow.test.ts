@@ -1,0 +1,261 @@
+/** Writes and deletes from the dashboard, in a real browser with a real node. */
+import assert from 'node:assert/strict';
+import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
+import type { Browser, Page, Route } from 'playwright-core';
+import { TestCluster } from '../../../src/testing/index.ts';
+import { launchBrowser, skipWithoutBrowser } from '../../support/dashboard/browser.ts';
+import { keyPanelOf } from '../../support/dashboard/key-panel.ts';
+import { until } from '../../support/processes.ts';
+
+const changed = 'The key changed after you read it';
+const unread = 'The key has a value that you have not read';
+const text = 'text/plain; charset=utf-8';
+const json = 'application/json';
+
+describe('changing keys on the dashboard', { skip: skipWithoutBrowser }, () => {
+  let cluster: TestCluster;
+  let browser: Browser;
+  let page: Page;
+  let ui: ReturnType<typeof keyPanelOf>;
+  const urlOf = (path: string) => `http://${cluster.address('replica0')}${path}`;
+  before(async () => {
+    [cluster, browser] = await Promise.all([TestCluster.start({ nodes: 1 }), launchBrowser()]);
+    page = await browser.newPage();
+    ui = keyPanelOf(page);
+  });
+  after(() => Promise.all([browser.close(), cluster.stop()]));
+  beforeEach(async () => {
+    page.on('dialog', (dialog) => dialog.accept());
+    await page.goto(urlOf('/'));
+    page.removeAllListeners('dialog');
+  });
+  afterEach(async () => {
+    page.removeAllListeners('dialog');
+    await page.unrouteAll();
+  });
+
+  async function put(key: string, body: string, query = '', type = text): Promise<void> {
+    const init = { method: 'PUT', headers: { 'content-type': type }, body };
+    assert.equal((await fetch(urlOf(`/v1/keys/${key}?${query}`), init)).status, 204);
+  }
+
+  async function stored(key: string) {
+    const response = await fetch(urlOf(`/v1/keys/${key}`));
+    const value = Buffer.from(await response.arrayBuffer()).toString();
+    if (response.status === 404) return undefined;
+    const { headers } = response;
+    return { value, type: headers.get('content-type'), expiry: headers.get('quorate-expire-time') };
+  }
+
+  async function draft(key: string, value: string): Promise<void> {
+    await ui.turnTo('Write');
+    await ui.key.fill(key);
+    await ui.editor.fill(value);
+  }
+
+  it('does not overwrite a change to a key that it created', async () => {
+    await draft('created', 'mine');
+    await ui.submit('Write', 'Written');
+    await put('created', 'theirs', 'ttl=1h');
+    const theirs = await stored('created');
+    await ui.editor.fill('mine again');
+    await ui.submit('Write', changed);
+    await ui.shown('theirs');
+    assert.deepEqual(await stored('created'), theirs);
+  });
+
+  for (const [kind, type, value] of [
+    ['text', text, 'mine'],
+    ['json', json, '[9007199254740993]'],
+  ] as const) {
+    it(`replaces an unread value with ${kind} only after a read, and keeps its expiry`, async () => {
+      const key = `unread-${kind}`;
+      await put(key, '[1.10,9007199254740995]', 'ttl=1h', json);
+      const theirs = await stored(key);
+      await draft(key, value);
+      await ui.kind.selectOption(kind);
+      for (const _ of ['once', 'twice']) await ui.submit('Write', unread);
+      await ui.shown('[1.10,9007199254740995]');
+      assert.deepEqual(await stored(key), theirs);
+      await ui.press('Read it');
+      await ui.shown(/^Written/);
+      assert.equal(await page.locator('textarea:focus').inputValue(), value);
+      await ui.submit('Write', 'Written');
+      assert.deepEqual(await stored(key), { ...theirs, value, type });
+    });
+  }
+
+  for (const [verb, method] of [
+    ['Write', 'Put'],
+    ['Delete', 'Delete'],
+  ] as const) {
+    it(`lets a write that overtakes its ${method} win`, async () => {
+      await put('raced', 'first');
+      await ui.read('raced', 'first');
+      await page.route(`**/*KeyValueService/${method}`, async (route) => {
+        await put('raced', 'theirs');
+        await route.fallback();
+      });
+      await ui.turnTo(verb);
+      await ui.submit(verb, changed);
+      await ui.shown('theirs');
+      assert.equal((await stored('raced'))?.value, 'theirs');
+    });
+
+    it(`refuses ${verb} at a level without compare-and-set`, async () => {
+      await put('weak', 'first');
+      await ui.read('weak', 'first');
+      await ui.turnTo(verb);
+      if (verb === 'Write') await ui.editor.fill('second');
+      await ui.level.selectOption('ONE');
+      await ui.submit(verb, verb === 'Write' ? 'Not written' : 'Not deleted');
+      await ui.shown('needs QUORUM or ALL');
+      assert.equal((await stored('weak'))?.value, 'first');
+    });
+  }
+
+  it('names the key that it shows, and deletes no other', async () => {
+    for (const key of ['a', 'b']) await put(key, `value of ${key}`);
+    await ui.read('a', 'value of a');
+    await ui.key.fill('b');
+    await ui.shown(/^Key a/);
+    await ui.turnTo('Delete');
+    for (const _ of ['once', 'twice']) await ui.submit('Delete', unread);
+    await ui.shown('value of b');
+    assert.equal((await stored('b'))?.value, 'value of b');
+    await ui.press('Read it');
+    await ui.shown(/^Written/);
+    assert.equal(await page.locator('.answer:focus').count(), 1);
+    await ui.submit('Delete', 'Deleted');
+    assert.deepEqual([(await stored('a'))?.value, await stored('b')], ['value of a', undefined]);
+  });
+
+  it('does not delete a value that changed after it was read', async () => {
+    await put('seat', 'free');
+    await ui.read('seat', 'free');
+    await put('seat', 'taken');
+    await ui.shown('taken');
+    await ui.turnTo('Delete');
+    await ui.submit('Delete', changed);
+    assert.equal((await stored('seat'))?.value, 'taken');
+  });
+
+  it('says that an absent key or a prefix is no key to delete', async () => {
+    await put('user:1', 'Ada');
+    await ui.read('nobody', 'Never written');
+    await ui.turnTo('Delete');
+    await ui.submit('Delete', 'No such key');
+    await ui.key.fill('user:');
+    await ui.submit('Delete', 'No such key');
+    assert.equal((await stored('user:1'))?.value, 'Ada');
+  });
+
+  it('reopens the JSON that it wrote as JSON, with the same expiry', async () => {
+    await draft('cart', '{"total":1}');
+    await ui.kind.selectOption('json');
+    await ui.ttl.selectOption('3600s');
+    await ui.submit('Write', 'Written');
+    const first = await stored('cart');
+    assert.ok(Math.abs(Date.parse(first?.expiry ?? '') - Date.now() - 3_600_000) < 60_000);
+    for (const verb of ['Read', 'Write']) await ui.turnTo(verb);
+    assert.equal(await ui.editor.inputValue(), '{\n  "total": 1\n}');
+    await ui.editor.fill('{\n  "total": 9007199254740993\n}');
+    await ui.submit('Write', 'Written');
+    const value = '{"total":9007199254740993}';
+    assert.deepEqual(await stored('cart'), { value, type: json, expiry: first?.expiry });
+    await ui.ttl.selectOption('');
+    await ui.submit('Write', 'Written');
+    assert.deepEqual(await stored('cart'), { value, type: json, expiry: null });
+  });
+
+  it('fills an editor that was opened during a slow read', async () => {
+    await put('slow', '[1]', '', json);
+    const held = new Promise<Route>((resolve) => void page.route('**/*Service/Get', resolve));
+    await ui.key.fill('slow');
+    await ui.press('Read');
+    await ui.turnTo('Write');
+    await (await held).fallback();
+    await ui.shown('Written');
+    assert.equal(await ui.editor.inputValue(), '[\n  1\n]');
+    assert.equal(await ui.kind.inputValue(), 'json');
+  });
+
+  for (const [type, value] of [
+    [json, '{"id":9007199254740993,"rate":0.1234567890123456789,"price":1.10,"zero":-0}'],
+    [json, '{ "b": "\\u00e9",\r\n  "2": 1e3, "1": 100000000000000000000 }\r\n'],
+    [json, 'null'],
+    [text, '\ufeff\n{"id": 9007199254740993} <b>\0\u00a0\t\n'],
+    [text, '[mail]\r\nport=25\r\n'],
+    [text, 'one\rtwo'],
+  ] as const) {
+    it(`shows and saves ${JSON.stringify(value)} exactly`, async () => {
+      await put('exact', value, 'ttl=1h', type);
+      const before = await stored('exact');
+      await ui.read('exact', 'Written');
+      assert.equal(await page.locator('.said pre').textContent(), value);
+      await ui.turnTo('Write');
+      await ui.editor.press('Control+End');
+      await page.keyboard.type('x');
+      await page.keyboard.press('Backspace');
+      await ui.submit('Write', 'Written');
+      assert.deepEqual(await stored('exact'), before);
+    });
+  }
+
+  for (const [type, problem] of [
+    [text, 'has mixed line endings'],
+    ['application/octet-stream', 'is bytes'],
+  ] as const) {
+    it(`refuses to edit a value that ${problem}`, async () => {
+      await put('file', 'one\r\ntwo\n', '', type);
+      await ui.read('file', 'Written');
+      await ui.turnTo('Write');
+      await page.getByRole('alert').getByText(problem).waitFor();
+      assert.equal(await ui.editor.isEditable(), false);
+      await ui.submit('Write', 'Not written');
+      assert.deepEqual(await stored('file'), { value: 'one\r\ntwo\n', type, expiry: null });
+    });
+  }
+
+  it('asks for an expiry if the value expires during the edit', async () => {
+    await put('session', 'open', 'ttl=1h');
+    await ui.read('session', 'open');
+    await draft('session', 'edited');
+    await put('session', 'open', 'ttl=1ms');
+    await until('the value expires', async () => (await stored('session')) === undefined);
+    await ui.submit('Write', changed);
+    await ui.press('Read it');
+    await ui.shown(/^Expired/);
+    await ui.submit('Write', 'Not written');
+    assert.equal(await stored('session'), undefined);
+    await ui.ttl.selectOption('60s');
+    await ui.submit('Write', 'Written');
+    assert.ok((await stored('session'))?.expiry);
+  });
+
+  it('keeps a draft until the user agrees to discard it', async () => {
+    for (const key of ['note', 'note2']) await put(key, `value of ${key}`);
+    await ui.read('note', 'value of note');
+    await draft('note', 'unsaved');
+    const dialogs: string[] = [];
+    page.on('dialog', async (dialog) => {
+      dialogs.push(dialog.type());
+      await (dialogs.length < 3 ? dialog.dismiss() : dialog.accept());
+    });
+    for (const verb of ['Read', 'Delete', 'Write']) await ui.turnTo(verb);
+    await ui.press('note2');
+    await page.evaluate('location.reload()');
+    await until('the browser asks', () => dialogs.length === 2);
+    assert.deepEqual(
+      [await ui.key.inputValue(), await ui.editor.inputValue()],
+      ['note', 'unsaved'],
+    );
+    await ui.press('note2');
+    await ui.shown('value of note2');
+    assert.deepEqual(dialogs, ['confirm', 'beforeunload', 'confirm']);
+    await ui.turnTo('Write');
+    await ui.editor.fill('unsaved');
+    await ui.press('Discard');
+    assert.equal(await ui.editor.inputValue(), 'value of note2');
+  });
+});
