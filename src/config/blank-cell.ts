@@ -1,7 +1,7 @@
 /**
  * Whether the wrong cell of a row in a replicas file may have been taken as blank. Between spaces or tabs,
  * a blank zone and a blank peer port leave the same four cells, so their alignment under the header
- * decides. In an unaligned row, only a `zone` that looks like a port is suspect, or a peer port under 100.
+ * decides. In an unaligned row, only a `zone` that looks like a port is suspect, or a port under 100.
  */
 export function hasAmbiguousBlank(header: string, row: string, zone: string | undefined): boolean {
   const columnOf = (title: RegExp) => cellsOf(header).findIndex((cell) => title.test(cell));
@@ -11,11 +11,14 @@ export function hasAmbiguousBlank(header: string, row: string, zone: string | un
     const cells = cellsOf(row).toSpliced(blank, 0, '');
     const ports = `${cells[columnOf(/^(client|port)/i)]}${cells[peerColumn]}`;
     if (cells.length !== 5 || /\D/.test(ports)) return [];
+    if (/^\d+$/.test(cells[columnOf(/^(host|ip|address)/i)] ?? '')) return [];
     return { isUsed: cells[zoneColumn] === (zone ?? ''), isAligned: fits(header, row, blank) };
   });
   if (readings.some(({ isUsed, isAligned }) => isUsed && isAligned)) return false;
-  const peerPort = Number(cellsOf(row).toSpliced(zoneColumn, 0, '')[peerColumn]);
-  const isSuspect = zone === undefined ? peerPort < 100 : /^\d{4,5}$/.test(zone);
+  const hasLowPort = cellsOf(row).some((cell) => Number(cell) < 100);
+  const isSuspect =
+    !readings.some(({ isUsed }) => isUsed) ||
+    (zone === undefined ? hasLowPort : /^\d{4,5}$/.test(zone));
   return readings.some(({ isUsed, isAligned }) => !isUsed && (isAligned || isSuspect));
 }
 

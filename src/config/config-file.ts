@@ -58,7 +58,7 @@ class JsonTokens {
   }
 
   expect(token: string, expected: string): void {
-    if (!this.accept(token)) throw errorAt(this.source, `expected ${expected}`);
+    if (!this.accept(token)) throw this.#unexpected(expected);
   }
 
   /** Reads comma-separated items through the closing bracket. A trailing comma is allowed. */
@@ -73,9 +73,17 @@ class JsonTokens {
 
   scalar(expected: string): Scalar {
     const value = parseScalar(this.#current);
-    if (value === undefined) throw errorAt(this.source, `expected ${expected}`);
+    if (value === undefined) throw this.#unexpected(expected);
     this.#advance();
     return value;
+  }
+
+  #unexpected(expected: string): Error {
+    const isComment = /^[\w.]*(\/[/*]|#)/.test(this.#current);
+    return errorAt(
+      this.source,
+      isComment ? 'comments are not allowed in JSON' : `expected ${expected}`,
+    );
   }
 
   #advance(): void {

@@ -1,6 +1,7 @@
 /**
  * Splits a replicas file into rows of `name host port [peer-port] [zone=NAME]`, whichever way it was typed or saved:
  * separated by spaces, tabs, commas or semicolons, with quoted cells, `host:port` and a header row.
+ * A header may have titles above it, and a last column of remarks.
  */
 import { quote } from '../base/quote.ts';
 import { hasAmbiguousBlank } from './blank-cell.ts';
@@ -15,8 +16,6 @@ export interface ReplicaRow {
   readonly cells: readonly string[];
   /** From a trailing `zone=NAME` or a zone column; not yet validated. */
   readonly zone: string | undefined;
-  /** Whether a blank zone may have been read as a blank peer port, or the reverse. */
-  readonly isAmbiguous: boolean;
 }
 
 /** Column titles, in the standard order. */
@@ -27,39 +26,94 @@ const titles: readonly RegExp[] = [
   /^peer(port)?$/,
 ];
 
+const remarksTitle = /^(remarks?|comments?|notes?|description)$/i;
 const emptyCellPattern = /[,;][\s"]*([,;]|$)/;
 const hostPortPattern = /^(\[[^\]]*\]|[^:]+):([^:]+)$/;
 
-/** The rows of a file. A row that is only `host:port` is named by its position: replica0, replica1. */
-export function* replicaRows(file: string, path: string): Generator<ReplicaRow> {
-  let columns: readonly number[] | undefined;
-  let zoneColumn = -1;
-  let isAligned = false;
-  let headerLine = '';
-  let count = 0;
-  for (const [index, line] of file.split('\n').entries()) {
-    const untrimmed = line.replace(/#.*/s, '');
-    const text = untrimmed.trim();
-    const cells = cellsOf(text);
-    if (cells.length === 0 || /^sep=.?$/.test(text)) continue;
-    const source = { path, line: index + 1 };
-    const zoneTitle = cells.findIndex((cell) => /^zone$/i.test(cell));
-    const header = count === 0 ? parseHeader(without(cells, zoneTitle), source) : undefined;
-    if (header?.length) {
-      columns = header;
-      headerLine = untrimmed;
-      zoneColumn = zoneTitle;
-      isAligned = text.includes('\t\t');
-      continue;
-    }
-    const tabbed = text.split('\t');
-    const hasEmptyCell =
-      columns !== undefined && !isAligned && skipsOptionalCell(tabbed, columns, zoneColumn);
-    const { zone, rest } = splitZone(hasEmptyCell ? cellsOf(tabbed.join()) : cells, zoneColumn);
-    const ordered = columns === undefined ? rest : inStandardOrder(rest, columns, text);
-    const isAmbiguous = hasAmbiguousBlank(headerLine, untrimmed, zone);
-    yield { source, text, zone, cells: splitAddress(ordered, count++), isAmbiguous };
+/** A line that is not blank, without its comment. */
+interface Line {
+  readonly source: SourceLine;
+  readonly untrimmed: string;
+}
+
+interface Header extends Line {
+  /** The positions of the standard columns, not counting the zone. */
+  readonly columns: readonly number[];
+  readonly zoneColumn: number;
+  readonly remarksColumn: number;
+}
+
+/**
+ * The rows of a file. A row that is only `host:port` is named by its position: replica0, replica1.
+ *
+ * @throws QuorateError CONFIGURATION if a line has two readings.
+ */
+export function replicaRows(file: string, path: string): readonly ReplicaRow[] {
+  const rows: ReplicaRow[] = [];
+  let header: Header | undefined;
+  for (const [index, full] of file.split('\n').entries()) {
+    const line = { source: { path, line: index + 1 }, untrimmed: full.replace(/#.*/s, '') };
+    const text = line.untrimmed.trim();
+    if (cellsOf(text).length === 0 || /^sep=.?$/.test(text)) continue;
+    const found = header && rows.length > 0 ? undefined : parseHeader(line);
+    if (found === undefined) rows.push(readRow(line, header, rows.length));
+    else rejectTitle(rows.splice(0).find(mayBeNode));
+    header = found ?? header;
   }
+  rejectTitle(findTitle(rows));
+  return rows;
+}
+
+function mayBeNode({ cells }: ReplicaRow): boolean {
+  return cells.some((cell, at) => (at > 1 && /^\d+$/.test(cell)) || /(\.\d+){3}/.test(cell));
+}
+
+/**
+ * A row such as `Production nodes 2027`: two words and a year or a count, in a file whose other
+ * rows have neither that host nor such a low port.
+ */
+function findTitle(rows: readonly ReplicaRow[]): ReplicaRow | undefined {
+  const hasLowPort = ({ cells }: ReplicaRow) => Number(cells[2]) < 2_100;
+  const isPhrase = ({ text }: ReplicaRow) => /^[^\s,;]+ +(?!localhost )\w+ +\d+[\s,;]*$/.test(text);
+  const suspects = rows.filter(hasLowPort);
+  const hosts = rows.flatMap((row) => (hasLowPort(row) ? [] : [row.cells[1]]));
+  if (hosts.length === 0 || !suspects.every(isPhrase)) return undefined;
+  return suspects.find(({ cells }) => !hosts.includes(cells[1]));
+}
+
+function rejectTitle(row: ReplicaRow | undefined): void {
+  if (row === undefined) return;
+  const fix = 'Start a title with #. Write a node as "name host:port", below any header.';
+  throw errorAt(row.source, `${quote(row.text)} may be a title or a node. ${fix}`);
+}
+
+function readRow(line: Line, header: Header | undefined, position: number): ReplicaRow {
+  const { source } = line;
+  const { columns, zoneColumn = -1, remarksColumn = -1, untrimmed: headerLine = '' } = header ?? {};
+  const untrimmed = withoutRemarks(line, headerLine, remarksColumn);
+  const text = untrimmed.trim();
+  const tabbed = text.split('\t');
+  const isAligned = headerLine.trim().includes('\t\t');
+  const hasEmptyCell = columns && !isAligned && skipsOptionalCell(tabbed, columns, zoneColumn);
+  const { zone, rest } = splitZone(cellsOf(hasEmptyCell ? tabbed.join() : text), zoneColumn);
+  if (hasAmbiguousBlank(headerLine, untrimmed, zone)) {
+    const fix = 'Separate the cells of this row with commas, and leave the blank cell empty.';
+    throw errorAt(source, `either the zone or the peer port may be blank. ${fix}`);
+  }
+  const ordered = columns === undefined ? rest : inStandardOrder(rest, columns, text, source);
+  return { source, text, zone, cells: splitAddress(ordered, position) };
+}
+
+/** Remarks may contain any separator, so the row is cut at the header's own. */
+function withoutRemarks({ source, untrimmed }: Line, headerLine: string, column: number): string {
+  if (column === -1) return untrimmed;
+  const [separator = '\t'] = /[,;]/.exec(headerLine) ?? [];
+  const cells = untrimmed.split(separator);
+  if (/^[\s"]*(\d+[\s"]*$|zone=)/i.test(cells[column] ?? '')) {
+    throw errorAt(source, 'the remark may be a peer port or a zone. Start a remark with #.');
+  }
+  // Commas keep the position of an empty cell.
+  return cells.slice(0, column).join();
 }
 
 /** Tabs may also align columns, so two in a row are an empty cell only at the zone or the peer port. */
@@ -86,6 +140,7 @@ function inStandardOrder(
   cells: readonly string[],
   columns: readonly number[],
   text: string,
+  source: SourceLine,
 ): readonly string[] {
   // The short forms, such as `name host:port`, do not follow a header.
   if (cells.length !== columns.length && Math.min(cells.length, columns.length) < 3) return cells;
@@ -94,15 +149,13 @@ function inStandardOrder(
   const isOmitted = peerColumn !== undefined && cells.length === 3 && !emptyCellPattern.test(text);
   const all = isOmitted ? cells.toSpliced(peerColumn, 0, '') : cells;
   const ordered = [...columns.map((column) => all[column] ?? ''), ...all.slice(columns.length)];
-  const followsHeader = cells.length === columns.length || !fitsBetter(cells, ordered);
-  return followsHeader ? withoutPadding(ordered) : cells;
-}
-
-/** Whether only the first reading of a row has a port, or else a recognizable host, in its place. */
-function fitsBetter(first: readonly string[], second: readonly string[]): boolean {
-  const hasPort = ([, , port = '']: readonly string[]) => /^\d+$/.test(port);
-  const hasHost = ([, host = '']: readonly string[]) => /[.:]|^localhost$/.test(host);
-  return hasPort(first) && (!hasPort(second) || (hasHost(first) && !hasHost(second)));
+  const isHost = (cell = '') => /[.:]|^localhost$/.test(cell);
+  const looksStandard = isHost(cells[1]) && /^\d+$/.test(cells[2] ?? '');
+  if (cells.length !== columns.length && looksStandard && !isHost(ordered[1])) {
+    const fix = 'Give the row one cell for each column, in the order of the header.';
+    throw errorAt(source, `${quote(text)} does not seem to follow the header. ${fix}`);
+  }
+  return withoutPadding(ordered);
 }
 
 function splitZone(
@@ -130,19 +183,26 @@ function withoutPadding(cells: readonly string[]): readonly string[] {
   return cells.slice(0, cells.findLastIndex((cell) => cell !== '') + 1);
 }
 
-/** The positions of the standard columns, or `undefined` if the row is not a header. */
-function parseHeader(cells: readonly string[], source: SourceLine): readonly number[] | undefined {
+/** `undefined` if the line is not a header. */
+function parseHeader(line: Line): Header | undefined {
+  const text = line.untrimmed.trim();
+  const all = cellsOf(text);
+  // Between spaces or aligning tabs, nothing shows where a remark begins.
+  const hasRemarks = remarksTitle.test(all.at(-1) ?? '') && /[,;]|^\S+(\t\S+)+$/.test(text);
+  const remarksColumn = hasRemarks ? all.length - 1 : -1;
+  const zoneColumn = all.findIndex((cell) => /^zone$/i.test(cell));
+  const cells = without(without(all, remarksColumn), zoneColumn);
   const words = cells.map((cell) => cell.toLowerCase().replace(/[-_:\s]/g, ''));
   const columns = titles
     .map((title) => words.findIndex((word) => title.test(word)))
     .filter((column) => column !== -1);
   const unknown = cells.find((_cell, column) => !columns.includes(column));
-  if (unknown === undefined) return columns;
-  if (columns.length < 3) return undefined;
+  if (columns.length < (unknown === undefined ? 1 : 3)) return undefined;
+  if (unknown === undefined) return { ...line, columns, zoneColumn, remarksColumn };
   // The column could be a misspelled peer port, so it is not skipped.
   throw errorAt(
-    source,
-    `unknown column ${quote(unknown)}; use name, host, port, peer-port and zone.`,
+    line.source,
+    `unknown column ${quote(unknown)}; use name, host, port, peer-port and zone, and start remarks with #.`,
   );
 }
 

@@ -11,7 +11,7 @@ import {
 import { tokenCount } from '../model/partitioner.ts';
 import { zoneNameProblem } from '../model/zones.ts';
 import { type ReplicaRow, replicaRows } from './replica-rows.ts';
-import { errorAt, messageAt, type SourceLine, type Warn } from './source-line.ts';
+import { errorAt, type SourceLine } from './source-line.ts';
 
 /**
  * The file that lists the nodes, one `name host port [peer-port] [zone=NAME]` per line. Its order is the order of
@@ -31,16 +31,14 @@ export function isNodeName(text: string): boolean {
  * Parses a replicas file.
  *
  * @param path the file's path, for error messages.
- * @param warn receives a message for each row that a blank cell makes ambiguous.
  * @throws QuorateError CONFIGURATION naming file and line.
  */
-export function parseReplicas(text: string, path: string, warn?: Warn): readonly NodeAddress[] {
+export function parseReplicas(text: string, path: string): readonly NodeAddress[] {
   const replicas: NodeAddress[] = [];
   const lineOf = new Map<string, number>();
   for (const row of replicaRows(text, path)) {
     const place = row.source;
     const replica = parseRow(row);
-    if (row.isAmbiguous) warn?.(messageAt(place, describeAmbiguity(replica)));
     const peers = formatHostPort({ host: replica.host, port: peerPortOf(replica) });
     for (const taken of new Set([
       `name ${replica.name}`,
@@ -106,11 +104,6 @@ function parseRow({ text: line, cells, source: place, zone }: ReplicaRow): NodeA
     ...(peerPort !== undefined && { peerPort }),
     ...(zone && { zone }),
   };
-}
-
-function describeAmbiguity({ name, host, port, peerPort, zone }: NodeAddress): string {
-  const rest = zone ? `zone ${zone} and no peer port` : `peer port ${peerPort} and no zone`;
-  return `a blank cell makes this row ambiguous. It is read as node ${name} with host ${host}, port ${port}, ${rest}. Separate its cells with commas, and leave the blank cell empty.`;
 }
 
 function readPort(text: string, place: SourceLine): number {

@@ -27,8 +27,11 @@ export class Revocations {
   /** Parses the text of a users file. @throws QuorateError CONFIGURATION naming file and line. */
   constructor(text = '', path = '') {
     for (const [index, line] of text.split('\n').entries()) {
-      const [first, kind, name = '', time = '', comment = '#'] = line.trim().split(/\s+/);
-      if (first !== directive) continue;
+      const [first = '', holderKind = '', name = '', time = '', comment = '#'] = line
+        .trim()
+        .split(/\s+/);
+      if (first.toLowerCase() !== directive) continue;
+      const kind = holderKind.toLowerCase();
       const cutoffMs = parseZonedTime(time);
       const isNamed = (kind === 'user' || kind === 'node') && isUserName(name);
       if (!isNamed || cutoffMs === undefined || !comment.startsWith('#')) {

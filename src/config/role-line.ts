@@ -1,14 +1,13 @@
 /**
- * Parses `role NAME VERBS [PREFIX]` in the users file. A line without a prefix covers every key, so an
- * ambiguous line that could grant more than intended is rejected. One that probably grants less keeps
- * its literal meaning and causes a warning. A prefix in double quotes is a JSON string, taken literally.
+ * Parses `role NAME VERBS [PREFIX]` in the users file. A line that could grant more or less than
+ * intended is rejected. A prefix in double quotes is a JSON string, taken literally.
  */
 import { encodeText } from '../base/bytes.ts';
 import { quote } from '../base/quote.ts';
 import { keyBytes } from '../model/key-bytes.ts';
 import { formatKey, parseKey } from './key-spelling.ts';
 import { isNodeName } from './replicas-file.ts';
-import { errorAt, messageAt, type SourceLine, type Warn } from './source-line.ts';
+import { errorAt, type SourceLine } from './source-line.ts';
 
 const keyVerbs = ['read', 'write'] as const;
 
@@ -30,12 +29,7 @@ export interface Grant {
  * @param comment the rest of the line from its `#`, or empty.
  * @throws QuorateError CONFIGURATION naming the file and line.
  */
-export function parseRole(
-  words: readonly string[],
-  comment: string,
-  source: SourceLine,
-  warn: Warn,
-): Grant {
+export function parseRole(words: readonly string[], comment: string, source: SourceLine): Grant {
   const [role = '', verbList = '', prefix, ...rest] = words;
   if (verbList.endsWith(',') || /^,?(read|write)$/i.test(prefix ?? '')) {
     const fix = 'write read,write without spaces, and quote a prefix that is named like a verb';
@@ -53,15 +47,12 @@ export function parseRole(
     if (verb !== undefined) return verb;
     throw errorAt(source, `${quote(word)} is not a permission: use ${keyVerbs.join(', ')}`);
   });
-  if (/^#(?!\s)/.test(comment)) {
+  if (prefix === undefined && /^#(?!\s)/.test(comment)) {
+    const cause = 'could be a prefix, or a comment on a line that grants all keys';
     const fix = 'put a prefix in double quotes, or a space after the # of a comment';
-    if (prefix === undefined) {
-      const cause = 'could be a prefix, or a comment on a line that grants all keys';
-      throw errorAt(source, `${quote(comment)} ${cause}: ${fix}`);
-    }
-    warn(messageAt(source, `${quote(comment)} is read as a comment: ${fix}`));
+    throw errorAt(source, `${quote(comment)} ${cause}: ${fix}`);
   }
-  const bytes = prefix === undefined ? new Uint8Array() : parsePrefix(prefix, source, warn);
+  const bytes = prefix === undefined ? new Uint8Array() : parsePrefix(prefix, source);
   return { role, verbs, prefix: bytes };
 }
 
@@ -70,17 +61,17 @@ const likelyMistakes: readonly (readonly [pattern: RegExp, cause: string])[] = [
     /\*|%$|^\^/,
     'there are no wildcards, and a prefix already covers every key that starts with it',
   ],
-  [/[,;]/, 'it is one prefix, not a list; use one line per prefix'],
-  [/^["'`‘“„]|["'`’”]$/, 'its quotation marks are part of the prefix'],
+  [/[,;]/, 'a line takes one prefix, not a list'],
+  [/^["'`‘“„]|["'`’”]$/, 'only straight double quotes enclose a prefix'],
   [/[\p{C}\ufffd]/u, 'it contains an invisible character or invalid UTF-8'],
 ];
 
-function parsePrefix(word: string, source: SourceLine, warn: Warn): Uint8Array {
+function parsePrefix(word: string, source: SourceLine): Uint8Array {
   if (/^".*"$/s.test(word)) return encodeText(parseQuotedPrefix(word, source));
   const [, cause] = likelyMistakes.find(([pattern]) => pattern.test(word)) ?? [];
   if (cause !== undefined) {
-    const fix = 'If that is intended, put it in double quotes';
-    warn(messageAt(source, `the prefix ${quote(word)} is matched literally: ${cause}. ${fix}`));
+    const fix = 'Correct it, or put it in double quotes to match it literally';
+    throw errorAt(source, `the prefix ${quote(word)} is ambiguous: ${cause}. ${fix}`);
   }
   try {
     const key = parseKey(word);

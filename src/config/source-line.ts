@@ -7,7 +7,7 @@ export interface SourceLine {
   readonly line: number;
 }
 
-/** Receives a message about input that is valid but probably not what its author meant. */
+/** Receives a message about a state that the user should know of. */
 export type Warn = (message: string) => void;
 
 /** Prefixes a message with `path:line`, as compilers do. */

@@ -1,7 +1,7 @@
 import { QuorateError } from '../base/quorate-error.ts';
 import { quote } from '../base/quote.ts';
 import { builtInRoles, type Grant, type KeyVerb, parseRole } from './role-line.ts';
-import { errorAt, type SourceLine, type Warn } from './source-line.ts';
+import { errorAt, type SourceLine } from './source-line.ts';
 
 /**
  * A user from the users file, which defines roles and assigns them:
@@ -47,25 +47,20 @@ type Roles = ReadonlyMap<string, readonly Grant[]>;
  * Parses a users file.
  *
  * @param path the file's path, for messages.
- * @param warn called for lines that probably grant less than intended.
  * @throws QuorateError CONFIGURATION naming file and line.
  */
-export function parseUsers(
-  text: string,
-  path: string,
-  warn: Warn = () => undefined,
-): readonly User[] {
+export function parseUsers(text: string, path: string): readonly User[] {
   const roles = new Map<string, Grant[]>(builtInRoles.map((role) => [role, []]));
   const users: UserLine[] = [];
   for (const [index, line] of text.split(/\r?\n/).entries()) {
     const { words, comment } = splitLine(line);
     const [kind, ...rest] = words;
     const source = { path, line: index + 1 };
-    if (kind === 'role') {
-      const grant = parseRole(rest, comment, source, warn);
+    if (kind?.toLowerCase() === 'role') {
+      const grant = parseRole(rest, comment, source);
       if (!roles.has(grant.role)) roles.set(grant.role, []);
       roles.get(grant.role)?.push(grant);
-    } else if (kind === 'user') users.push(parseUser(rest, source));
+    } else if (kind?.toLowerCase() === 'user') users.push(parseUser(rest, source));
     else if (kind !== undefined) throw errorAt(source, `${quote(kind)} is neither role nor user`);
   }
   rejectDuplicates(users);
@@ -156,7 +151,7 @@ export function withoutUser(text: string, path: string, name: string): string {
   }
   const isOther = (line: string) => {
     const [kind, found] = splitLine(line).words;
-    return kind !== 'user' || found !== name;
+    return kind?.toLowerCase() !== 'user' || found !== name;
   };
   return text.split('\n').filter(isOther).join('\n');
 }

@@ -53,6 +53,12 @@ describe('the replicas file', () => {
     'name host port\nreplica0 h 1',
     'Node name,Address\nreplica0,h:1',
     'sep=;\nHost;Port;Name;\n"h";"1";"replica0";\n;;;',
+    'Production cluster;;\nSaved;2027-01-04;\n\nName;Host;Port\nreplica0;h;1',
+    'Our nodes\nname host port\nreplica0 h 1',
+    'Name;Host;Port;Remarks\nreplica0;h;1;"rack 4, left; top"',
+    'Name,Address,Notes\nreplica0,h:1,new',
+    'Name\tHost\tPort\tPeer-port\tZone\tComment\nreplica0\th\t1\t\t\track 4',
+    'Name;Host;Port;Remarks\nreplica0;h;1',
   ]) {
     it(`reads ${JSON.stringify(text)} like the plain form`, () => {
       assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
@@ -79,6 +85,11 @@ describe('the replicas file', () => {
     ['an empty cell', 'a,host,,2', /^nodes\.txt:1: /],
     ['a long line, quoting only its start', 'x'.repeat(100_000), /^nodes\.txt:1: "x{80}…"/],
     ['an unknown column', 'name,host,port,rack\na,h,1,2', /:1: unknown column "rack"/],
+    ['remarks between spaces', 'name host port notes\na h 1 x', /:1: .* start remarks with #/],
+    ['a remark that may be a port', 'name,host,port,notes\na,h,1,2', /:2: .* may be a peer port/],
+    ['a title that may be a node', 'Production nodes 2027\na h 9090', /:1: .* a title or a node/],
+    ['a footer that may be a node', 'a h 9090\nUpdated May 2027', /:2: .* a title or a node/],
+    ['a node above the header', 'a h 1\nname host port\nb h 2', /:1: .* a title or a node/],
     ['a port of 0', 'a host 0', /^nodes\.txt:1: "0" is not a port/],
     ['a port above 65535', 'a host 65536', /is not a port/],
     ['a port that is no number', 'a host 1x', /is not a port/],
@@ -95,6 +106,17 @@ describe('the replicas file', () => {
   for (const [what, text, expectedMessage] of wrong) {
     it(`refuses ${what}`, () => assert.match(refusal(text), expectedMessage));
   }
+
+  it('reads nodes with plain host names and low ports', () => {
+    for (const text of [
+      'a alpha 2027\nb beta 2028',
+      'a alpha 2027\nb alpha 9090',
+      'a alpha 443\nb 10.0.0.2 443\n',
+      'a localhost 2027\nb beta 9090',
+      'a alpha:2027\nb beta 9090',
+    ])
+      assert.equal(parseReplicas(text, 'nodes.txt').length, 2, text);
+  });
 
   it('accepts at most 256 nodes', () => {
     const lines = Array.from({ length: 257 }, (_, index) => `n${index} host ${index + 1}`);
@@ -146,7 +168,7 @@ describe('a row of a replicas file with a header', () => {
   it('keeps its ports after an empty zone or an aligning tab', () => {
     for (const text of [
       'host\tname\tzone\tport\tpeer-port\nh\ta\t\t9090\t19095',
-      'name\thost\tport\tpeer-port\tzone\na\th\t9090\t\t19095',
+      'name\thost\tclient-port\tpeer-port\tzone\na\th\t9090\t\t19095',
     ])
       assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
         { name: 'a', host: 'h', port: 9090, peerPort: 19095 },
@@ -171,28 +193,18 @@ describe('a row of a replicas file with a header', () => {
       ]);
   });
 
-  it('keeps a numbered zone after a tab that aligns a short cell', () => {
-    const text = 'name\thost\tport\tzone\tpeer-port\na\th\t9090\t\t1';
-    assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
-      { name: 'a', host: 'h', port: 9090, zone: '1' },
-    ]);
-  });
-
   for (const host of ['10.0.0.1', 'localhost', 'a.example.com']) {
-    it(`has ${host} as its host in either order if it lacks a cell`, () => {
-      for (const row of [`a ${host} 1`, `${host} a 1`])
-        assert.deepEqual(parseReplicas(`host,name,port,peer-port\n${row}`, 'nodes.txt'), [
-          { name: 'a', host, port: 1 },
-        ]);
+    it(`has ${host} as its host only in the order of the header`, () => {
+      const header = 'host,name,port,peer-port\n';
+      assert.deepEqual(parseReplicas(`${header}${host} a 1`, 'nodes.txt'), [
+        { name: 'a', host, port: 1 },
+      ]);
+      assert.match(refusal(`${header}a ${host} 1`), /:2: .* does not seem to follow the header/);
     });
   }
 
-  it('is read in the standard order if it has a port only in that order', () => {
-    assert.deepEqual(parseReplicas('name,host,peer-port,port\na,h,1,', 'nodes.txt'), [
-      { name: 'a', host: 'h', port: 1 },
-    ]);
-    assert.deepEqual(parseReplicas('name port host\na h 1 2', 'nodes.txt'), [
-      { name: 'a', host: 'h', port: 1, peerPort: 2 },
-    ]);
+  it('is never read in another order than that of the header', () => {
+    assert.match(refusal('name,host,peer-port,port\na,h,1,'), /^nodes\.txt:2: /);
+    assert.match(refusal('name port host\na h 1 2'), /^nodes\.txt:2: "h" is not a port/);
   });
 });

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { Revocations } from '../../src/config/revocations.ts';
 import { formatPrefix } from '../../src/config/role-line.ts';
-import { parseUsers, withUser } from '../../src/config/users-file.ts';
+import { parseUsers, withoutUser, withUser } from '../../src/config/users-file.ts';
 import { fc } from '../support/fast-check.ts';
 
 const hash = 'a'.repeat(64);
@@ -29,16 +30,24 @@ describe('a users file', () => {
     ]);
   });
 
-  const granted = (prefix: string): readonly [Buffer, string] => {
-    const warnings: string[] = [];
+  const granted = (prefix: string): Buffer => {
     const text = `#comment\nrole r read ${prefix}\nuser ada+ops@example.com r`;
-    const [user] = parseUsers(text, 'users.txt', (warning) => warnings.push(warning));
-    return [Buffer.from(user?.prefixes.read[0] ?? assert.fail()), warnings.join()];
+    const [user] = parseUsers(text, 'users.txt');
+    return Buffer.from(user?.prefixes.read[0] ?? assert.fail());
   };
 
+  it('takes its keywords in any case', () => {
+    const text = 'Role r Read a:\nUSER ada r\n';
+    assert.deepEqual(parseUsers(text, 'f'), parseUsers(text.toLowerCase(), 'f'));
+    assert.equal(withoutUser(text, 'f', 'ada'), 'Role r Read a:\n');
+    const revocation = '#!Revoke User ada 2027-01-31T12:00:00Z';
+    assert.deepEqual(new Revocations(revocation).lines, ['user/ada 1801396800000']);
+  });
+
   it('can express any prefix', () => {
-    assert.deepEqual(granted('"#a b" # comment'), [Buffer.from('#a b'), '']);
-    assert.deepEqual(granted('# all keys'), [Buffer.alloc(0), '']);
+    assert.deepEqual(granted('"#a b" # comment'), Buffer.from('#a b'));
+    assert.deepEqual(granted('a: #comment'), Buffer.from('a:'));
+    assert.deepEqual(granted('# all keys'), Buffer.alloc(0));
     const prefixes = fc.oneof(
       fc.string({ minLength: 1 }),
       fc.uint8Array({ minLength: 1 }),
@@ -47,17 +56,16 @@ describe('a users file', () => {
     fc.assert(
       fc.property(prefixes, (prefix) => {
         const bytes = Buffer.from(prefix);
-        assert.deepEqual(granted(formatPrefix(bytes)), [bytes, '']);
+        assert.deepEqual(granted(formatPrefix(bytes)), bytes);
       }),
       { numRuns: 500 },
     );
   });
 
-  it('warns about a prefix that probably matches too little, and keeps it literal', () => {
+  it('takes a prefix that probably matches too little only in double quotes', () => {
     for (const prefix of ['cart:*', 'cart:,price:', "'cart:'", '“cart:”', 'cart:\u200b']) {
-      const [bytes, warning] = granted(prefix);
-      assert.equal(String(bytes), prefix);
-      assert.match(warning, /^users\.txt:2: .* is matched literally/);
+      assert.throws(() => granted(prefix), /users\.txt:2: .* is ambiguous: .* in double quotes/);
+      assert.equal(String(granted(`"${prefix}"`)), prefix);
     }
   });
 

@@ -86,7 +86,7 @@ function runAction(
   const isNew = action === 'add' && !existsSync(path);
   warnIfUnread(path, isNew, warnTo(session));
   const text = isNew ? '' : readTextFile(path);
-  const users = parseUsers(text, path, warnTo(session));
+  const users = parseUsers(text, path);
   const revocations = new Revocations(text, path);
   if (action === 'list') {
     printRows(session, output, rowsOf(users));

@@ -31,9 +31,7 @@ export function followReplicas(
   return new FollowedFile<readonly NodeAddress[]>(components, [path], (previous) => {
     // Scripts start nodes from temporary files.
     if (statSync(path, { throwIfNoEntry: false }) === undefined) return previous ?? initial;
-    // The command that started the node has already printed the warnings of the first version.
-    const warn = previous && ((message: string) => components.logger.warn(message));
-    const replicas = parseReplicas(readTextFile(path), path, warn);
+    const replicas = parseReplicas(readTextFile(path), path);
     if (namesOf(replicas) === namesOf(initial)) return replicas;
     throw errorAt(
       { path, line: 1 },

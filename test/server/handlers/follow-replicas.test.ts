@@ -42,23 +42,3 @@ it('a node follows the addresses in its replicas file, but not other names or an
   await time.advance(1_000);
   assert.equal(replicas.current[1]?.host, 'two');
 });
-
-it('a node logs an ambiguous row when it reloads its replicas file', async (test) => {
-  const folder = temporaryFolder();
-  test.after(folder.remove);
-  const path = join(folder.path, 'replicas.txt');
-  const time = new SimulatedTime();
-  const warnings: string[] = [];
-  const logger: Logger = { ...silentLogger, warn: (message) => warnings.push(message) };
-  const write = (host: string) =>
-    writeFileSync(path, `name host port zone peer-port\na    ${host}  9090      7000\n`);
-  write('one');
-  const replicas = followReplicas({ clock: new SimulatedHost(time), logger }, path, [
-    { name: 'a', host: 'one', port: 9090 },
-  ]);
-  write('three');
-  await time.advance(1_000);
-  assert.equal(replicas.current[0]?.host, 'three');
-  assert.equal(warnings.length, 1);
-  assert.match(warnings[0] ?? '', /replicas\.txt:2: .* host three, port 9090, zone 7000 /);
-});

@@ -19,11 +19,9 @@ export function followUsers(
   clusterName: string,
 ): UsersView {
   const audit = new Audit(components);
-  const warn = (reason: string) =>
-    components.logger.warn('suspicious line in the users file', { reason });
   return new FollowedFile<Users>(components, [path], (previous) => {
     const text = readTextFile(path);
-    const users = new Users(parseUsers(text, path, warn), clusterName, new Revocations(text, path));
+    const users = new Users(parseUsers(text, path), clusterName, new Revocations(text, path));
     if (previous !== undefined) audit.usersChanged(users.changesSince(previous));
     return users;
   });
