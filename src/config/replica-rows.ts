@@ -30,13 +30,8 @@ const remarksTitle = /^(remarks?|comments?|notes?|description)$/i;
 const emptyCellPattern = /[,;][\s"]*([,;]|$)/;
 const hostPortPattern = /^(\[[^\]]*\]|[^:]+):([^:]+)$/;
 
-/** A line that is not blank, without its comment. */
-interface Line {
-  readonly source: SourceLine;
-  readonly untrimmed: string;
-}
-
-interface Header extends Line {
+interface Header {
+  readonly line: string;
   /** The positions of the standard columns, not counting the zone. */
   readonly columns: readonly number[];
   readonly zoneColumn: number;
@@ -52,11 +47,11 @@ export function replicaRows(file: string, path: string): readonly ReplicaRow[] {
   const rows: ReplicaRow[] = [];
   let header: Header | undefined;
   for (const [index, full] of file.split('\n').entries()) {
-    const line = { source: { path, line: index + 1 }, untrimmed: full.replace(/#.*/s, '') };
-    const text = line.untrimmed.trim();
-    if (cellsOf(text).length === 0 || /^sep=.?$/.test(text)) continue;
-    const found = header && rows.length > 0 ? undefined : parseHeader(line);
-    if (found === undefined) rows.push(readRow(line, header, rows.length));
+    const source = { path, line: index + 1 };
+    const line = full.replace(/#.*/s, '');
+    if (cellsOf(line.trim()).length === 0 || /^\s*sep=.?\s*$/.test(line)) continue;
+    const found = header && rows.length > 0 ? undefined : parseHeader(line, source);
+    if (found === undefined) rows.push(readRow(line, source, header, rows.length));
     else rejectTitle(rows.splice(0).find(mayBeNode));
     header = found ?? header;
   }
@@ -87,10 +82,9 @@ function rejectTitle(row: ReplicaRow | undefined): void {
   throw errorAt(row.source, `${quote(row.text)} may be a title or a node. ${fix}`);
 }
 
-function readRow(line: Line, header: Header | undefined, position: number): ReplicaRow {
-  const { source } = line;
-  const { columns, zoneColumn = -1, remarksColumn = -1, untrimmed: headerLine = '' } = header ?? {};
-  const untrimmed = withoutRemarks(line, headerLine, remarksColumn);
+function readRow(line: string, source: SourceLine, header?: Header, position = 0): ReplicaRow {
+  const { columns, zoneColumn = -1, line: headerLine = '' } = header ?? {};
+  const untrimmed = header ? withoutRemarks(line, source, header) : line;
   const text = untrimmed.trim();
   const tabbed = text.split('\t');
   const isAligned = headerLine.trim().includes('\t\t');
@@ -105,10 +99,10 @@ function readRow(line: Line, header: Header | undefined, position: number): Repl
 }
 
 /** Remarks may contain any separator, so the row is cut at the header's own. */
-function withoutRemarks({ source, untrimmed }: Line, headerLine: string, column: number): string {
-  if (column === -1) return untrimmed;
-  const [separator = '\t'] = /[,;]/.exec(headerLine) ?? [];
-  const cells = untrimmed.split(separator);
+function withoutRemarks(line: string, source: SourceLine, header: Header): string {
+  const column = header.remarksColumn;
+  if (column === -1) return line;
+  const cells = line.split(/[,;]/.exec(header.line)?.[0] ?? '\t');
   if (/^[\s"]*(\d+[\s"]*$|zone=)/i.test(cells[column] ?? '')) {
     throw errorAt(source, 'the remark may be a peer port or a zone. Start a remark with #.');
   }
@@ -184,8 +178,8 @@ function withoutPadding(cells: readonly string[]): readonly string[] {
 }
 
 /** `undefined` if the line is not a header. */
-function parseHeader(line: Line): Header | undefined {
-  const text = line.untrimmed.trim();
+function parseHeader(line: string, source: SourceLine): Header | undefined {
+  const text = line.trim();
   const all = cellsOf(text);
   // Between spaces or aligning tabs, nothing shows where a remark begins.
   const hasRemarks = remarksTitle.test(all.at(-1) ?? '') && /[,;]|^\S+(\t\S+)+$/.test(text);
@@ -198,12 +192,10 @@ function parseHeader(line: Line): Header | undefined {
     .filter((column) => column !== -1);
   const unknown = cells.find((_cell, column) => !columns.includes(column));
   if (columns.length < (unknown === undefined ? 1 : 3)) return undefined;
-  if (unknown === undefined) return { ...line, columns, zoneColumn, remarksColumn };
+  if (unknown === undefined) return { line, columns, zoneColumn, remarksColumn };
   // The column could be a misspelled peer port, so it is not skipped.
-  throw errorAt(
-    line.source,
-    `unknown column ${quote(unknown)}; use name, host, port, peer-port and zone, and start remarks with #.`,
-  );
+  const fix = 'use name, host, port, peer-port and zone, and start remarks with #.';
+  throw errorAt(source, `unknown column ${quote(unknown)}; ${fix}`);
 }
 
 function splitAddress(cells: readonly string[], position: number): readonly string[] {

@@ -1,11 +1,12 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { checkEntry } from '../../client/transport/check-entry.ts';
 import { keyBytes } from '../../model/key-bytes.ts';
+import { usageError } from '../framework/exit-code.ts';
 import { type Chunked, elementsOf } from './formats/chunked.ts';
 import { readCsv } from './formats/csv.ts';
-import { type CsvDialect, detectDialect } from './formats/csv-dialect.ts';
-import { type ColumnOptions, chooseLayout } from './formats/csv-layout.ts';
-import { detectFormat, isDelimitedName } from './formats/detect-format.ts';
+import { chooseDialect } from './formats/csv-dialect.ts';
+import { type ColumnOptions, chooseLayout, hasColumnOptions } from './formats/csv-layout.ts';
+import { detectFormat } from './formats/detect-format.ts';
 import { readEnv } from './formats/env.ts';
 import { ExportTotals } from './formats/export-format.ts';
 import type { ImportFormat } from './formats/import-flags.ts';
@@ -18,7 +19,7 @@ import {
 } from './formats/import-item.ts';
 import { readConsul, readEtcd, readJson } from './formats/json-document.ts';
 import { readJsonLines } from './formats/json-lines.ts';
-import type { LegacyOptions } from './formats/legacy-export.ts';
+import { type LegacyOptions, legacyMapperFor, mayBeLegacy } from './formats/legacy-export.ts';
 import { readListOutput } from './formats/list-output.ts';
 import { readProperties } from './formats/properties.ts';
 import { ImportReport } from './import-report.ts';
@@ -31,23 +32,27 @@ export interface SourceOptions extends ColumnOptions, LegacyOptions {
   readonly fromLine?: number;
   readonly allowIncomplete?: boolean;
   readonly asNew?: boolean;
+  readonly dropUnknownExpiry?: boolean;
   /** The time from which TTLs count, in milliseconds since 1970. */
   readonly nowMs: number;
 }
 
+/** Reads the input from its start. */
+type Reader = (context: ReadContext) => Chunked<ImportItem> | [Iterable<ImportItem>];
+
 /** Formats that are read into memory before they are parsed. */
-const wholeFormats: ReadonlySet<ImportFormat | undefined> = new Set([
-  'json',
-  'etcd',
-  'consul',
-  'env',
-  'properties',
-] as const);
+const wholeFormats = new Set<string | undefined>(['json', 'etcd', 'consul', 'env', 'properties']);
 const delimitedFormats = new Set<ImportFormat>(['csv', 'tsv', 'unquoted', 'escaped']);
+const columnFlags = '--key-column, --value-column, --headerless and --delimiter';
 const documentMebibytesMax = 256;
 const envMebibytesMax = 4;
 
-/** The validated records of an input in any format. It needs no cluster. */
+/**
+ * The validated records of an input in any format. It needs no cluster.
+ *
+ * Any line may show that the input is ambiguous, so a first pass reads all of it before a record is
+ * yielded. An export has only one reading, and is read once.
+ */
 export class ImportSource {
   /** Known once reading has begun. */
   format: ImportFormat | undefined;
@@ -68,7 +73,10 @@ export class ImportSource {
       totals: new ExportTotals(),
       acceptsEdits: options.asNew === true,
       nowMs: options.nowMs,
+      dropsUnknownExpiry: options.dropUnknownExpiry === true,
+      allowsIncomplete: options.allowIncomplete === true,
       warn: (message, topic) => report.warn(message, topic),
+      omit: (name) => report.omit(name),
     };
   }
 
@@ -84,13 +92,20 @@ export class ImportSource {
     return isVerifiable ? problem === undefined : undefined;
   }
 
-  /** Reads the input once. Problems with the input as a whole go to the report. */
+  /** Problems with the input as a whole go to the report. */
   async *items(): Chunked<ImportItem> {
     const input = this.#input;
     try {
       await input.open();
       if (input.isBlank) return this.#reportIncomplete('it is empty');
-      for await (const items of await this.#read()) {
+      const format = this.#options.format ?? detectFormat(input.head, input.name, this.#options);
+      this.format = format;
+      this.#rejectUnusedFlags(format);
+      const isExport = format === 'jsonl' && /"tombstone"\s*:\s*(true|false)/.test(input.head);
+      if (!isExport && !wholeFormats.has(format)) await input.allowRereading();
+      const read = await this.#readerOf(format);
+      if (!isExport) await this.#check(read);
+      for await (const items of read(this.#context)) {
         yield this.#select(items);
         if (this.#unreadable !== undefined) throw this.#unreadable;
       }
@@ -133,47 +148,44 @@ export class ImportSource {
     }
   }
 
-  async #read(): Promise<Chunked<ImportItem> | [Iterable<ImportItem>]> {
-    const [input, options, context] = [this.#input, this.#options, this.#context];
-    const format: ImportFormat =
-      options.format ?? detectFormat(input.head, input.name, options, context.warn);
-    this.format = format;
-    if (
-      !delimitedFormats.has(format) &&
-      (options.keyColumn ?? options.valueColumn ?? options.delimiter)
-    )
-      context.warn(`--key-column, --value-column and --delimiter are ignored for ${format} input`);
-    switch (format) {
-      case 'jsonl':
-        return readJsonLines(input, options, context);
-      case 'json':
-        return [readJson(await input.readAll(documentMebibytesMax), !options.format, context)];
-      case 'etcd':
-        return [readEtcd(await input.readAll(documentMebibytesMax), context)];
-      case 'consul':
-        return [readConsul(await input.readAll(documentMebibytesMax), context)];
-      case 'env':
-        return [readEnv(await input.readAll(envMebibytesMax), !options.format, context)];
-      case 'properties':
-        return [readProperties(await input.readAll(envMebibytesMax), !options.format, context)];
-      case 'list':
-        return readListOutput(input.chunks(), context);
-      case 'csv':
-      case 'tsv':
-        return this.#readDelimited(options.format && 'quoted');
-      case 'unquoted':
-      case 'escaped':
-        return this.#readDelimited(format);
-    }
+  /** @throws UnreadableInput if any part of the input is ambiguous or unreadable. */
+  async #check(read: Reader): Promise<void> {
+    const ignore = (): void => undefined;
+    const context = { ...this.#context, totals: new ExportTotals(), warn: ignore, omit: ignore };
+    for await (const items of read(context)) for (const _ of items);
   }
 
-  /** @param dialect `undefined` to detect it. */
-  async #readDelimited(dialect: CsvDialect | undefined): Promise<Chunked<ImportItem>> {
-    const [input, options, context] = [this.#input, this.#options, this.#context];
-    const isNamed = isDelimitedName(input.name);
-    const layout = chooseLayout(input.head, options, options.format, context);
-    const chosen = dialect ?? (await detectDialect(input, layout, isNamed, context));
-    return readCsv(input.chunks(), layout, chosen, context);
+  #rejectUnusedFlags(format: ImportFormat): void {
+    const { legacyKeys, numberPrefix, headerless, keyColumn, valueColumn } = this.#options;
+    if (!delimitedFormats.has(format) && hasColumnOptions(this.#options))
+      throw usageError(`${columnFlags} do not apply to ${format}: omit them, or pass --format csv`);
+    if (headerless && (keyColumn ?? valueColumn))
+      throw usageError('--headerless conflicts with --key-column and --value-column');
+    const isConverted = format === 'jsonl' && legacyKeys !== false && mayBeLegacy(this.#input.head);
+    if ((legacyKeys || numberPrefix) && !isConverted)
+      throw usageError('--legacy-keys yes and --number-prefix need an export of the first release');
+  }
+
+  async #readerOf(format: ImportFormat): Promise<Reader> {
+    const [input, options] = [this.#input, this.#options];
+    const isDetected = options.format === undefined;
+    if (format === 'jsonl') {
+      const mapLegacy = await legacyMapperFor(input, options);
+      return (context) => readJsonLines(input.chunks(), mapLegacy, context);
+    }
+    if (format === 'list') return () => readListOutput(input.chunks(), isDetected);
+    if (format === 'env' || format === 'properties') {
+      const bytes = await input.readAll(envMebibytesMax);
+      return () => [(format === 'env' ? readEnv : readProperties)(bytes, isDetected)];
+    }
+    if (delimitedFormats.has(format)) {
+      const layout = chooseLayout(input, options, options.format);
+      const dialect = await chooseDialect(input, layout, options.format);
+      return (context) => readCsv(input.chunks(), layout, dialect, context);
+    }
+    const bytes = await input.readAll(documentMebibytesMax);
+    if (format === 'json') return (context) => [readJson(bytes, isDetected, context)];
+    return (context) => [(format === 'etcd' ? readEtcd : readConsul)(bytes, context)];
   }
 
   #isSelected(item: ImportItem): boolean {

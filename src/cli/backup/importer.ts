@@ -2,7 +2,6 @@ import { bytesToMapKey } from '../../base/bytes.ts';
 import { type Execution, withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ImportMode, ImportOutcome, NodeClient } from '../../client/transport/node-client.ts';
-import { formatKey } from '../../config/key-spelling.ts';
 import { type KeySpelling, keyBytes } from '../../model/key-bytes.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { describeError, type ExitCode, exitCodeOf, usageError } from '../framework/exit-code.ts';
@@ -107,7 +106,6 @@ export class Importer {
     const isRepeat = this.#isPending(id);
     const isFitting = this.#batch.asNew === asNew && this.#batch.bytes + bytes <= batchBytesMax;
     if (isFitting && !isRepeat) return this.#append(id, record, bytes, asNew);
-    if (isRepeat && asNew) this.#warnOfRepeat(record);
     const room = isRepeat ? this.#flush() : this.#send();
     return room.then(() => this.#append(id, record, bytes, asNew));
   }
@@ -138,12 +136,6 @@ export class Importer {
     throw usageError(
       `${flag} needs --as-new: line ${line} has a version, and never replaces a newer record`,
     );
-  }
-
-  #warnOfRepeat({ entry, line }: ImportRecord): void {
-    const winner = this.#mode.overwrite ? 'last' : 'first';
-    const message = `line ${line} repeats the key ${formatKey(entry.key)}; the ${winner} value of a repeated key wins`;
-    this.#components.report.warn(message, 'repeated keys');
   }
 
   async #flush(): Promise<void> {

@@ -1,4 +1,5 @@
-import { appendFileSync, existsSync, fstatSync, statSync } from 'node:fs';
+import { appendFileSync, fstatSync, statSync } from 'node:fs';
+import { basename, dirname, resolve } from 'node:path';
 import { credentialsOf } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
 import type { Warn } from '../../config/source-line.ts';
@@ -10,7 +11,7 @@ import { ExportFile, partialOf } from '../backup/export-file.ts';
 import { exportLines } from '../backup/formats/export-format.ts';
 import { closedOutput } from '../framework/closed-output.ts';
 import { defineCommand } from '../framework/command.ts';
-import { exitCodes } from '../framework/exit-code.ts';
+import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, targetFlags, toggle } from '../framework/flags.ts';
 import { paced } from '../framework/paced.ts';
 import { countOf, ProgressLine } from '../framework/progress-line.ts';
@@ -45,12 +46,14 @@ export const exportCommand = defineCommand({
     limitYoungGeneration();
     const { file = '-', metricsFile, resume } = args;
     const warn = warnTo(session);
-    if (resume && file !== '-' && (await ExportFile.isComplete(file, warn))) {
+    if (resume && file === '-')
+      throw usageError('an export to stdout cannot be resumed: name a file, or omit --resume');
+    if (metricsFile !== undefined && isExport(metricsFile, file))
+      throw usageError(`${metricsFile} is the export: name another --metrics-file`);
+    if (resume && (await ExportFile.isComplete(file, warn))) {
       session.say(`quorate: ${file} is already complete; nothing was exported`);
       return exitCodes.ok;
     }
-    if (resume && file === '-')
-      warn('--resume is ignored: an export to stdout starts from the first key');
     const isComplete = await session.askOne(args, async (client) => {
       if (file === '-') return session.list(paced(exportLines(client.exportEntries())));
       await exportToFile(client, { ...args, file }, session);
@@ -58,7 +61,7 @@ export const exportCommand = defineCommand({
     });
     if (!isComplete && closedOutput.signal.aborted) closedOutput.unfinished = 'export';
     if (file === '-') syncFile(process.stdout.fd);
-    if (isComplete && metricsFile !== undefined) recordSuccess(metricsFile, file, warn);
+    if (isComplete && metricsFile !== undefined) recordSuccess(metricsFile, warn);
     return exitCodes.ok;
   },
 });
@@ -88,26 +91,26 @@ async function exportToFile(client: NodeClient, args: FileArgs, session: Session
 }
 
 /** An alert on the age of this metric also catches backups that were killed or never started. */
-function recordSuccess(path: string, exportPath: string, warn: Warn): void {
+function recordSuccess(path: string, warn: Warn): void {
   const name = 'quorate_backup_last_success_timestamp_seconds';
   const seconds = Math.floor(new SystemClock().realtimeMs() / 1_000);
   const help = `# HELP ${name} Time of the last successful export.`;
   const text = `${help}\n# TYPE ${name} gauge\n${name} ${seconds}\n`;
   if (isStream(path)) appendFileSync(path, text);
-  else if (isExport(path, exportPath))
-    warn(`no metric is recorded, because ${path} is the export: name another --metrics-file`);
   else replaceFile(path, text, 0o644, warn);
 }
 
 /** Compares inodes, because a file can have several paths, or be the target of stdout. */
 function isExport(path: string, exportPath: string): boolean {
-  if (!existsSync(path)) return false;
-  const { dev, ino } = statSync(path, { bigint: true });
-  const exported =
-    exportPath === '-'
-      ? fstatSync(process.stdout.fd, { bigint: true })
-      : statSync(exportPath, { bigint: true, throwIfNoEntry: false });
-  return dev === exported?.dev && ino === exported.ino;
+  if (isStream(path)) return false;
+  const idOf = (each: string): string => {
+    const options = { bigint: true, throwIfNoEntry: false } as const;
+    const stats = each === '-' ? fstatSync(process.stdout.fd, options) : statSync(each, options);
+    if (stats !== undefined) return `${stats.dev}:${stats.ino}`;
+    // On some file systems, names ignore case.
+    return `${idOf(dirname(each))}/${basename(each).toLowerCase()}`;
+  };
+  return idOf(resolve(path)) === idOf(exportPath);
 }
 
 async function exportTo(

@@ -41,7 +41,7 @@ export const importCommand = defineCommand({
     ['$0 import settings.csv --overwrite', 'a spreadsheet with key and value columns'],
   ],
   notes:
-    'An export keeps its versions and never replaces newer records, so it is safe to import again. Records without versions are new writes, as with --as-new. Invalid records are skipped and reported by line. The exit code is 4 if records were skipped or the file is incomplete, 3 if records are only ahead of the clock, and 5 if the cluster failed after records may have been stored.',
+    'An export keeps its versions and never replaces newer records, so it is safe to import again. Records without versions are new writes, as with --as-new. An ambiguous file is refused before anything is written. Invalid records are skipped and reported by line. The exit code is 4 if the file is refused or incomplete or records were skipped, 3 if records are only ahead of the clock, and 5 if the cluster failed after records may have been stored.',
   run: async (args, session, execution) => {
     limitYoungGeneration();
     if (args.file === '-' && session.isConsole) {

@@ -90,7 +90,7 @@ async function* readExport(
   // Loaded on demand, so that other commands start without the parsers.
   const { ImportSource } = await import('../backup/import-source.ts');
   const report = new ImportReport((line) => session.say(line));
-  const options = { allowIncomplete, nowMs: new SystemClock().realtimeMs() };
+  const options = { allowIncomplete, legacyKeys: false, nowMs: new SystemClock().realtimeMs() };
   for await (const items of new ImportSource(path, options, report).items()) {
     const entries: ImportedEntry[] = [];
     for (const item of items) {

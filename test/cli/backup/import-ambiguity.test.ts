@@ -1,4 +1,4 @@
-/** Input with two readings imports by a fixed preference, and warns if the results differ. */
+/** Input with one reading is imported. Input with several is refused whole, with advice that works. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -9,110 +9,186 @@ import { temporaryFolder } from '../../support/processes.ts';
 const folder = temporaryFolder();
 after(() => folder.remove());
 
-type Sample = readonly [
-  name: string,
-  text: string,
-  values: Record<string, string>,
-  messages: RegExp,
-  options?: Partial<SourceOptions>,
-];
+type Values = Record<string, string>;
+type Options = Partial<SourceOptions>;
 
-const silent = /^$/;
-const csv = { format: 'csv' } as const;
-const consul = '[{"key":"a","value":"aGVsbG8="},{"key":"b","value":null}]';
 const longKey = 'k'.repeat(30);
+const record = '{"key":"a","value":"1"}';
+const etcd = (fields: string, rest = '') =>
+  `{"header":{"raft_term":2},"kvs":[{"key":"YQ==","create_revision":1${fields}}]${rest}}`;
+/** More rows than detection samples. */
+const filler = (row: string) => `${row}\n`.repeat(70_000 / row.length);
 
-const samples: readonly Sample[] = [
-  ['in', 'roles:ada,read|write\n', { 'roles:ada': 'read|write' }, /using ","/, csv],
-  ['in', 'price:a;1,50\n', { 'price:a': '1,50' }, /using ";"/, csv],
-  ['in.csv', 'Doe, Jane;42\n', { 'Doe, Jane': '42' }, /using ";"/],
-  ['in', 'auth0|17,admin\n', { 'auth0|17': 'admin' }, /using ","/],
-  ['in', 'cache:eviction,ttl\n', { 'cache:eviction': 'ttl' }, /may be a header/, csv],
-  ['in.csv', 'key,abc\n', { key: 'abc' }, /may be a header/],
-  ['in.tsv', 'key\tvalue\tnote\na\t30\t"s, not ms"\n', { a: '30' }, /^.*"note" is ignored$/],
-  ['in.tsv', 'key\tvalue\r\na\t"{""max"": 5}"\r\n', { a: '{"max": 5}' }, /quotes are removed/],
-  ['in', 'key\tvalue\na\t"all:\n\tmake"\n', { a: 'all:\n\tmake' }, /quotes are removed/],
-  ['in', 'key\tvalue\na\t"x\ny"\nb\t5" disk\n', { a: 'x\ny', b: '5" disk' }, /quotes are removed/],
-  ['in', 'key\tvalue\na\t"x"\nb\t5" disk\n', { a: '"x"', b: '5" disk' }, /quotes are kept/],
-  ['in.tsv', 'a\t"x\nb\ty"\n', { a: 'x\nb\ty' }, /spans lines that look like rows/],
-  ['in.tsv', 'a\tC:\\temp\\new\n', { a: 'C:\\temp\\new' }, /--format escaped/],
-  ['in', 'HOSTS=a,b\n', { HOSTS: 'a,b' }, /read as env/],
-  ['in', `${longKey}=1  # note\n`, { [longKey]: '1' }, /read as env/],
-  ['in', `${longKey}  a.  b\n`, { [longKey]: 'a.  b' }, /key may extend/],
-  ['in.env', 'A="C:\\temp"\n', { A: 'C:\\temp' }, /line 1 may have escapes/],
-  ['in.env', "A='it\\'s'\nB=`a\\`b`\n", { A: "it\\'s", B: 'a\\`b' }, /line 1 may have escapes/],
-  ['in.env', "A='C:\\'\nB=5'\n", { A: 'C:\\', B: "5'" }, silent],
-  ['in.jsonl', '{"key":"a","value":"1","by":"ada"}\n', { a: '1' }, /one record, without "by"/],
-  ['in', '{"key":"a","value":"1","ttl":false}', { a: '1' }, silent],
-  ['in', '{"key":"a","ttl":"1h"}', { key: 'a', ttl: '1h' }, /record without a value/],
-  ['in.json', consul, { a: 'aGVsbG8=', b: 'null' }, /base64 \(--format consul\)/],
-  ['in.json', '[{"Key":"a","Session":"1"}]', { a: '' }, /will not expire/, { format: 'consul' }],
-  ['in.json', consul, { a: 'hello', b: '' }, silent, { format: 'consul' }],
-  ['in.json', consul, { a: 'aGVsbG8=', b: 'null' }, silent, { format: 'json' }],
-  ['in', '{"Key":"a","Value":"Pz8\\/"}\n'.repeat(2), { a: 'Pz8/' }, /--format consul/],
-  [
-    'in',
-    '[{"key":"a","value":"true"},{"key":"b","value":"1234"}]',
-    { a: 'true', b: '1234' },
-    silent,
-  ],
-  ['in.properties', 'url=http\\://db\\:80\n', { url: 'http://db:80' }, /"url" on line 1/],
-  ['in.properties', 'port=8080 #default\n', { port: '8080 #default' }, /"port" on line 1/],
-  ['in.properties', 'a=1\nb="Shop" #shown\n', { a: '1', b: '"Shop" #shown' }, /"b" on line 2/],
-  ['in.properties', 'login=CORP\\tom\n', { login: 'CORP\tom' }, /differ from .env/],
-  ['in.properties', 'login=CORP\\tom\n', { login: 'CORP\tom' }, silent, { format: 'properties' }],
+const unambiguous: readonly (readonly [name: string, text: string, values: Values])[] = [
+  ['in', 'cache:eviction,ttl\n', { 'cache:eviction': 'ttl' }],
+  ['in', 'theme,dark\nsize,10\n', { theme: 'dark', size: '10' }],
+  ['in', 'Settings\nSaved on,2027-01-04\n\nValue,Name\nEUR,currency\n', { currency: 'EUR' }],
+  ['in', 'id,key,value\n1,a,2\n', { a: '2' }],
+  ['in', 'key,value\na, 1\nb,2\nc,3\n', { a: ' 1', b: '2', c: '3' }],
+  ['in', 'key,value\na,"Dear Ann,\nThanks, Bob"\n', { a: 'Dear Ann,\nThanks, Bob' }],
+  ['in', 'key,value\na,"C:\\"\nb,"\\""x\\"""\n', { a: 'C:\\', b: '\\"x\\"' }],
+  ['in', 'key,value\na,{"t":"x\\"y"}\nb,5" disk\n', { a: '{"t":"x\\"y"}', b: '5" disk' }],
+  ['in.tsv', 'Doe, Jane\t42\n', { 'Doe, Jane': '42' }],
+  ['in.tsv', 'key\tvalue\tnote\na\t30\t"s, not ms"\n', { a: '30' }],
+  ['in', 'key\tvalue\na\t"all:\n\tmake"\n', { a: 'all:\n\tmake' }],
+  ['in', 'key\tvalue\na\t"x"\nb\t5" disk\n', { a: '"x"', b: '5" disk' }],
+  ['in', `${longKey}=1  # note\n`, { [longKey]: '1' }],
+  ['in.env', "A='it\\'s'\nB=`a\\`b`\nC='$\x7bD}'\n", { A: "it\\'s", B: 'a\\`b', C: '$\x7bD}' }],
+  ['in.env', "A='1\nReply \\'stop\\'\nto end.'\n", { A: "1\nReply \\'stop\\'\nto end." }],
+  ['in.env', "A='C:\\'\nB='x'\nB=2\n", { A: 'C:\\', B: '2' }],
+  ['in.jsonl', '{"key":"a","value":"1","by":"ada"}\n', { a: '1' }],
+  ['in', '{"key":"a","value":"1","ttl":false}', { a: '1' }],
+  ['in', '{"key":"a","value":"1","ttl_seconds":12.345}', { a: '1' }],
+  ['in', '{"key":"a","ttl":"1h"}', { key: 'a', ttl: '1h' }],
+  ['in', '[{"key":"a","value":"aGVsbG8="}]', { a: 'aGVsbG8=' }],
+  ['in', '{"a":{"flags":1,"value":"aGk="}}', { a: '{"flags":1,"value":"aGk="}' }],
+  ['in', `${record}\r{"key":"b","value":"2"}\r`, { a: '1', b: '2' }],
+  ['in', `${record}\r`.repeat(10_000), { a: '1' }],
+  ['in', '["a",1]\r["b",2]\r', { a: '1', b: '2' }],
+  ['in', '{\r "key": "a",\r "value": 1\r}\r'.repeat(2), { a: '1' }],
+  ['in.properties', 'url=http\\://db\\:80\n', { url: 'http://db:80' }],
+  ['in.properties', '! note\r\na\\ b : 1,\\\r\n  2\r\nc=x#y\r\n', { 'a b': '1,2', c: 'x#y' }],
   [
     'in.properties',
-    '# note\r\na = Zürich\r\nb=1,2\r\nc=\r\n',
+    '# note\na = Z\\u00FCrich\nb: 1,2\nc=1\nc=\n',
     { a: 'Zürich', b: '1,2', c: '' },
-    silent,
   ],
-  ['in.properties', 'user:1\tAda\n', { user: '1\tAda' }, /--format tsv/],
-  [
-    'in',
-    '// a, b\n{"a":1,"b":2}\n',
-    { '// a': ' b', '{"a":1': '"b":2}' },
-    /may be JSON with a comment/,
-  ],
-  ['in', 'url=http\\://db\\:80\n', { url: 'http\\://db\\:80' }, /--format properties/],
-  ['in', 'name=Z\\u00FCrich\n', { name: 'Zürich' }, silent, { format: 'properties' }],
-  [
-    'in.properties',
-    '! note\r\na\\ b : 1,\\\r\n  2\r\nc=x#y\r\n',
-    { 'a b': '1,2', c: 'x#y' },
-    silent,
-  ],
-  ['in.properties', 'a=\\\\host\\share\n', { a: '\\\\host\\share' }, /read as .env/],
-  ['in.properties', 'a=\\\\host\\\\share\n', { a: '\\host\\share' }, /differ from .env/],
-  ['in.properties', 'user:1=Ada\n', { 'user:1': 'Ada' }, /read as .env/],
-  ['in.properties', 'a="x\ny"\nb=1\n', { a: 'x\ny', b: '1' }, /read as .env/],
-  ['in.properties', 'a=.\\temp\\new\n', { a: '.\\temp\\new' }, /read as .env/],
-  ['in.properties', 'key,value\na,1\n', { a: '1' }, silent],
-  ['in.properties', 'a: 1,2\n', { a: '1,2' }, /--format csv/],
-  ['in.properties', 'a=1 \n', { a: '1' }, /read as .env/],
-  ['in', '{"a":{"flags":1,"value":"aGk="}}', { a: '{"flags":1,"value":"aGk="}' }, /base64/],
-  ['in.properties', 'a=1\na=2\n', { a: '2' }, /line 2 repeats a name/],
-  ['in.properties', 'a=1\nMy settings\n', { a: '1', My: 'settings' }, /line 2 has no = or :/],
-  ['in.properties', 'a="x"\nb=C:\\temp\n', { a: 'x', b: 'C:\\temp' }, /read as .env/],
-  ['in.properties', 'a="x"\nb=1\\:2\n', { a: '"x"', b: '1:2' }, /line 1: as in Java/],
 ];
 
-describe('an import with two readings', () => {
-  for (const [name, text, expected, messages, options] of samples) {
-    it(`reads ${name} with ${JSON.stringify(text)} as ${options?.format ?? 'detected'}`, async () => {
-      const result = await readImport(join(folder.path, name), text, options);
-      assert.deepEqual([result.values, result.code], [expected, 0], result.messages);
-      assert.match(result.messages, messages);
+const [csv, tsv, unquoted, env, json, jsonl, properties] = (
+  ['csv', 'tsv', 'unquoted', 'env', 'json', 'jsonl', 'properties'] as const
+).map((format) => ({ format })) as [Options, Options, Options, Options, Options, Options, Options];
+const drop = { dropUnknownExpiry: true };
+const headerless = { headerless: true };
+
+/** Each file has the options that its refusal must name, and the values that they give. */
+const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Values])[]])[] = [
+  [
+    'in.csv',
+    'price:a;1,50\n',
+    [{ delimiter: ';' }, { 'price:a': '1,50' }],
+    [{ delimiter: ',' }, { 'price:a;1': '50' }],
+  ],
+  ['in', 'auth0|17,admin\n', [{ delimiter: ',' }, { 'auth0|17': 'admin' }]],
+  [
+    'in',
+    'value,comment\n1,a\n',
+    [{ keyColumn: 'comment', valueColumn: 'value' }, { a: '1' }],
+    [headerless, { value: 'comment', 1: 'a' }],
+  ],
+  ['in', 'Artikel;Preis\nTee;3\n', [{ keyColumn: 'Artikel', valueColumn: 'Preis' }, { Tee: '3' }]],
+  [
+    'in',
+    'sku,price\na,1\nb,2\n',
+    [
+      { keyColumn: 'sku', valueColumn: 'price' },
+      { a: '1', b: '2' },
+    ],
+  ],
+  [
+    'in',
+    'Saved on,2027-01-04\nValue,Name\nEUR,currency\n',
+    [{ keyColumn: 'Name', valueColumn: 'Value' }, { currency: 'EUR' }],
+    [headerless, { 'Saved on': '2027-01-04', Value: 'Name', EUR: 'currency' }],
+  ],
+  ['in', 'id,name,value\n1,a,2\n', [{ keyColumn: 'name' }, { a: '2' }]],
+  ['in', 'a, 1\nb, 2\n', [csv, { a: ' 1', b: ' 2' }]],
+  ['in', 'key,value\na,{\\"b\\":1}\n', [unquoted, { a: '{\\"b\\":1}' }]],
+  ['in', 'key,value\na,"say \\"hi\\" now"\n', [unquoted, { a: '"say \\"hi\\" now"' }]],
+  ['in', 'key,value\na,"say "hi" now"\n', [unquoted, { a: '"say "hi" now"' }]],
+  ['in', 'a,"x\nb,y"\n', [csv, { a: 'x\nb,y' }], [unquoted, { a: '"x', b: 'y"' }]],
+  ['in.csv', 'key,value\na,1\nb,x\0\n', [csv, { a: '1', b: 'x\0' }]],
+  ['in.tsv', 'a\t"x"\n', [tsv, { a: 'x' }], [unquoted, { a: '"x"' }]],
+  ['in', 'key\tvalue\na\t"x\ny"\nb\t5" disk\n', [tsv, { a: 'x\ny', b: '5" disk' }]],
+  ['in.tsv', 'a\tx\\ty\n', [{ format: 'escaped' }, { a: 'x\ty' }], [unquoted, { a: 'x\\ty' }]],
+  ['in', 'HOSTS=a,b\n', [env, { HOSTS: 'a,b' }], [csv, { 'HOSTS=a': 'b' }]],
+  ['in', `${longKey}  a.  b\n`, [{ format: 'list' }, { [longKey]: 'a.  b' }]],
+  ['in.env', 'A=1\nB="C:\\temp"\n', [env, { A: '1', B: 'C:\\temp' }]],
+  ['in.env', 'A=1\nB=$\x7bA}/x\n', [env, { A: '1', B: '$\x7bA}/x' }]],
+  ['in.env', "A='C:\\'\nB=5'\n", [env, { A: "C:\\'\nB=5" }]],
+  ['in', 'a=b\\:1\n', [env, { a: 'b\\:1' }], [properties, { a: 'b:1' }]],
+  ['in.properties', 'a="x"\n', [env, { a: 'x' }], [properties, { a: '"x"' }]],
+  ['in.properties', 'a=1 #default\n', [env, { a: '1' }], [properties, { a: '1 #default' }]],
+  ['in.properties', 'user:1=Ada\n', [env, { 'user:1': 'Ada' }], [properties, { user: '1=Ada' }]],
+  ['in.properties', 'a=.\\temp\n', [env, { a: '.\\temp' }]],
+  ['in.properties', 'key,value\na,1\n', [csv, { a: '1' }]],
+  ['in.properties', 'a=1\nMy settings\n', [properties, { a: '1', My: 'settings' }]],
+  [
+    'in',
+    '{"key":"a","value":"1","by":"ada"}',
+    [jsonl, { a: '1' }],
+    [json, { key: 'a', value: '1', by: 'ada' }],
+  ],
+  [
+    'in.jsonl',
+    '{"Key":"a","Flags":0,"Value":"Pz8\\/"}\n',
+    [{ format: 'consul' }, { a: '???' }],
+    [jsonl, { a: 'Pz8/' }],
+  ],
+  ['in', '[{"Key":"a","Flags":0,"Value":"MQ==","Session":"1"}]', [drop, { a: '1' }]],
+  ['in', etcd(',"value":"MQ==","lease":7'), [drop, { a: '1' }]],
+  ['in', etcd(''), [{ allowIncomplete: true }, { a: '' }]],
+  ['in', etcd(',"value":"MQ=="', ',"more":true'), [{ allowIncomplete: true }, { a: '1' }]],
+  [
+    'in',
+    '{"a":1,"b":{"type":"string","value":"v","ttl":60}}',
+    [
+      { ...json, ...drop },
+      { a: '1', b: '{"type":"string","value":"v","ttl":60}' },
+    ],
+  ],
+  ['in', `key;value;ttl_seconds\n${filler('a;1;')}b;2;86.400\n`, [drop, { a: '1', b: '2' }]],
+  ['in', `${filler(record)}{"key":"b","value":2,"lifetime":5}\n`, [drop, { a: '1', b: '2' }]],
+];
+
+const read = (name: string, text: string, options?: Options) =>
+  readImport(join(folder.path, name), text, options);
+const title = (name: string, text: string) => `${name} with ${JSON.stringify(text.slice(0, 60))}`;
+
+describe('an import', () => {
+  for (const [name, text, expected] of unambiguous) {
+    it(`reads ${title(name, text)}`, async () => {
+      const { values, code, messages } = await read(name, text);
+      assert.deepEqual([values, code], [expected, 0], messages);
+      assert.doesNotMatch(messages, /warning/);
     });
   }
 
-  it('keeps the shell syntax of a properties file that is longer than the sample', async () => {
-    const lines = Array.from({ length: 3_000 }, (_, index) => `${'name'.repeat(9)}${index}="v"\n`);
-    const { values } = await readImport(join(folder.path, 'in.properties'), lines.join(''));
-    assert.deepEqual(Object.values(values), Array(3_000).fill('v'));
+  for (const [name, text, ...readings] of ambiguous) {
+    it(`reads ${title(name, text)} only as advised`, async () => {
+      const refused = await read(name, text);
+      assert.deepEqual([refused.entries.length, refused.code], [0, 4], refused.messages);
+      for (const [options, expected] of readings) {
+        for (const option of Object.keys(options)) {
+          const flag = `--${option.replace(/[A-Z]/g, '-$&').toLowerCase()}`;
+          assert.ok(refused.messages.includes(flag), refused.messages);
+        }
+        const { values, code, messages } = await read(name, text, options);
+        assert.deepEqual([values, code], [expected, 0], messages);
+        assert.doesNotMatch(messages, /warning/);
+      }
+    });
+  }
+
+  it('applies a known expiry when it drops an unknown one', async () => {
+    const text = 'key,value,TTL (s),note\na,1,60,x\nb,2,-1,\n';
+    const { entries, messages } = await read('in', text, drop);
+    assert.deepEqual(
+      entries.map(({ expireTimeMs }) => expireTimeMs),
+      [61_000, undefined],
+    );
+    assert.equal(messages, 'quorate: the field "note" is not imported');
   });
 
-  it('names the comment, code fence or line end that makes JSON invalid', async () => {
+  it('does not take the value column for an expiry', async () => {
+    const { entries } = await read('in', 'key,expires\na,1h\n', { valueColumn: 'expires' });
+    assert.deepEqual(
+      entries.map(({ expireTimeMs }) => expireTimeMs),
+      [undefined],
+    );
+  });
+
+  it('names the comment or code fence that makes a file invalid', async () => {
     const record = '{"key":"a","value":"http://b"}';
     for (const [text, message] of [
       ['// note\n{"a":1,"b":2}\n', /line 1: .*comments are not allowed/],
@@ -122,10 +198,10 @@ describe('an import with two readings', () => {
       [`${record} // note\n${record}\n`, /line 1 is invalid: .*comments are not allowed/],
       ['```json\n{"a":1}\n```\n', /line 1: .*Markdown code fence/],
       ['```\n[\n ["a", 1]\n]\n```\n', /line 1: .*Markdown code fence/],
-      [`~~~\n${record}\n~~~\n`, /line 3 is invalid: a Markdown code fence/],
-      [`${record}\r${record}\r`, /end lines with a line feed/],
-      [`${record}\r`.repeat(300_000), /end lines with a line feed/],
-      ['["a",1]\r["b",2]\r', /end lines with a line feed/],
+      [`~~~\n${record}\n~~~\n`, /line 1: a Markdown code fence/],
+      ['```csv\nkey,value\na,1\n```\n', /line 1: a Markdown code fence/],
+      ['Data:\n```\nkey,value\na,1\n```\n', /line 5 is invalid: a Markdown code fence/],
+      ['// a, b\n{"a":1,"b":2}\n', /line 1: .*comments are not allowed/],
       [`${record}\n${record.slice(0, -2)}\n`, /line 2 is invalid: it is not a JSON object/],
     ] as const) {
       const { code, messages } = await readImport(join(folder.path, 'in'), text);

@@ -1,5 +1,4 @@
-/** Whatever Quorate or a common tool prints is imported unchanged, or refused, or draws a warning
- * that names the flag for the other reading. */
+/** Whatever Quorate or a common tool prints is imported unchanged, or refused. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -53,7 +52,7 @@ function delimited(
   const common = { options, ...(unwritable && { unwritable }) };
   return {
     [name]: { ...common, print: (pairs) => print([['key', 'value'], ...pairs]) },
-    [`${name} without a header`]: { ...common, print },
+    [`${name} without a header`]: { ...common, options: { ...options, headerless: true }, print },
   };
 }
 
@@ -131,7 +130,7 @@ const runs = 40;
 const folder = temporaryFolder();
 after(() => folder.remove());
 
-describe('an import round-trips, rejects its input or warns', () => {
+describe('an import round-trips or refuses its input', () => {
   for (const [name, { print, options, unwritable }] of Object.entries(writers)) {
     it(name, async () => {
       const pair = fc.tuple(keys, values).filter((each) => !unwritable?.test(each.join('\0')));
@@ -142,12 +141,11 @@ describe('an import round-trips, rejects its input or warns', () => {
         const expected = Object.fromEntries(pairs);
         const path = join(folder.path, 'input');
         const detected = await readImport(path, text);
-        const isDoubtful = /warning: .*--(format|delimiter)/.test(detected.messages);
-        const isAccepted = detected.code === 0 && !isDoubtful;
+        const isAccepted = detected.code === 0;
         if (isAccepted) accepted++;
         // A refusal may keep other rows, but none of them may be altered.
         const stored = isAccepted ? detected.values : { ...expected, ...detected.values };
-        if (!isDoubtful) assert.deepEqual(stored, expected, text);
+        assert.deepEqual(stored, expected, text);
         if (isAccepted || options === undefined) return;
         const named = await readImport(path, text, options);
         assert.deepEqual([named.values, named.code], [expected, 0], text + named.messages);

@@ -77,7 +77,7 @@ describe('import formats', () => {
     for (const content of ['value,ttl\nZürich,1h\n', 'ttl,value\n1h,Zürich\n']) {
       const { values, messages } = await read(content);
       assert.deepEqual(values, {});
-      assert.match(messages, /looks like a header, but lacks the key/);
+      assert.match(messages, /may be a header/);
     }
   });
 
@@ -102,7 +102,7 @@ describe('import formats', () => {
 
   it('reads the output of a real etcdctl', async () => {
     const path = new URL('../../../../test/fixtures/import/etcdctl-get.txt', import.meta.url);
-    const { values, messages } = await read(readFileSync(path));
+    const { values } = await read(readFileSync(path), { dropUnknownExpiry: true });
     assert.deepEqual(values, {
       '/app/city': 'Zürich',
       '/app/empty': '',
@@ -110,7 +110,7 @@ describe('import formats', () => {
       '/app/leased': 'x',
       '/app/raw': 'hex:ff0001',
     });
-    assert.match(messages, /leased keys will not expire/);
+    assert.match((await read(readFileSync(path))).messages, /etcd lease/);
   });
 
   it('keeps long numbers, special names and leading punctuation exact', async () => {
@@ -151,11 +151,21 @@ describe('import formats', () => {
     }
   });
 
-  it('warns of every expiry that it ignores', async () => {
-    assert.match((await read('key,value,ttl,ttl\na,1,,1h\n')).messages, /"ttl" is ignored/);
-    assert.match((await read('key,value,ttl,ttl_ms\na,1,1h,5\n')).messages, /ttlms is ignored/);
-    const typed = '{"key":"a","kind":"text","value":"1","expiry":5}\n';
-    assert.match((await read(typed.repeat(2))).messages, /"expiry" is ignored/);
+  it('keeps long numbers in an export record without their text', async () => {
+    const record = (digits: string) =>
+      `{"key":"a","tombstone":false,"kind":"json","value":[${digits}],"version":"0000019b00000000-a"}`;
+    for (const digits of ['12345678901234567891', '0.12345678901234567891'])
+      assert.deepEqual((await read(record(digits))).values, { a: `[${digits}]` });
+  });
+
+  it('refuses a record with two different expiries', async () => {
+    for (const text of ['key,value,ttl,ttl\na,1,2h,1h\n', 'key,value,ttl,ttl_ms\na,1,1h,5\n']) {
+      const { entries, messages } = await read(text, { dropUnknownExpiry: true });
+      assert.deepEqual(entries, []);
+      assert.match(messages, /line 2: .* both set an expiry/);
+    }
+    const { entries } = await read('key,value,ttl,ttl\na,1,,1s\n');
+    assert.equal(entries[0]?.expireTimeMs, 2_000);
   });
 
   const strayQuotes = 'key\tvalue\na\t"open\nb\tplain\nc\t24"\n';
@@ -190,9 +200,8 @@ describe('import formats', () => {
       const { values, code, messages } = await read(text);
       assert.deepEqual([values, code], [{ a: value }, 0], messages);
     }
-    for (const text of ['a|b,{"x":1}\n', 'Monitor, 24";199\n']) {
-      assert.match((await read(text)).messages, /--delimiter/);
-    }
+    assert.match((await read('Monitor, 24";199\n')).messages, /--delimiter/);
+    assert.match((await read('a|b,{"x":1}\n')).messages, /--delimiter/);
   });
 
   it('stores nothing from a TSV file whose stray quotes are beyond the sample', async () => {
@@ -216,26 +225,20 @@ describe('import formats', () => {
     }
   });
 
-  it('warns if a quoted value spans lines that look like rows', async () => {
-    const warning = /spans lines that look like rows, the first on line 2/;
-    assert.match((await read(strayQuotes, { format: 'tsv' })).messages, warning);
-    assert.match((await read(strayQuotes.replaceAll('\t', ','))).messages, warning);
-  });
-
   const invalid: readonly (readonly [string | Buffer, RegExp])[] = [
     ['key,value\r\na,"1\r\n2"\r\n\r\nb,1,5\r\n', /line 5 .* too many columns/],
     ['key,value\na,1\nb,"open\nc,3\n', /line 3: a quote is not closed/],
     [Buffer.from('key,value\na,\xfc\n', 'latin1'), /line 2 .* not UTF-8/],
-    ['key,value,ttl\na,1,soon\n', /line 2 .* TTL is invalid/],
+    ['key,value,ttl\na,1,soon\n', /line 2: its TTL is invalid/],
     [`${'a'.padEnd(24)}  1\r`.repeat(2), /line 1 .* several rows/],
     [`${'key'.padEnd(20)}  token  version  expires  value\n`, /use entries -o json/],
-    ['Option,Value\na,1\n', /"Option,Value" looks like a header/],
-    ['config_key,value\na,1\n', /looks like a header/],
-    ['key,ttl\na,1h\n', /"key,ttl" looks like a header/],
-    ['Name;Expires at\na;2030-01-31T12:00:00Z\n', /"Name;Expires at" looks like a header/],
-    [' key | value\n-----+------\n a   | 1\n', /table with padded cells/],
+    ['Option,Value\na,1\n', /"Option,Value" may be a header/],
+    ['config_key,value\na,1\n', /may be a header/],
+    ['key,ttl\na,1h\n', /"key,ttl" may be a header/],
+    ['Name;Expires at\na;2030-01-31T12:00:00Z\n', /"Name;Expires at" may be a header/],
+    [' key | value\n-----+------\n a   | 1\n', /may be padding/],
     ['{"key":"a","version":"01a2831266d10000-replica0"}', /line 1 .* has no value/],
-    ['{"key":"a","value":"1","ttl":{"hours":1}}', /"ttl" is neither text nor a number/],
+    ['{"key":"a","value":"1","ttl":{"hours":1}}', /its TTL is invalid/],
     ['{"key":"a","tombstone":false,"kind":"text","value":"1","ttl":"1h"}', /cannot have "ttl"/],
     ['{\n "key": "a",\n "value": 1\n}\n{\n "key": "b"\n{\n "key": "c"\n}', /line 5 .*\n.*line 7 /],
     ['a,b,c\n1,2,3\n', /format is not recognized/],
@@ -295,8 +298,16 @@ describe('an export without checksums', () => {
     assert.equal(await hasAlias(line('97', murmur3(Uint8Array.of(97)) >>> 24, 'x')), true);
     assert.equal(await hasAlias(number + later), true);
     assert.equal(await hasAlias(later + number), false);
-    assert.equal(await hasAlias(number), false);
-    assert.match((await read(number)).messages, /--legacy-keys yes/);
+  });
+
+  it('needs --legacy-keys only if its keys depend on a release that it does not reveal', async () => {
+    const number = line('97', 97, 'x');
+    const { entries, messages } = await read(number);
+    assert.deepEqual(entries, []);
+    assert.match(messages, /--legacy-keys yes/);
+    assert.deepEqual((await read(number, { legacyKeys: true })).values, { 97: 'x', a: 'x' });
+    assert.deepEqual((await read(number, { legacyKeys: false })).values, { 97: 'x' });
+    assert.deepEqual((await read(line('ab', 97, 'x'))).values, { ab: 'x' });
   });
 });
 

@@ -250,7 +250,6 @@ describe('an import', () => {
     writeFileSync(path, keys.map((key) => JSON.stringify({ key, ...record })).join('\n'));
     await run();
     assert.equal(modes.length, 2);
-    assert.match(said.join(), /line 3 repeats the key é/);
   });
 
   it('reports invalid lines by number and stores the others', async () => {

@@ -41,14 +41,13 @@ it('quorate import reports where to resume when interrupted in a console', async
   assert.match(said.at(-1) ?? '', new RegExp(`^quorate: interrupted; ${advice}`));
 });
 
-it('quorate import warns of a wildcard, and of CSV flags for JSON', async (t) => {
+it('quorate import refuses flags that do not apply to its input', async (t) => {
   const folder = temporaryFolder();
   t.after(folder.remove);
   const path = join(folder.path, 'all.ndjson');
   writeFileSync(path, '{"key":"user:1","value":"v"}\n');
-  const line = `import ${path} --verify --prefix user:* --key-column id`;
-  const { code, stderr } = await runLine([importCommand], line);
-  assert.equal(code, 0);
-  assert.match(stderr, /is not a wildcard/);
-  assert.match(stderr, /--key-column.* are ignored for jsonl input/);
+  for (const flags of ['--key-column id', '--headerless', '--legacy-keys yes']) {
+    const running = runLine([importCommand], `import ${path} --verify ${flags}`);
+    await assert.rejects(running, /do not apply to jsonl|need an export of the first release/);
+  }
 });

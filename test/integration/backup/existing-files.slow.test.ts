@@ -121,9 +121,13 @@ describe('export and salvage among existing files', () => {
 
   it('--metrics-file does not replace the export', async () => {
     symlinkSync('.', path('alias'));
-    const { stderr } = await run(`export ${path('same')} --metrics-file ${path('alias/same')}`);
-    assert.equal(read('same'), whole);
-    assert.match(stderr, /no metric is recorded/);
+    const line = `export ${path('same')} --metrics-file ${path('alias/same')}`;
+    await assert.rejects(run(line), /is the export: name another --metrics-file/);
+    assert.equal(existsSync(path('same')), false);
+  });
+
+  it('--resume is refused for stdout', async () => {
+    await assert.rejects(run('export - --resume'), /cannot be resumed/);
   });
 
   it('salvage keeps an interrupted export of the same name', async () => {

@@ -2,7 +2,7 @@
  * A stream that is awaited once for each chunk of input, because a promise for each element would
  * cost more than parsing the element.
  *
- * Chunks may be lazy, which keeps a reader's warnings and errors in input order. A consumer must
+ * Chunks may be lazy, which keeps a reader's errors in input order. A consumer must
  * therefore finish each chunk before it requests the next one.
  */
 export type Chunked<Element> = AsyncIterable<Iterable<Element>>;

@@ -1,16 +1,15 @@
 /**
  * Tools disagree on how to write tab- and bar-separated text. Spreadsheets quote cells as in CSV;
  * `jq @tsv`, MySQL and PostgreSQL's COPY use backslash escapes; awk and sqlite3 print cells unchanged.
- * A wrong guess would alter values or merge rows, so the whole input is examined before any of it is
- * imported. If it fits two dialects that give different results, quotes enclose cells and backslashes
- * are literal, with a warning. Naming the dialect with `--format` avoids this pass, and the copy of a pipe
- * that it needs.
+ * A wrong guess would alter values or merge rows, so the whole input is examined, and refused if it
+ * fits two dialects that give different results.
  */
-import { elementsOf } from './chunked.ts';
+import type { Options } from 'csv-parse';
 import { type CsvLayout, isQuotingOptional } from './csv-layout.ts';
-import { columnProblem, mayHideRows, rowsOf } from './csv-rows.ts';
+import { columnProblem, mayHideRows, type Row, rowsOf } from './csv-rows.ts';
+import type { ImportFormat } from './import-flags.ts';
 import type { ImportInput } from './import-input.ts';
-import { type ReadContext, UnreadableInput } from './import-item.ts';
+import { UnreadableInput } from './import-item.ts';
 import { alteredValue } from './list-output.ts';
 
 export type CsvDialect = 'quoted' | 'unquoted' | 'escaped';
@@ -33,122 +32,127 @@ export function unescapeCell(cell: string): string | undefined {
   return isValid ? text : undefined;
 }
 
+const strict = { relaxQuotes: false };
+const literal = { quote: false };
+
 /**
- * @param isNamed whether the file's extension says that it is CSV or TSV.
- * @throws UnreadableInput if no dialect fits, or the default one is probably wrong.
+ * @param format the format that the user named, if any.
+ * @throws UnreadableInput unless exactly one reading fits.
  */
-export async function detectDialect(
+export async function chooseDialect(
   input: ImportInput,
   layout: CsvLayout,
-  isNamed: boolean,
-  { warn }: ReadContext,
+  format: ImportFormat | undefined,
 ): Promise<CsvDialect> {
-  if (!isQuotingOptional(layout.delimiter)) return 'quoted';
-  await input.allowRereading();
-  const found = await survey(input, layout);
-  if (found === undefined) return 'quoted';
-  if (await isQuoted(input, layout, found, isNamed, warn)) return 'quoted';
-  if (layout.delimiter === '\t') checkEscapes(layout, found, isNamed, warn);
-  return 'unquoted';
-}
-
-async function isQuoted(
-  input: ImportInput,
-  layout: CsvLayout,
-  { fitsColumns, hasQuotedPair, quoteLine }: Survey,
-  isNamed: boolean,
-  warn: ReadContext['warn'],
-): Promise<boolean> {
-  if (quoteLine === undefined) return false;
-  const doubt = `line ${quoteLine}: a quote may enclose a cell or be part of it`;
-  const advice = `use --format ${layout.delimiter === '\t' ? 'tsv' : 'csv'} for quoted cells, as spreadsheets write them, or --format unquoted to keep quotes as text`;
-  const strictFit = await fitQuoted(input, layout, false);
-  if (!fitsColumns && strictFit !== 'none') return true;
-  // Stray quotes count against quoting only if the rows are valid without it.
-  const fit = fitsColumns ? strictFit : await fitQuoted(input, layout, true);
-  if (fitsColumns ? fit === 'merges rows' && !isNamed : fit === 'none') {
-    throw new UnreadableInput(`${doubt}; ${advice}`);
+  if (format === 'unquoted' || format === 'escaped') return format;
+  if (format === undefined && isQuotingOptional(layout.delimiter)) {
+    const plain = await survey(input, layout, literal);
+    if (!plain.startsQuoted) return detectDialect(input, layout, plain);
   }
-  const action = fit === 'none' ? 'kept' : 'removed';
-  if (hasQuotedPair) warn(`${doubt}; such quotes are ${action} (${advice})`);
-  return fit !== 'none';
-}
-
-function checkEscapes(
-  { header }: CsvLayout,
-  { escapeLine, listLine }: Survey,
-  isNamed: boolean,
-  warn: ReadContext['warn'],
-): void {
-  const advice =
-    'use --format escaped to decode backslash escapes, as jq and databases write them, or --format unquoted to keep the text unchanged';
-  // `quorate list -o raw` has no header, and escapes control characters but not backslashes.
-  const rawLine = header ? undefined : listLine;
-  if (rawLine !== undefined && !isNamed) {
+  if (!(await hasQuote(input))) return 'quoted';
+  const valid = await survey(input, layout, strict);
+  const { strayLine, mergedLine } = valid.isReadable ? valid : await survey(input, layout, {});
+  if (!valid.isReadable && strayLine !== undefined) {
     throw new UnreadableInput(
-      `line ${rawLine} may have escapes; ${advice}; to copy keys from Quorate, use list -o json`,
+      `line ${strayLine}: a quote inside a cell is not doubled, or is escaped with a backslash; write it as "" in a quoted cell, or use --format unquoted to keep quotes and backslashes as text`,
     );
   }
-  const line = escapeLine ?? rawLine;
-  if (line !== undefined) warn(`line ${line} may have escapes, which are not decoded (${advice})`);
+  if (format === undefined && mergedLine && (await survey(input, layout, literal)).fits)
+    throw ambiguousQuote(mergedLine, layout);
+  return 'quoted';
 }
 
-/** What the input looks like when it is read literally. */
-interface Survey {
-  readonly fitsColumns: boolean;
-  /** The first line with a cell that starts with a quote. */
-  readonly quoteLine: number | undefined;
-  /** Whether any such cell is a key or a value. */
-  readonly hasQuotedPair: boolean;
-  /** The first line with a backslash, if all backslashes are valid escapes. */
-  readonly escapeLine: number | undefined;
-  /** The first line that `quorate list` may have altered. */
-  readonly listLine: number | undefined;
-}
-
-/** @returns `undefined` if the header is quoted, which settles the dialect. */
-async function survey(input: ImportInput, layout: CsvLayout): Promise<Survey | undefined> {
-  const { keyIndex, valueIndex } = layout;
-  let [fitsColumns, hasValidEscapes, hasQuotedPair] = [true, true, false];
-  let quoteLine: number | undefined;
-  let backslashLine: number | undefined;
-  let listLine: number | undefined;
-  for await (const row of elementsOf(rowsOf(input.chunks(), layout, { quote: false }))) {
-    const { line, role, cells } = row;
-    const pair = [cells[keyIndex], cells[valueIndex]];
-    if (role === 'header' && pair.every(startsWithQuote)) return undefined;
-    if (role !== 'data') continue;
-    const text = pair.join('\t');
-    fitsColumns &&= columnProblem(row, layout) === undefined;
-    hasValidEscapes &&= cells.every((cell = '') => unescapeCell(cell) !== undefined);
-    hasQuotedPair ||= pair.some(startsWithQuote);
-    if (cells.some(startsWithQuote)) quoteLine ??= line;
-    if (text.includes('\\')) backslashLine ??= line;
-    if (alteredValue.test(text)) listLine ??= line;
+async function detectDialect(
+  input: ImportInput,
+  layout: CsvLayout,
+  plain: Survey,
+): Promise<CsvDialect> {
+  if (plain.quoteLine !== undefined) {
+    const { fits, mergedLine } = await survey(input, layout, strict);
+    if (fits && !plain.fits) return 'quoted';
+    if (fits ? plain.hasQuotedPair || mergedLine : !plain.fits)
+      throw ambiguousQuote(plain.quoteLine, layout);
   }
-  const escapeLine = hasValidEscapes ? backslashLine : undefined;
-  return { fitsColumns, hasQuotedPair, quoteLine, escapeLine, listLine };
+  // `quorate list -o raw` has no header, and escapes control characters but not backslashes.
+  const line = plain.escapeLine ?? (layout.header ? undefined : plain.listLine);
+  if (layout.delimiter !== '\t' || line === undefined) return 'unquoted';
+  throw new UnreadableInput(
+    `line ${line} may have escapes; use --format escaped to decode them, as jq and databases write them, or --format unquoted to keep the text unchanged; to copy keys from Quorate, use list -o json`,
+  );
+}
+
+function ambiguousQuote(line: number, { delimiter }: CsvLayout): UnreadableInput {
+  return new UnreadableInput(
+    `line ${line}: a quote may enclose a cell or be part of it; use --format ${delimiter === '\t' ? 'tsv' : 'csv'} for quoted cells, as spreadsheets write them, or --format unquoted to keep quotes as text`,
+  );
+}
+
+async function hasQuote(input: ImportInput): Promise<boolean> {
+  for await (const chunk of input.chunks()) if (chunk.includes('"')) return true;
+  return false;
+}
+
+async function survey(
+  input: ImportInput,
+  layout: CsvLayout,
+  quoting: Pick<Options, 'quote' | 'relaxQuotes'>,
+): Promise<Survey> {
+  const found = new Survey();
+  try {
+    for await (const rows of rowsOf(input.chunks(), layout, quoting))
+      for (const row of rows) found.add(row, layout);
+  } catch (error: unknown) {
+    if (!(error instanceof UnreadableInput)) throw error;
+    found.isReadable = found.fits = false;
+  }
+  return found;
+}
+
+/** What the input looks like under one kind of quoting. Each line is the first of its kind. */
+class Survey {
+  isReadable = true;
+  /** Whether every row has a key and matches the columns. */
+  fits = true;
+  /** Whether the first key and value, or their headers, are both in quotes. */
+  startsQuoted: boolean | undefined;
+  /** Whether a key or a value starts with a quote. */
+  hasQuotedPair = false;
+  /** A cell that starts with a quote. */
+  quoteLine: number | undefined;
+  /** A cell that starts with a quote, or has a backslash before each of its quotes. */
+  strayLine: number | undefined;
+  /** A cell that spans lines that look like rows. */
+  mergedLine: number | undefined;
+  /** A key or value that `quorate list` may have altered. */
+  listLine: number | undefined;
+  #backslashLine: number | undefined;
+  #hasValidEscapes = true;
+
+  /** A key or value with a backslash, if all backslashes are valid escapes. */
+  get escapeLine(): number | undefined {
+    return this.#hasValidEscapes ? this.#backslashLine : undefined;
+  }
+
+  add(row: Row, layout: CsvLayout): void {
+    const { line, cells } = row;
+    const pair = [cells[layout.keyIndex] ?? '', cells[layout.valueIndex] ?? ''];
+    if (pair.every(Boolean)) this.startsQuoted ??= pair.every((cell) => /^"[^"]+"$/.test(cell));
+    if (!row.isData) return;
+    this.fits &&= pair[0] !== '' && columnProblem(row, layout) === undefined;
+    this.hasQuotedPair ||= pair.some(startsWithQuote);
+    if (cells.some(startsWithQuote)) this.quoteLine ??= line;
+    if (cells.some(hasStrayQuote)) this.strayLine ??= line;
+    if (mayHideRows(row, layout)) this.mergedLine ??= line;
+    if (alteredValue.test(pair.join('\t'))) this.listLine ??= line;
+    if (pair.some((cell) => cell.includes('\\'))) this.#backslashLine ??= line;
+    this.#hasValidEscapes &&= cells.every((cell = '') => unescapeCell(cell) !== undefined);
+  }
 }
 
 function startsWithQuote(cell = ''): boolean {
   return /^ *"/.test(cell);
 }
 
-/** Whether every row matches the columns if quotes enclose cells, and if cells then span rows. */
-async function fitQuoted(
-  input: ImportInput,
-  layout: CsvLayout,
-  relaxQuotes: boolean,
-): Promise<'all' | 'merges rows' | 'none'> {
-  let mergesRows = false;
-  try {
-    for await (const row of elementsOf(rowsOf(input.chunks(), layout, { relaxQuotes }))) {
-      if (row.role === 'data' && columnProblem(row, layout) !== undefined) return 'none';
-      mergesRows ||= mayHideRows(row, layout);
-    }
-    return mergesRows ? 'merges rows' : 'all';
-  } catch (error: unknown) {
-    if (error instanceof UnreadableInput) return 'none';
-    throw error;
-  }
+function hasStrayQuote(cell = ''): boolean {
+  return cell.startsWith('"') || (cell.includes('\\"') && !/[^\\]"/.test(cell));
 }

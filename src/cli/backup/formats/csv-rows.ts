@@ -3,16 +3,17 @@ import { CsvError, type Options, Parser } from 'csv-parse';
 import { asBuffer, decodeText } from '../../../base/bytes.ts';
 import { quote } from '../../../base/quote.ts';
 import type { Chunked } from './chunked.ts';
-import { type CsvLayout, csvOptions } from './csv-layout.ts';
+import { type CsvLayout, csvOptions, hasPaddedHeader } from './csv-layout.ts';
 import { tooLong, UnreadableInput } from './import-item.ts';
+import { foreignSyntaxAt } from './json-syntax.ts';
 import { recordBytesMax } from './lines.ts';
 
 export interface Row {
   readonly line: number;
   /** `undefined` for a cell that is not UTF-8. */
   readonly cells: readonly (string | undefined)[];
-  /** Rows above the header are titles. */
-  readonly role: 'title' | 'header' | 'data';
+  /** `false` for the header and the titles above it. */
+  readonly isData: boolean;
 }
 
 /** The width of a spreadsheet. The limit keeps a line of delimiters from filling the heap. */
@@ -40,9 +41,10 @@ class UnbufferedParser extends Parser {
 /** Yields the rows that are not blank. @throws UnreadableInput naming the line. */
 export async function* rowsOf(
   chunks: AsyncIterable<Buffer>,
-  { delimiter, header, skippedRows }: CsvLayout,
+  layout: CsvLayout,
   quoting: Pick<Options, 'quote' | 'relaxQuotes'>,
 ): Chunked<Row> {
+  const { delimiter, skippedRows } = layout;
   const rows: Row[] = [];
   let line = 1;
   let count = 0;
@@ -51,16 +53,14 @@ export async function* rowsOf(
     ...quoting,
     delimiter,
     encoding: null,
-    // A header such as "key, value" shows that spaces after the delimiter are padding.
-    ltrim: delimiter !== '\t' && header?.some((name) => name.startsWith(' ')) === true,
+    ltrim: hasPaddedHeader(layout),
     ignore_last_delimiters: columnsMax,
     maxRecordSize: recordBytesMax,
   };
   const parser = new UnbufferedParser(options, (record) => {
     const cells = record.map(decodeText);
-    count++;
-    const role = count > skippedRows ? 'data' : count === skippedRows ? 'header' : 'title';
-    if (cells.some((cell) => cell?.trim() !== '')) rows.push({ line, cells, role });
+    const isData = ++count > skippedRows;
+    if (cells.some((cell) => cell?.trim() !== '')) rows.push({ line, cells, isData });
     line++;
     // Line breaks survive the lossy decoding of a cell that is not UTF-8.
     const texts = cells.includes(undefined)
@@ -82,7 +82,8 @@ export async function* rowsOf(
 export function mayHideRows({ cells }: Row, { delimiter, keyIndex }: CsvLayout): boolean {
   return cells.some((cell = '') => {
     if (!hasLineBreak(cell)) return false;
-    const [, ...later] = cell.split(/[\r\n]+/);
+    const [first = '', ...later] = cell.split(/[\r\n]+/);
+    if (first.endsWith(delimiter)) return false;
     return later.every((line) => line.includes(delimiter) && line.split(delimiter)[keyIndex]);
   });
 }
@@ -97,11 +98,12 @@ function countLineBreaks(cell = ''): number {
 
 /** Why the cells of a row do not match the columns, if they do not. */
 export function columnProblem({ cells }: Row, layout: CsvLayout): string | undefined {
-  const { delimiter, names, valueIndex } = layout;
-  if (cells.slice(names.findLastIndex(Boolean) + 1).some((cell) => cell?.trim())) {
+  const { delimiter, columnCount, valueIndex } = layout;
+  if (cells.slice(columnCount).some((cell) => cell?.trim())) {
     return `it has too many columns (quote values that contain ${JSON.stringify(delimiter)})`;
   }
-  return valueIndex < cells.length ? undefined : 'it has no value column';
+  if (valueIndex < cells.length) return undefined;
+  return foreignSyntaxAt(cells[0] ?? '') ?? 'it has no value column';
 }
 
 function describe(error: unknown): string {

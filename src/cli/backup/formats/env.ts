@@ -6,28 +6,28 @@
 import { parse } from 'dotenv';
 import { decodeText } from '../../../base/bytes.ts';
 import type { ImportedEntry } from '../../../client/transport/responses.ts';
-import { type ImportItem, newEntry, notUtf8, type ReadContext } from './import-item.ts';
+import { type ImportItem, newEntry, notUtf8, UnreadableInput } from './import-item.ts';
 
 /** The start of an assignment, up to its value. */
 export const assignment = /^[ \t]*(?:export[ \t]+)?([\w.:/-]+)[ \t]*=[ \t]*/;
 
-/** In single quotes and backticks, a backslash escapes a quote only if the value cannot end there. */
-const quoted = /"[^"\\]*(?:\\[\s\S][^"\\]*)*"|'[^']*(?:(?<=\\)'[^']*)*?'|`[^`]*(?:(?<=\\)`[^`]*)*?`/
+/** As in dotenv, a backslash escapes a single quote or backtick if a later one can end the value. */
+const quoted = /"[^"\\]*(?:\\[\s\S][^"\\]*)*"|'[^']*(?:(?<=\\)'[^']*)*'|`[^`]*(?:(?<=\\)`[^`]*)*`/
   .source;
 const lineTail = /[ \t]*(?:#.*)?$/.source;
 const quotedValue = new RegExp(`^(?:${quoted})${lineTail}`);
 /** An assignment with a quoted value, which may span lines, or else any single line. */
-export const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`, 'gm');
-/** A value with an escape of shells and Compose in quotes, or of Java without quotes. */
-const keptEscape =
-  /^".*\\(["\\$`t]|u[\da-fA-F]{4})|^'[^']*\\'(?![ \t]*(#|$))|^(?!["'`]).*\\([\\:=#! tnrf]|u[\da-fA-F]{4}|$)/s;
+const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`, 'gm');
+/** Values that dotenv reads literally, but other readers of such files do not. */
+const otherSyntax: readonly (readonly [pattern: RegExp, reading: string])[] = [
+  [/^(?:"[^"]*|(?!['"])[^#]*)\$\{/, 'a variable that a shell would expand'],
+  [/^".*\\(["\\$`t]|u[\da-fA-F]{4})/s, 'escapes that a shell would decode'],
+  [/^(?!["'`]).*\\([\\:=#! ]|u[\da-fA-F]{4}|$)/s, 'escapes that --format properties would decode'],
+  [/^(['`]).*\\\1[ \t]*\n[ \t]*[\w.]+=/s, 'a quote that may end the value or be escaped'],
+];
 
-/** @param isDetected whether to warn of escapes that dotenv keeps, but other programs decode. */
-export function* readEnv(
-  bytes: Buffer,
-  isDetected: boolean,
-  { warn }: ReadContext,
-): Iterable<ImportItem> {
+/** @throws UnreadableInput if the format was detected, and a value depends on it. */
+export function* readEnv(bytes: Buffer, isDetected: boolean): Iterable<ImportItem> {
   const records = new Map<ImportedEntry['key'], ImportItem>();
   let nextLine = 1;
   // Latin-1 preserves the bytes, so that invalid UTF-8 is reported with its line.
@@ -40,16 +40,14 @@ export function* readEnv(
       yield { line, problem: entry };
       continue;
     }
-    if (isDetected && keptEscape.test(raw.replace(assignment, ''))) {
-      warn(
-        `line ${line} may have escapes, which are not decoded (use --format properties for a Java file, or --format env to keep backslashes)`,
-        'escapes',
+    const value = raw.replace(assignment, '');
+    const [, reading] = otherSyntax.find(([pattern]) => pattern.test(value)) ?? [];
+    if (isDetected && reading !== undefined) {
+      throw new UnreadableInput(
+        `line ${line} has ${reading}; --format env reads it literally, as dotenv does`,
       );
     }
-    if (raw.includes('${'))
-      warn(`variables are not expanded, the first on line ${line}`, 'variables');
-    if (records.delete(entry.key))
-      warn(`line ${line} repeats a name; the last value wins`, 'names');
+    records.delete(entry.key);
     records.set(entry.key, { line, entry });
   }
   yield* records.values();

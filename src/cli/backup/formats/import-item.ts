@@ -22,11 +22,16 @@ export interface ReadContext {
   readonly acceptsEdits: boolean;
   /** The time from which TTLs count, in milliseconds since 1970. */
   readonly nowMs: number;
-  /** Prints a warning, once for each topic. The message is its own topic by default. */
+  /** Whether a key whose expiry cannot be read is imported without one. */
+  readonly dropsUnknownExpiry: boolean;
+  readonly allowsIncomplete: boolean;
+  /** Describes the state of an export, once for each topic. The message is its own topic by default. */
   readonly warn: (message: string, topic?: string) => void;
+  /** Records that a field or column is not part of the key, the value or the expiry. */
+  readonly omit: (name: string) => void;
 }
 
-/** The rest of the input cannot be read. The message gives the reason. */
+/** The input has no reading, or several. The message gives the cause and the remedy. */
 export class UnreadableInput extends Error {}
 
 /** Stands in for the version of a record that has none, because the import request requires one. */

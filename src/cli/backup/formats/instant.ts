@@ -6,20 +6,14 @@ import { parseZonedTime } from '../../../runtime/format-time.ts';
 
 const months = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
 
-/** Hours east of UTC. CST, IST and BST are absent because each names several zones. */
+/** Hours east of UTC. CST, CDT, PST, IST and BST are absent because each names several zones. */
 const zoneHours: ReadonlyMap<string, number> = new Map(
   Object.entries({
     ...{ Z: 0, UT: 0, UTC: 0, GMT: 0, WET: 0, WEST: 1, CET: 1, CEST: 2, EET: 2, EEST: 3 },
-    ...{ EST: -5, EDT: -4, CDT: -5, MST: -7, MDT: -6, PST: -8, PDT: -7 },
+    ...{ EST: -5, EDT: -4, MST: -7, MDT: -6, PDT: -7 },
     ...{ JST: 9, KST: 9, AEST: 10, AEDT: 11, NZST: 12, NZDT: 13 },
   }),
 );
-
-/** The tz database also uses these abbreviations for places outside North America. */
-const rivalRegions: Readonly<Record<string, string>> = {
-  PST: 'Asia/Manila',
-  CDT: 'America/Havana',
-};
 
 const weekday = '(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?';
 const year = String.raw`(?<year>\d{4})`;
@@ -51,19 +45,13 @@ const hourMs = 3_600_000;
 const textLengthMax = 128;
 
 /** Milliseconds since 1970, or the reason why the text names no instant. */
-export function parseInstant(text: string, warn: (message: string) => void): number | string {
+export function parseInstant(text: string): number | string {
   const [, seconds, milliseconds, decimals] = unixTime.exec(text) ?? [];
   if (seconds !== undefined) return Number(seconds + threeDigits(milliseconds ?? decimals));
   const spaced = text.length > textLengthMax ? '' : text.replace(/\s+/g, ' ');
   const fields = layouts.find((layout) => layout.test(spaced))?.exec(spaced)?.groups;
   if (fields === undefined) return 'is not in a known format';
   if (!fields['zone']) return 'has no time zone';
-  const name = fields['zone'].toUpperCase();
-  if (name in rivalRegions) {
-    warn(
-      `the time zone ${name} is read as UTC${zoneHours.get(name)}, but ${rivalRegions[name]} also uses that name (write an offset or a region)`,
-    );
-  }
   const localMs = parseZonedTime(isoText(fields));
   return localMs === undefined ? 'is not a valid time' : inZone(localMs, fields['zone']);
 }

@@ -1,18 +1,15 @@
 import { type Chunked, mapChunks } from './chunked.ts';
-import type { ImportInput } from './import-input.ts';
 import { type ImportItem, itemOf, type ReadContext, tooLong } from './import-item.ts';
 import { isJsonArray, parseRecord, readRecord, readTuple } from './json-record.ts';
-import { invalidJsonCause } from './json-syntax.ts';
-import { type LegacyOptions, legacyMapperFor } from './legacy-export.ts';
+import type { LegacyMapper } from './legacy-export.ts';
 import { isBlank, recordsOf } from './lines.ts';
 
 /** Reads a sequence of JSON records or `[key, value]` pairs. */
-export async function* readJsonLines(
-  input: ImportInput,
-  options: LegacyOptions,
+export function readJsonLines(
+  chunks: AsyncIterable<Buffer>,
+  mapLegacy: LegacyMapper | undefined,
   context: ReadContext,
 ): Chunked<ImportItem> {
-  const mapLegacy = await legacyMapperFor(input, options, context);
   const read = (bytes: Buffer, line: number): readonly ImportItem[] => {
     if (isJsonArray(bytes)) return [itemOf(line, readTuple({ bytes, line }))];
     const fields = parseRecord(bytes);
@@ -20,12 +17,11 @@ export async function* readJsonLines(
     const entry = readRecord(fields, { bytes, line }, context);
     if (entry === undefined) return [];
     if (typeof entry === 'string' || mapLegacy === undefined) return [itemOf(line, entry)];
-    return mapLegacy(fields, { line, entry });
+    return mapLegacy(fields, { line, entry }, context);
   };
-  yield* mapChunks(recordsOf(input.chunks()), function* (records) {
+  return mapChunks(recordsOf(chunks), function* (records) {
     for (const { bytes, number: line } of records) {
-      if (bytes === undefined)
-        yield { line, problem: (line === 1 && invalidJsonCause(input.head)) || tooLong };
+      if (bytes === undefined) yield { line, problem: tooLong };
       else if (!isBlank(bytes)) for (const item of read(bytes, line)) yield item;
     }
   });

@@ -33,6 +33,11 @@ export function* membersOf(text: JsonText): Generator<JsonMember> {
     throw scanner.error('the end of the document (--format jsonl reads a sequence of records)');
 }
 
+/** The last member of an object with a name, as `JSON.parse` would choose. */
+export function memberOf(object: JsonText, name: string): JsonText | undefined {
+  return [...membersOf(object)].findLast((member) => member.name === name);
+}
+
 /** Splits a sequence of JSON values, as `jq` prints them. @throws UnreadableInput naming the line. */
 export function* valuesOf(text: JsonText): Generator<JsonText> {
   const scanner = new Scanner(text);

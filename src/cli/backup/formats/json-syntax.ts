@@ -3,7 +3,7 @@ import { visible } from '../../framework/terminal.ts';
 
 const sampledCharacters = 65_536;
 
-/** The reason why JSON cannot continue with this text, if it starts a comment or a code fence. */
+/** The reason why the input cannot continue with this text, if it starts a comment or a code fence. */
 export function foreignSyntaxAt(text: string): string | undefined {
   if (/^(\/[/*]|#)/.test(text)) return 'comments are not allowed (remove them)';
   return /^(```|~~~)/.test(text) ? 'a Markdown code fence is not allowed (remove it)' : undefined;
@@ -12,8 +12,6 @@ export function foreignSyntaxAt(text: string): string | undefined {
 /** The likely reason why a text is not valid JSON, if one is known. */
 export function invalidJsonCause(text: string): string | undefined {
   const syntax = withoutStrings(text);
-  if (/[\]}][ \t]*\r\s{0,80}[[{]/.test(syntax))
-    return 'its records end with a carriage return (end lines with a line feed)';
   if (/(^|[:,[]) ?-?(NaN|Infinity)\b/.test(syntax))
     return 'NaN and Infinity are not JSON (write null or a string)';
   return foreignSyntaxAt(/\/[/*]|^(#|```|~~~)/.exec(syntax)?.[0] ?? '');

@@ -15,7 +15,7 @@ import { entryFromFields, type Fields, formerTextPrefix } from '../../framework/
 import { elementsOf } from './chunked.ts';
 import { hasChecksum } from './export-format.ts';
 import type { ImportInput } from './import-input.ts';
-import type { ImportRecord, ReadContext } from './import-item.ts';
+import { type ImportRecord, type ReadContext, UnreadableInput } from './import-item.ts';
 import { firstRecordOf, parseRecord } from './json-record.ts';
 import { recordsOf } from './lines.ts';
 
@@ -26,31 +26,40 @@ export interface LegacyOptions {
   readonly numberPrefix?: readonly Uint8Array[] | undefined;
 }
 
-type LegacyMapper = (fields: Fields, record: ImportRecord) => readonly ImportRecord[];
+export type LegacyMapper = (
+  fields: Fields,
+  record: ImportRecord,
+  context: ReadContext,
+) => readonly ImportRecord[];
 
-/** Returns the key mapping for an input, or `undefined` if it needs none. */
+/**
+ * Returns the key mapping for an input, or `undefined` if it needs none.
+ *
+ * @throws UnreadableInput if the keys depend on a data format that the file does not reveal.
+ */
 export async function legacyMapperFor(
   input: ImportInput,
   { numberPrefix: numberPrefixes, legacyKeys = numberPrefixes && true }: LegacyOptions,
-  { warn }: ReadContext,
 ): Promise<LegacyMapper | undefined> {
   if (legacyKeys === false || !mayBeLegacy(input.head)) return undefined;
   const survey = await surveyKeys(input, numberPrefixes ?? []);
   const isLegacy = legacyKeys ?? survey.isLegacy;
-  if (isLegacy === undefined && survey.hasTokens) {
-    warn(
-      'if this export is from the first release, which stored number keys as bytes, import it with --legacy-keys yes, and --number-prefix for views with number keys',
+  if (isLegacy === undefined && survey.hasNumberKeys) {
+    throw new UnreadableInput(
+      'it may be an export of the first release, which stored number keys as bytes; pass --legacy-keys yes if it is, or --legacy-keys no',
     );
   }
   if (!isLegacy) return undefined;
-  warn(
-    'this export stores number keys as bytes: 97 is imported as both "97" and "a"; number keys under a prefix are converted only with --number-prefix; if the file is not from the first release, pass --legacy-keys no',
-  );
   const isLive = (key: Uint8Array): boolean => survey.liveKeys.has(bytesToMapKey(key));
-  return (fields, { line, entry }) => {
+  return (fields, { line, entry }, { warn }) => {
     if (hasChecksum(fields)) return [{ line, entry }];
     const options = { isLive, numberPrefixes: numberPrefixes ?? [] };
     const { keys, isDisplaced } = mapLegacyKey(legacyKeyOf(fields, entry), options);
+    if (keys.length > 1 && legacyKeys === undefined) {
+      warn(
+        'this export of the first release stores number keys as bytes, so 97 is imported as both "97" and "a"; --number-prefix also converts those under a prefix',
+      );
+    }
     if (isDisplaced) {
       warn(
         `line ${line}: the text key ${formatKey(entry.key)} collides with a number key and is imported as ${keys.map(formatKey).join()}`,
@@ -61,7 +70,7 @@ export async function legacyMapperFor(
 }
 
 /** Whether the start of the input looks like an export without checksums. */
-function mayBeLegacy(head: string): boolean {
+export function mayBeLegacy(head: string): boolean {
   const first = firstRecordOf(head);
   return head.includes('"token"') && (typeof first === 'string' || !hasChecksum(first));
 }
@@ -72,7 +81,6 @@ async function surveyKeys(input: ImportInput, prefixes: readonly Uint8Array[]): 
   for await (const { bytes } of elementsOf(recordsOf(input.chunks()))) {
     const fields = parseRecord(bytes);
     if (typeof fields === 'string') continue;
-    survey.hasTokens ||= 'token' in fields;
     const entry = entryFromFields(fields);
     if (typeof entry !== 'string') survey.add(fields, entry);
   }
@@ -96,8 +104,8 @@ const collisionCandidate = /^(.|(text:)*\d{2,3})$/s;
 class KeySurvey {
   /** The live keys that can take part in a collision: a few hundred for each prefix. */
   readonly liveKeys = new Set<string>();
-  /** Whether any record has a `token` field, as opposed to a value that contains this word. */
-  hasTokens = false;
+  /** Whether any exported key is a number in format 1. */
+  hasNumberKeys = false;
   readonly #prefixes: readonly string[];
   /** In format 1, a token is the key's first byte or the top byte of its hash. */
   readonly #legacy = new Hypothesis([(key) => key[0] ?? 0, (key) => murmur3(key) >>> 24]);
@@ -129,6 +137,7 @@ class KeySurvey {
     // `!` precedes the sequence number of a conditional write, which format 1 versions lack.
     const hasSequenceNumber = entry.version.includes('!');
     this.#hasLaterFeature ||= isByteAsText || hasSequenceNumber || hasChecksum(fields);
+    this.hasNumberKeys ||= legacyKey.length === 1 && 'token' in fields;
     const id = bytesToMapKey(legacyKey);
     const mayCollide = this.#prefixes.some(
       (prefix) => id.startsWith(prefix) && collisionCandidate.test(id.slice(prefix.length)),

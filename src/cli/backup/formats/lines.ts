@@ -76,8 +76,19 @@ export async function* recordsOf(chunks: AsyncIterable<Buffer>): Chunked<RecordT
       open = undefined;
     }
   }
-  yield* mapChunks(linesOf(chunks), group);
+  yield* mapChunks(linesOf(withLineFeeds(chunks)), group);
   if (open) yield [open];
+}
+
+/** Converts CR and CRLF to LF. JSON strings cannot contain either. */
+async function* withLineFeeds(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
+  let isAfterReturn = false;
+  for await (const chunk of chunks) {
+    const rest = isAfterReturn && chunk[0] === lineFeed ? chunk.subarray(1) : chunk;
+    isAfterReturn = chunk.at(-1) === 0x0d;
+    if (!rest.includes(0x0d)) yield rest;
+    else yield Buffer.from(rest.toString('latin1').replace(/\r\n?/g, '\n'), 'latin1');
+  }
 }
 
 /** Starts an indented record if the line's opening bracket stands alone. */

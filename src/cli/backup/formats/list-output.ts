@@ -10,8 +10,8 @@ import {
   itemOf,
   newEntry,
   notUtf8,
-  type ReadContext,
   tooLong,
+  UnreadableInput,
 } from './import-item.ts';
 import { isBlank, linesOf } from './lines.ts';
 
@@ -24,18 +24,17 @@ export const alteredValue =
 
 export function readListOutput(
   chunks: AsyncIterable<Buffer>,
-  { warn }: ReadContext,
+  isDetected: boolean,
 ): Chunked<ImportItem> {
-  warn('every value is imported as text without expiry; list -o json preserves both');
   return mapChunks(linesOf(chunks), function* (lines) {
     for (const { bytes, number } of lines) {
       if (isBlank(bytes)) continue;
-      yield itemOf(number, bytes === undefined ? tooLong : readRow(bytes, number, warn));
+      yield itemOf(number, bytes === undefined ? tooLong : readRow(bytes, number, isDetected));
     }
   });
 }
 
-function readRow(bytes: Buffer, line: number, warn: ReadContext['warn']): ImportedEntry | string {
+function readRow(bytes: Buffer, line: number, isDetected: boolean): ImportedEntry | string {
   const row = decodeText(bytes)?.replace(/\r$/, '');
   if (row === undefined) return notUtf8;
   const raw = /^([^\t]+)\t([^\t]*)$/.exec(row);
@@ -45,8 +44,10 @@ function readRow(bytes: Buffer, line: number, warn: ReadContext['warn']): Import
   if (padded === undefined || text === undefined) return 'it is not a key and a value';
   const key = raw === null ? padded.trimEnd() : padded;
   // Only padding tells the separator from spaces in a long key or its value.
-  if (raw === null && key === padded && /^ | {2}/.test(text)) {
-    warn(`line ${line}: the key may extend past the first two spaces (use list -o json)`, 'gap');
+  if (isDetected && raw === null && key === padded && /^ | {2}/.test(text)) {
+    throw new UnreadableInput(
+      `line ${line}: the key may extend past the first two spaces; use list -o json, or --format list to end it there`,
+    );
   }
   if (raw === null && text === '(absent)') return 'it may be an absent key (use -o json)';
   if (!alteredValue.test(`${key}\t${text}`)) return newEntry(key, { kind: 'text', text });

@@ -3,15 +3,22 @@ import { describe, it } from 'node:test';
 import { readExpiry } from '../../../../src/cli/backup/formats/expiry.ts';
 import { ExportTotals } from '../../../../src/cli/backup/formats/export-format.ts';
 
-function read(field: string, text: string) {
-  const warnings: string[] = [];
-  const result = readExpiry((name) => (name === field ? text : undefined), {
-    totals: new ExportTotals(),
-    acceptsEdits: false,
-    nowMs: 0,
-    warn: (message) => warnings.push(message),
-  });
-  return { result, warnings };
+/** The expiry time that a field sets, or the message of the refusal. */
+function read(field: string, text: string, dropsUnknownExpiry = false) {
+  const ignore = () => undefined;
+  try {
+    return readExpiry([[field, text]], 1, {
+      totals: new ExportTotals(),
+      acceptsEdits: false,
+      allowsIncomplete: false,
+      dropsUnknownExpiry,
+      nowMs: 0,
+      warn: ignore,
+      omit: ignore,
+    });
+  } catch (error: unknown) {
+    return (error as Error).message;
+  }
 }
 
 const noonMs = Date.UTC(2030, 0, 31, 12);
@@ -51,19 +58,19 @@ describe('an expiry time', () => {
       '1896091200000000',
       '1896091200000000000',
     ]) {
-      assert.deepEqual(read('expiresat', text), { result: noonMs, warnings: [] }, text);
+      assert.equal(read('expiresat', text), noonMs, text);
     }
   });
 
   it('keeps milliseconds', () => {
     for (const text of ['2030-01-31T12:00:00,250999+00:00', '1896091200.25', '1896091200250.5']) {
-      assert.equal(read('expiresat', text).result, noonMs + 250, text);
+      assert.equal(read('expiresat', text), noonMs + 250, text);
     }
   });
 
   it('is absent if a database prints it as not set', () => {
     for (const text of ['', 'NULL', '\\N', 'infinity']) {
-      assert.equal(read('expiresat', text).result, undefined, text);
+      assert.equal(read('expiresat', text), undefined, text);
     }
   });
 
@@ -76,19 +83,13 @@ describe('an expiry time', () => {
       '0000-00-00 00:00:00',
       '-62135596800',
     ]) {
-      assert.deepEqual(read('expiresat', text), { result: undefined, warnings: [] }, text);
+      assert.equal(read('expiresat', text), undefined, text);
     }
   });
 
-  it('draws a warning if its zone also has a meaning outside North America', () => {
-    for (const [text, warning] of [
-      ['2030-01-31 04:00 PST', /PST is read as UTC-8, but Asia\/Manila/],
-      ['Thu Jan 31 07:00:00 cdt 2030', /CDT is read as UTC-5, but America\/Havana/],
-      ['2030-01-31 20:00:00 +0800 PST', /^$/],
-    ] as const) {
-      const { result, warnings } = read('expiresat', text);
-      assert.equal(result, noonMs);
-      assert.match(warnings.join(), warning);
+  it('is read under its common names', () => {
+    for (const name of ['expires', 'expire_at', 'Expiry', 'expirationDate', 'expireTime']) {
+      assert.equal(read(name, '1896091200'), noonMs, name);
     }
   });
 
@@ -98,6 +99,7 @@ describe('an expiry time', () => {
       [
         'ambiguous time zone',
         '2030-01-31 12:00 CST',
+        '2030-01-31 12:00 PST',
         '2030-01-31 12:00 Mars/Base',
         '2030-01-31 12:00+25',
         '2030-01-31 12:00:00+00 BC',
@@ -109,14 +111,14 @@ describe('an expiry time', () => {
       ['known format', '01/02/2030 12:00 UTC', '3600', '20300131120000', '47514.5', '1.89609E+12'],
     ]) {
       for (const text of texts) {
-        assert.match(String(read('expiresat', text).result), new RegExp(`${cause}`), text);
+        assert.match(String(read('expiresat', text)), new RegExp(`${cause}`), text);
       }
     }
   });
 });
 
 describe('a TTL', () => {
-  it('is read without a warning if it has one meaning', () => {
+  it('is read if it has one meaning', () => {
     for (const [text, ttlMs] of [
       ['86400', 86_400_000],
       ['86\u202f400', 86_400_000],
@@ -127,23 +129,48 @@ describe('a TTL', () => {
       ['3600.000', 3_600_000],
       ['5m', 300_000],
     ] as const) {
-      assert.deepEqual(read('ttlseconds', text), { result: ttlMs, warnings: [] }, text);
+      assert.equal(read('ttlseconds', text), ttlMs, text);
     }
   });
 
-  it('draws a warning if its point may group thousands', () => {
-    for (const [field, text, ttlMs] of [
-      ['ttlseconds', '86.400', 86_400],
-      ['ttlms', '60.000', 60],
-      ['ttl', '3.600 s', 3_600],
-    ] as const) {
-      const { result, warnings } = read(field, text);
-      assert.equal(result, ttlMs);
-      assert.match(warnings.join(), /read as a decimal point/);
-    }
+  it('takes its unit from the name of its field', () => {
+    for (const name of ['TTL (s)', 'ttl_sec', 'ttlInSeconds', 'TTL [s]', 'expires_in_seconds'])
+      assert.equal(read(name, '60'), 60_000, name);
+    for (const name of ['TTL (ms)', 'ttlMillis']) assert.equal(read(name, '60'), 60, name);
   });
+});
 
-  it('is rejected if its comma may be a decimal mark', () => {
-    assert.match(String(read('ttlseconds', '86,400').result), /comma .* is ambiguous/);
+describe('an expiry that cannot be read', () => {
+  for (const [field, text, cause] of [
+    ['ttl_seconds', '86.400', /separator .* is ambiguous/],
+    ['ttl_seconds', '86,400', /separator .* is ambiguous/],
+    ['ttl', '3.600 s', /separator .* is ambiguous/],
+    ['ttl', '3600', /has no unit/],
+    ['ttl_seconds', '-1', /TTL is invalid/],
+    ['expires', '3600', /not in a known format/],
+    ['valid_until', 'Friday', /may be an expiry/],
+    ['session_ttl', '60', /may be an expiry/],
+    ['maxAge', '60', /may be an expiry/],
+    ['Ablauf', '31.01.1975', /may be an expiry/],
+    ['end', '1975-01-31 12:00:00', /may be an expiry/],
+    ['keep', '30d', /may be an expiry/],
+  ] as const) {
+    it(`is dropped only on request from ${field} ${text}`, () => {
+      assert.match(String(read(field, text)), cause);
+      assert.match(String(read(field, text)), /--drop-unknown-expiry/);
+      assert.equal(read(field, text, true), undefined);
+    });
+  }
+
+  it('is not suspected in other fields', () => {
+    for (const [field, text] of [
+      ['note', 'until 1975'],
+      ['created', '1969-01-31'],
+      ['settled', '1'],
+      ['size', '3600'],
+      ['lease', '0'],
+      ['expired', 'false'],
+    ] as const)
+      assert.equal(read(field, text), undefined, field);
   });
 });

@@ -70,6 +70,17 @@ describe('export format 2', () => {
     assert.deepEqual([asNew.code, asNew.values], [0, { key0: 'new' }]);
   });
 
+  it('reveals an edited digit that a double cannot hold, and keeps it', async () => {
+    const text = '[12345678901234567000]';
+    const value = { kind: 'json', json: JSON.parse(text), text } as const;
+    let edited = '';
+    for await (const line of exportLines([entriesOf(['']).map((entry) => ({ ...entry, value }))]))
+      edited += line.replace('567000', '567001');
+    assert.equal((await readImport(path, edited)).code, 4);
+    const { values } = await readImport(path, edited, { asNew: true });
+    assert.deepEqual(values, { key0: '[12345678901234567001]' });
+  });
+
   it('resumes a file truncated at a line end, even if no records remain', async () => {
     const [first = ''] = await linesFor(['ü', 'b']);
     for (const texts of [['ü', 'b'], ['ü']]) {
