@@ -154,7 +154,7 @@ describe('import formats', () => {
   it('keeps long numbers in an export record without their text', async () => {
     const record = (digits: string) =>
       `{"key":"a","tombstone":false,"kind":"json","value":[${digits}],"version":"0000019b00000000-a"}`;
-    for (const digits of ['12345678901234567891', '0.12345678901234567891'])
+    for (const digits of ['12345678901234567891', '-9007199254740993'])
       assert.deepEqual((await read(record(digits))).values, { a: `[${digits}]` });
   });
 

@@ -72,11 +72,13 @@ describe('export format 2', () => {
 
   it('reveals an edited digit that a double cannot hold, and keeps it', async () => {
     const text = '[12345678901234567000]';
-    const value = { kind: 'json', json: JSON.parse(text), text } as const;
+    const value = { kind: 'json', json: JSON.parse(text) } as const;
     let edited = '';
     for await (const line of exportLines([entriesOf(['']).map((entry) => ({ ...entry, value }))]))
       edited += line.replace('567000', '567001');
     assert.equal((await readImport(path, edited)).code, 4);
+    const withText = edited.replace('"version"', `"text":"${text}","version"`);
+    assert.match((await readImport(path, withText, { asNew: true })).messages, /text differ/);
     const { values } = await readImport(path, edited, { asNew: true });
     assert.deepEqual(values, { key0: '[12345678901234567001]' });
   });
