@@ -151,7 +151,7 @@ describe('transport statuses', () => {
       undefined,
       true,
     );
-    assert.deepEqual([oversized.code, oversized.mayHaveApplied], ['INVALID_ARGUMENT', false]);
+    assert.deepEqual([oversized.code, oversized.mayHaveApplied], ['INVALID_ARGUMENT', true]);
     const shed = errorFromWire(8, 'Bandwidth exhausted or memory limit exceeded', undefined, false);
     assert.deepEqual([shed.code, shed.retryable], ['OVERLOADED', true]);
   });

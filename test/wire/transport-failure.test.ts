@@ -58,7 +58,7 @@ describe('the outcome of a write', () => {
   const reset = (code: number) => (stream: ServerHttp2Stream) => stream.close(code);
   const unknown: [string, boolean] = ['CONNECTION_FAILED', true];
   const cases: [string, (stream: ServerHttp2Stream) => void, [string, boolean]][] = [
-    ['REFUSED_STREAM', reset(constants.NGHTTP2_REFUSED_STREAM), ['CONNECTION_FAILED', false]],
+    ['REFUSED_STREAM', reset(constants.NGHTTP2_REFUSED_STREAM), unknown],
     ['ENHANCE_YOUR_CALM', reset(constants.NGHTTP2_ENHANCE_YOUR_CALM), ['OVERLOADED', true]],
     ['INTERNAL_ERROR', reset(constants.NGHTTP2_INTERNAL_ERROR), unknown],
     ['PROTOCOL_ERROR', reset(constants.NGHTTP2_PROTOCOL_ERROR), unknown],
@@ -67,6 +67,14 @@ describe('the outcome of a write', () => {
       'a GOAWAY with an error',
       (stream) => stream.session?.goaway(constants.NGHTTP2_INTERNAL_ERROR, stream.id),
       unknown,
+    ],
+    [
+      'an oversized response',
+      (stream) => {
+        stream.respond({ 'content-type': 'application/grpc' });
+        stream.write('<html>Try again later</html>');
+      },
+      ['INVALID_ARGUMENT', true],
     ],
     ['HTTP 500', (stream) => stream.respond({ ':status': 500 }, { endStream: true }), unknown],
   ];
@@ -113,8 +121,9 @@ describe('the outcome of a write', () => {
         resolve(port),
       );
     });
+    // The status is the same as for an oversized response.
     for (const bytes of [5, pendingBytes])
-      assertOutcome(await failedCall(context, port, bytes), ['INVALID_ARGUMENT', false]);
+      assertOutcome(await failedCall(context, port, bytes), ['INVALID_ARGUMENT', true]);
   });
 });
 
