@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { parseIfRounded, stringifyExact } from '../../src/base/exact-json.ts';
+import {
+  compactJson,
+  parseExact,
+  parseIfRounded,
+  stringifyExact,
+} from '../../src/base/exact-json.ts';
 import { fc } from '../support/fast-check.ts';
-
-const reformat = (text: string) => stringifyExact(parseIfRounded(text) ?? JSON.parse(text));
 
 it('keeps any 64-bit integer, and formats the rest like JSON.stringify', () => {
   const id = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n });
@@ -11,13 +14,25 @@ it('keeps any 64-bit integer, and formats the rest like JSON.stringify', () => {
     fc.property(id, fc.jsonValue(), (id, json) => {
       const rest = [json, `"${id}\\`, `\\udc00${id}`];
       const text = `[ ${id}, ${JSON.stringify(rest, undefined, 2)}, {"${id}": ${id}} ]`;
-      assert.equal(reformat(text), `[${id},${JSON.stringify(rest)},{"${id}":${id}}]`);
-      assert.equal(reformat(`${id}`), `${id}`);
+      assert.equal(compactJson(text), `[${id},${JSON.stringify(rest)},{"${id}":${id}}]`);
+      assert.equal(compactJson(`${id}`), `${id}`);
+      assert.equal(stringifyExact(parseExact(text)), compactJson(text));
     }),
   );
 });
 
-it('leaves fractions, and numbers that lose no digit, to JSON.parse', () => {
-  const text = '[1.50, 0.10000000000000001, 1000000000000000000000, 9007199254740992.0, -0]';
+it('leaves numbers that lose no digit to JSON.parse', () => {
+  const text =
+    '[1.50, 0.30000000000000004, 0e-400, 1000000000000000000000, 9007199254740992.0, -0]';
   assert.equal(parseIfRounded(text), undefined);
+});
+
+it('keeps long decimals and numbers that underflow, which a read returns as doubles', () => {
+  const text =
+    '[0.10000000000000001,1e-400,3e-324,1234567890123456789.5,{"__proto__":9007199254740993}]';
+  assert.equal(compactJson(text), text);
+  assert.equal(
+    stringifyExact(parseExact(text)),
+    '[0.1,0,5e-324,1234567890123456800,{"__proto__":9007199254740993}]',
+  );
 });

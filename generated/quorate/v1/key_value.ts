@@ -79,8 +79,8 @@ export interface GetRequest {
   /** Requests a report of how each replica responded. */
   explain: boolean;
   /**
-   * Requests a JSON value as its stored text, in `value` and with `value_is_json` set. This is
-   * faster for large documents.
+   * Requests a JSON value as its stored text, in `value` and with `value_is_json` set. Unlike
+   * `json`, the text keeps every digit of a long number. It is also faster for large documents.
    */
   jsonAsText?: boolean | undefined;
 }
@@ -162,6 +162,12 @@ export interface PutRequest {
      * is not kept.
      */
     { $case: "json"; value: any | undefined }
+    | //
+    /**
+     * A JSON value as text, with the same limits as `json`. It is stored byte for byte, so a long
+     * number, such as a 64-bit ID, keeps every digit.
+     */
+    { $case: "jsonText"; value: string }
     | undefined;
   /** How many replicas must acknowledge the write. Defaults to QUORUM. */
   consistency: Consistency_Level;
@@ -209,7 +215,11 @@ export interface PutRequest {
    * Absolute expiry time, in the years 2000 to 9999, rounded up to whole milliseconds. With a time
    * in the past, the write succeeds and leaves the key absent. It takes precedence over `ttl`.
    */
-  expireTime?: Timestamp | undefined;
+  expireTime?:
+    | Timestamp
+    | undefined;
+  /** Requests a JSON value in `current` as its stored text, as in GetRequest. */
+  jsonAsText?: boolean | undefined;
 }
 
 /** Reports that the required replicas stored the value, or that the condition failed. */
@@ -276,6 +286,8 @@ export interface DeleteRequest {
    * outcome, and the write takes effect at most once.
    */
   attempt: string;
+  /** Requests a JSON value in `current` as its stored text, as in GetRequest. */
+  jsonAsText?: boolean | undefined;
 }
 
 /** Reports that the required replicas stored the tombstone, or that the condition failed. */
@@ -428,13 +440,13 @@ export interface KeyValue {
   /** The value as it was written; unset if not found or if the request had `keys_only`. */
   valueForm:
     | //
-    /** A text value. */
+    /** A text value, or the text of a JSON value if `value_is_json` is set. */
     { $case: "value"; value: string }
     | //
     /** A binary value. */
     { $case: "rawValue"; value: Buffer }
     | //
-    /** A JSON value. */
+    /** A JSON value. Numbers are doubles. */
     { $case: "json"; value: any | undefined }
     | undefined;
   /**
@@ -450,10 +462,7 @@ export interface KeyValue {
   expireTime:
     | Timestamp
     | undefined;
-  /**
-   * Set if `value` holds the text of a JSON value that is too large for `json`. Only earlier
-   * releases and imports store such values.
-   */
+  /** Set if the stored value is JSON and `value` holds its text, as in GetResponse. */
   valueIsJson?: boolean | undefined;
 }
 
@@ -510,6 +519,8 @@ export interface ListRequest {
     | undefined;
   /** How many replicas must respond for each key. Defaults to QUORUM. */
   consistency: Consistency_Level;
+  /** Requests JSON values as their stored text, as in GetRequest. */
+  jsonAsText?: boolean | undefined;
 }
 
 /** One batch of a list. */
@@ -548,6 +559,8 @@ export interface WatchRequest {
    * since that position are sent first.
    */
   position: Buffer;
+  /** Requests JSON values as their stored text, as in GetRequest. */
+  jsonAsText?: boolean | undefined;
 }
 
 /** One batch of watch events. */
@@ -1091,6 +1104,7 @@ function createBasePutRequest(): PutRequest {
     condition: undefined,
     attempt: "",
     expireTime: undefined,
+    jsonAsText: undefined,
   };
 }
 
@@ -1116,6 +1130,9 @@ export const PutRequest: MessageFns<PutRequest> = {
         break;
       case "json":
         Value.encode(Value.wrap(message.valueForm.value), writer.uint32(50).fork()).join();
+        break;
+      case "jsonText":
+        writer.uint32(130).string(message.valueForm.value);
         break;
     }
     if (message.consistency !== 0) {
@@ -1143,6 +1160,9 @@ export const PutRequest: MessageFns<PutRequest> = {
     }
     if (message.expireTime !== undefined) {
       Timestamp.encode(message.expireTime, writer.uint32(114).fork()).join();
+    }
+    if (message.jsonAsText !== undefined) {
+      writer.uint32(120).bool(message.jsonAsText);
     }
     return writer;
   },
@@ -1206,6 +1226,14 @@ export const PutRequest: MessageFns<PutRequest> = {
             }
 
             message.valueForm = { $case: "json", value: Value.unwrap(Value.decode(reader, reader.uint32())) };
+            continue;
+          }
+          case 16: {
+            if (tag !== 130) {
+              break;
+            }
+
+            message.valueForm = { $case: "jsonText", value: reader.string() };
             continue;
           }
           case 7: {
@@ -1272,6 +1300,14 @@ export const PutRequest: MessageFns<PutRequest> = {
             message.expireTime = Timestamp.decode(reader, reader.uint32());
             continue;
           }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.jsonAsText = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1328,6 +1364,12 @@ export const PutRequest: MessageFns<PutRequest> = {
         }
         break;
       }
+      case "jsonText": {
+        if (object.valueForm?.value !== undefined && object.valueForm?.value !== null) {
+          message.valueForm = { $case: "jsonText", value: object.valueForm.value };
+        }
+        break;
+      }
     }
     message.consistency = object.consistency ?? 0;
     message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
@@ -1351,6 +1393,7 @@ export const PutRequest: MessageFns<PutRequest> = {
     message.expireTime = (object.expireTime !== undefined && object.expireTime !== null)
       ? Timestamp.fromPartial(object.expireTime)
       : undefined;
+    message.jsonAsText = object.jsonAsText ?? undefined;
     return message;
   },
 };
@@ -1465,7 +1508,15 @@ export const PutResponse: MessageFns<PutResponse> = {
 };
 
 function createBaseDeleteRequest(): DeleteRequest {
-  return { keyForm: undefined, consistency: 0, requestId: "", explain: false, condition: undefined, attempt: "" };
+  return {
+    keyForm: undefined,
+    consistency: 0,
+    requestId: "",
+    explain: false,
+    condition: undefined,
+    attempt: "",
+    jsonAsText: undefined,
+  };
 }
 
 export const DeleteRequest: MessageFns<DeleteRequest> = {
@@ -1500,6 +1551,9 @@ export const DeleteRequest: MessageFns<DeleteRequest> = {
     }
     if (message.attempt !== "") {
       writer.uint32(74).string(message.attempt);
+    }
+    if (message.jsonAsText !== undefined) {
+      writer.uint32(80).bool(message.jsonAsText);
     }
     return writer;
   },
@@ -1589,6 +1643,14 @@ export const DeleteRequest: MessageFns<DeleteRequest> = {
             message.attempt = reader.string();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.jsonAsText = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1644,6 +1706,7 @@ export const DeleteRequest: MessageFns<DeleteRequest> = {
       }
     }
     message.attempt = object.attempt ?? "";
+    message.jsonAsText = object.jsonAsText ?? undefined;
     return message;
   },
 };
@@ -2605,7 +2668,15 @@ export const KeyRange: MessageFns<KeyRange> = {
 };
 
 function createBaseListRequest(): ListRequest {
-  return { keys: undefined, limit: 0, keysOnly: false, reverse: false, startAfterForm: undefined, consistency: 0 };
+  return {
+    keys: undefined,
+    limit: 0,
+    keysOnly: false,
+    reverse: false,
+    startAfterForm: undefined,
+    consistency: 0,
+    jsonAsText: undefined,
+  };
 }
 
 export const ListRequest: MessageFns<ListRequest> = {
@@ -2640,6 +2711,9 @@ export const ListRequest: MessageFns<ListRequest> = {
     }
     if (message.consistency !== 0) {
       writer.uint32(72).int32(message.consistency);
+    }
+    if (message.jsonAsText !== undefined) {
+      writer.uint32(80).bool(message.jsonAsText);
     }
     return writer;
   },
@@ -2729,6 +2803,14 @@ export const ListRequest: MessageFns<ListRequest> = {
             message.consistency = reader.int32() as any;
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.jsonAsText = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2784,6 +2866,7 @@ export const ListRequest: MessageFns<ListRequest> = {
       }
     }
     message.consistency = object.consistency ?? 0;
+    message.jsonAsText = object.jsonAsText ?? undefined;
     return message;
   },
 };
@@ -2844,7 +2927,7 @@ export const ListResponse: MessageFns<ListResponse> = {
 };
 
 function createBaseWatchRequest(): WatchRequest {
-  return { keys: undefined, includeCurrent: false, position: Buffer.alloc(0) };
+  return { keys: undefined, includeCurrent: false, position: Buffer.alloc(0), jsonAsText: undefined };
 }
 
 export const WatchRequest: MessageFns<WatchRequest> = {
@@ -2871,6 +2954,9 @@ export const WatchRequest: MessageFns<WatchRequest> = {
     }
     if (message.position.length !== 0) {
       writer.uint32(50).bytes(message.position);
+    }
+    if (message.jsonAsText !== undefined) {
+      writer.uint32(64).bool(message.jsonAsText);
     }
     return writer;
   },
@@ -2944,6 +3030,14 @@ export const WatchRequest: MessageFns<WatchRequest> = {
             message.position = Buffer.from(reader.bytes());
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.jsonAsText = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2995,6 +3089,7 @@ export const WatchRequest: MessageFns<WatchRequest> = {
     }
     message.includeCurrent = object.includeCurrent ?? false;
     message.position = object.position ?? Buffer.alloc(0);
+    message.jsonAsText = object.jsonAsText ?? undefined;
     return message;
   },
 };

@@ -36,14 +36,10 @@ export const rpcCommand = defineCommand({
       { ...args, changesNode: /\/(DropHints|Snapshot)$/.test(method) },
       async ({ target, credentials }) => {
         const call = { ...credentials, target, timeoutMs: args.timeout };
-        const isComplete = await session.list(responseLines(method, request, call));
+        const isComplete = await session.list(callDynamically(method, request, call));
         if (/\/(List|ListEntries|ExportEntries)$/.test(method))
           closedOutput.noteJsonListing(isComplete);
         return exitCodes.ok;
       },
     ),
 });
-
-async function* responseLines(...call: Parameters<typeof callDynamically>): AsyncIterable<string> {
-  for await (const response of callDynamically(...call)) yield JSON.stringify(response);
-}

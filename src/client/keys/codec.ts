@@ -45,7 +45,7 @@ export const bytes: Codec<Uint8Array> = {
 /**
  * JSON values, converted as by `JSON.stringify`: a Date becomes text and a class instance a plain
  * object. Values whose content would be lost, such as NaN or a Map, are rejected. The order of
- * members is not kept.
+ * members is not kept. A `bigint` is stored as an exact JSON integer.
  *
  * @param parse builds a `T` from the stored JSON, or throws. Without it, reads are not validated.
  */
@@ -63,7 +63,7 @@ export function json<T>(parse?: (value: unknown) => T): Codec<T> {
 }
 
 /** A value that needs no codec. Objects must be plain objects, arrays or `Uint8Array`s. */
-export type AnyValue = string | number | boolean | object | null;
+export type AnyValue = string | number | bigint | boolean | object | null;
 
 /** The default codec: stores strings as text, `Uint8Array`s as bytes, and other values as JSON. */
 export const anyKind: Codec<unknown> = {
@@ -156,7 +156,8 @@ function isOmitted(value: unknown): boolean {
 
 function isJsonScalar(value: unknown): boolean {
   if (typeof value === 'string') return value.isWellFormed();
-  return value === null || typeof value === 'boolean' || Number.isFinite(value);
+  if (typeof value === 'number') return Number.isFinite(value);
+  return value === null || typeof value === 'boolean' || typeof value === 'bigint';
 }
 
 /** Whether an object's properties represent it fully, unlike those of a Map or Date. */
@@ -189,7 +190,6 @@ function suggestionFor(value: unknown): string {
     case 'string':
       return 'store its bytes';
     case 'number':
-    case 'bigint':
       return 'store it as text';
     case 'object':
       if (types.isPromise(value)) return 'await it first';

@@ -33,6 +33,7 @@ export function listRequest(
     startAfterForm:
       startAfter === undefined ? undefined : { $case: 'rawStartAfter', value: fullKey(startAfter) },
     consistency: levelToWire(level),
+    jsonAsText: true,
   };
 }
 

@@ -10,6 +10,7 @@ import {
   toJson,
 } from '@bufbuild/protobuf';
 import { asBuffer } from '../../base/bytes.ts';
+import { parseIfRounded, stringifyExact } from '../../base/exact-json.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { contracts } from './contract-registry.ts';
 import { decodeAroundValues, encodeAroundValues } from './json-values.ts';
@@ -19,12 +20,22 @@ import { type Method, methodAt } from './methods.ts';
  * A method with ProtoJSON requests and responses, as in grpcurl, derived from descriptors. Requests
  * may use `text_key` or `textKey`; responses use camel case.
  */
-export interface JsonMethod extends Method<unknown, unknown> {
+export interface JsonMethod extends Pick<Method<unknown, unknown>, 'path' | 'isWrite'> {
   /** As `package.Service/Method`. */
   readonly name: string;
-  /** @throws QuorateError CONFIGURATION for a schema mismatch, or INVALID_VALUE. */
-  readonly requestSerialize: (request: unknown) => Buffer;
   readonly responseStream: boolean;
+  /**
+   * Converts a request, which may contain `LongNumber`s.
+   *
+   * @throws QuorateError CONFIGURATION for a schema mismatch, or INVALID_VALUE.
+   */
+  readonly prepare: (request: unknown) => JsonCall;
+}
+
+/** A request in protobuf, and the conversion of each of its responses to a line of ProtoJSON. */
+export interface JsonCall {
+  readonly request: Buffer;
+  readonly format: (response: Uint8Array) => string;
 }
 
 type Described = DescMethodUnary | DescMethodServerStreaming;
@@ -54,25 +65,56 @@ function takesOneRequest(method: DescMethod): method is Described {
 
 function jsonMethod(registry: Registry, { parent, name, input, output, methodKind }: Described) {
   const fullName = `${parent.typeName}/${name}`;
-  const encode = (json: unknown) =>
-    toBinary(input, fromJson(input, json as JsonValue, { registry }));
   const decode = (bytes: Uint8Array) => toJson(output, fromBinary(output, bytes), { registry });
+  const asTextField = input.field['jsonAsText'];
+  const prepare = (json: unknown): JsonCall => {
+    let restoresJson = false;
+    const encode = (indexed: unknown) => {
+      const message = fromJson(input, indexed as JsonValue, { registry });
+      // The `json` field of protobuf would round long numbers, so the value travels as text.
+      restoresJson = asTextField !== undefined && Reflect.get(message, 'jsonAsText') !== true;
+      return toBinary(input, restoresJson ? { ...message, ...{ jsonAsText: true } } : message);
+    };
+    const format = (bytes: Uint8Array) => {
+      const message = decodeAroundValues(output, bytes, decode) as Fields;
+      return restoresJson ? formatWithJson(message) : JSON.stringify(message);
+    };
+    try {
+      return { request: asBuffer(encodeAroundValues(input, json, encode)), format };
+    } catch (error: unknown) {
+      if (error instanceof QuorateError) throw error;
+      const message = explain(registry, error instanceof Error ? error.message : String(error));
+      throw new QuorateError('CONFIGURATION', {}, message);
+    }
+  };
   return {
     name: fullName,
     path: `/${fullName}`,
     isWrite: methodAt(`/${fullName}`)?.isWrite ?? false,
     responseStream: methodKind === 'server_streaming',
-    requestSerialize: (request: unknown) => {
-      try {
-        return asBuffer(encodeAroundValues(input, request, encode));
-      } catch (error: unknown) {
-        if (error instanceof QuorateError) throw error;
-        const message = explain(registry, error instanceof Error ? error.message : String(error));
-        throw new QuorateError('CONFIGURATION', {}, message);
-      }
-    },
-    responseDeserialize: (bytes: Buffer) => decodeAroundValues(output, bytes, decode),
+    prepare,
   };
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Serializes a response, with each JSON text moved from `value` to `json`. */
+function formatWithJson(message: Fields): string {
+  let stringify = (json: unknown): string => JSON.stringify(json);
+  const restore = ({ valueIsJson, ...fields }: Fields): Fields => {
+    const members = Object.entries(fields).map(([name, member]: [string, unknown]) => {
+      if (name === 'current') return [name, restore(member as Fields)];
+      if (name === 'entries' || name === 'changes')
+        return [name, (member as Fields[]).map(restore)];
+      if (name !== 'value' || !valueIsJson) return [name, member];
+      const exact = parseIfRounded(String(member));
+      if (exact !== undefined) stringify = stringifyExact;
+      return ['json', exact ?? JSON.parse(String(member))];
+    });
+    return Object.fromEntries(members);
+  };
+  const restored = restore(message);
+  return stringify(restored);
 }
 
 /** Appends the valid fields or values to the library's error, which names only the type. */

@@ -4,15 +4,16 @@
  * valid value could exhaust the heap. It sees an index instead, and the generated codec handles
  * the value.
  */
-import type { DescMessage } from '@bufbuild/protobuf';
+import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf';
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { Value } from '../../../generated/google/protobuf/struct.ts';
-import { valueFromWire } from '../value-proto.ts';
+import { LongNumber } from '../../base/exact-json.ts';
+import { exactJsonText, valueFromWire } from '../value-proto.ts';
 
 const valueType = 'google.protobuf.Value';
 
 /**
- * Encodes a ProtoJSON message with `convert`.
+ * Encodes a ProtoJSON message with `convert`. The message may contain {@link LongNumber}s.
  *
  * @throws QuorateError INVALID_VALUE before any conversion if the message has an invalid value.
  */
@@ -50,13 +51,25 @@ function replaceInJson(type: DescMessage, json: unknown, replace: Replace): unkn
   if (typeof json !== 'object' || json === null || Array.isArray(json)) return json;
   const members = Object.entries(json).map(([name, member]: [string, unknown]) => {
     const field = type.fields.find((each) => each.jsonName === name || each.name === name);
+    const text = field?.message?.typeName === valueType ? exactJsonText(member) : undefined;
+    // If the message has both fields, the library must still see both.
+    if (text !== undefined) return ['jsonText' in json ? 'json_text' : 'jsonText', text];
     if (field?.fieldKind === 'message')
       return [name, replaceInJson(field.message, member, replace)];
     const itemType = field?.message;
-    if (itemType === undefined || !Array.isArray(member)) return [name, member];
+    if (itemType === undefined || !Array.isArray(member)) return [name, exactScalar(member, field)];
     return [name, member.map((item) => replaceInJson(itemType, item, replace))];
   });
   return Object.fromEntries(members);
+}
+
+/** ProtoJSON also accepts a number as a string, and only then does the library read it exactly. */
+function exactScalar(json: unknown, field: DescField | undefined): unknown {
+  const isUnsafe = typeof json === 'number' && Math.abs(json) > Number.MAX_SAFE_INTEGER;
+  if (!isUnsafe && !(json instanceof LongNumber)) return json;
+  const text = json instanceof LongNumber ? json.text : String(json);
+  const isText = field?.scalar === ScalarType.STRING || field?.scalar === ScalarType.BYTES;
+  return isText ? Number(text) : text;
 }
 
 function replaceInBytes(type: DescMessage, bytes: Uint8Array, replace: Replace): Uint8Array {

@@ -4,7 +4,6 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { describe, it } from 'node:test';
-import { KeyValue, ListResponse } from '../../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { completeLine, runLine } from '../../../src/cli/console/console-line.ts';
 import { ConsoleSession } from '../../../src/cli/console/console-session.ts';
@@ -491,7 +490,6 @@ describe('input that may not mean what it seems to', () => {
 
   for (const [line, message] of [
     ['put caf\ufffd 1', /use UTF-8/],
-    ['put k --json {"id":1541815603606036480}', /stored rounded/],
     ['delete --dry-run 0 1', /is ambiguous/],
     ['delete --dryRun false k', /is ambiguous/],
     ['delete --dry-run false k', /is ambiguous/],
@@ -502,21 +500,6 @@ describe('input that may not mean what it seems to', () => {
       assert.match(said.join(), message);
     });
   }
-});
-
-it('warns once if a list may have rounded integers', async () => {
-  const entries = [1, 2 ** 60, -(2 ** 60)].map((id, index) =>
-    KeyValue.fromPartial({
-      keyForm: { $case: 'textKey', value: `k${index}` },
-      valueForm: { $case: 'json', value: { ids: [null, id] } },
-    }),
-  );
-  async function* list() {
-    yield ListResponse.fromPartial({ entries });
-  }
-  const { session, said } = startSession({ list });
-  assert.equal(await runLine(session, 'list -o json'), 0);
-  assert.deepEqual(said.join().match(/value of k\d/g), ['value of k1']);
 });
 
 it('stops a conditional delete of several keys when interrupted', async () => {

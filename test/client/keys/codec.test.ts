@@ -56,7 +56,6 @@ describe('a value without a codec', () => {
   const refused: readonly (readonly [unknown, string])[] = [
     [undefined, 'the value is undefined: store null, or delete the key'],
     [Number.NaN, 'the value is NaN: store it as text'],
-    [10n, 'the value is a bigint: store it as text'],
     [Symbol('a'), 'the value is a symbol: only data can be stored'],
     [() => 1, 'the value is a function: only data can be stored'],
     ['a\ud800', 'the value is text with an unpaired surrogate: store its bytes'],

@@ -1,8 +1,8 @@
 /** Lists and watches through the public gRPC API, with messages written as JSON. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { callDynamically } from '../../../src/client/transport/dynamic-call.ts';
 import { TestCluster } from '../../../src/testing/test-cluster.ts';
+import { callInJson } from '../../support/client/call-rpc.ts';
 
 interface Entry {
   readonly textKey: string;
@@ -20,7 +20,7 @@ before(async () => {
 after(() => cluster.stop());
 
 function call(method: string, request: unknown): AsyncIterable<unknown> {
-  return callDynamically(`KeyValueService/${method}`, request, { target, timeoutMs: 5_000 });
+  return callInJson(`KeyValueService/${method}`, request, { target, timeoutMs: 5_000 });
 }
 
 async function put(textKey: string, value: string): Promise<void> {

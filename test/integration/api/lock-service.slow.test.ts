@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { streamsPerConnectionMax } from '../../../src/base/limits.ts';
-import { callDynamically } from '../../../src/client/transport/dynamic-call.ts';
 import { envelope } from '../../../src/server/api/request/envelopes.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
+import { callInJson } from '../../support/client/call-rpc.ts';
 import { LockConnection } from '../../support/network/lock-connection.ts';
 import { type ProcessCluster, startCluster, until } from '../../support/processes.ts';
 
@@ -17,7 +17,7 @@ after(() => cluster.stop());
 async function grpc(method: string, request: object, target = cluster.address('replica0')) {
   const name = `quorate.v1.LockService/${method}`;
   const responses: Record<string, string | boolean>[] = [];
-  for await (const response of callDynamically(name, request, { target, timeoutMs: 20_000 }))
+  for await (const response of callInJson(name, request, { target, timeoutMs: 20_000 }))
     responses.push(response as never);
   assert.equal(responses.length, 1);
   return responses[0] ?? {};
@@ -105,7 +105,7 @@ describe('LockService', () => {
     const messages = new Set<string>();
     // On a stalled machine the caller's own timer can fire first.
     for (let count = 0; count < 4; count++) {
-      const call = callDynamically('quorate.v1.LockService/Acquire', { name: 'late' }, options);
+      const call = callInJson('quorate.v1.LockService/Acquire', { name: 'late' }, options);
       await call[Symbol.asyncIterator]()
         .next()
         .then(

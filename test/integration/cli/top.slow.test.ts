@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
 import { QuorateClient } from '../../../src/client/index.ts';
-import { callDynamically, dynamicMethods } from '../../../src/client/transport/dynamic-call.ts';
+import { dynamicMethods } from '../../../src/client/transport/dynamic-call.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { formatKey } from '../../../src/config/key-spelling.ts';
 import type { TrafficCount, TrafficReport } from '../../../src/model/traffic.ts';
@@ -12,6 +12,7 @@ import { TrafficSampler } from '../../../src/server/traffic/traffic-sampler.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 import { hashOf } from '../../../src/tls/secret.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { callInJson } from '../../support/client/call-rpc.ts';
 import { CliProcess, startCluster, until } from '../../support/processes.ts';
 import { SecureCluster } from '../../support/security/secure-cluster.ts';
 
@@ -21,7 +22,7 @@ const value = { kind: 'text', text: 'x' } as const;
 async function call(target: string, method: string, request: unknown): Promise<unknown> {
   const options = { target, timeoutMs: 10_000 };
   const name = dynamicMethods().findLast((each) => each.endsWith(`/${method}`)) ?? method;
-  for await (const response of callDynamically(name, request, options)) return response;
+  for await (const response of callInJson(name, request, options)) return response;
   return undefined;
 }
 

@@ -16,7 +16,6 @@ import { ConsoleSession } from '../../../src/cli/console/console-session.ts';
 import { openCoordinator } from '../../../src/cli/framework/coordinator-selector.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import { QuorateClient } from '../../../src/client/index.ts';
-import { callDynamically } from '../../../src/client/transport/dynamic-call.ts';
 import { parseTarget } from '../../../src/model/target.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { httpRoutes } from '../../../src/server/api/http/routes/routes.ts';
@@ -24,6 +23,7 @@ import { ResponseQuota } from '../../../src/server/api/request/response-quota.ts
 import { BackgroundTask } from '../../../src/server/process/background-task.ts';
 import { ringActions } from '../../../src/wire/cluster-proto.ts';
 import { methods } from '../../../src/wire/schema/methods.ts';
+import { callInJson } from '../../support/client/call-rpc.ts';
 import { FailingNode, type Fault } from '../../support/cluster/failing-node.ts';
 import { isLong } from '../../support/long-suite.ts';
 import { connectStreamError } from '../../support/network/connect-call.ts';
@@ -67,7 +67,7 @@ after(async () => {
 });
 
 async function callRpc(target: string, path: string, request: unknown): Promise<unknown> {
-  for await (const each of callDynamically(path.slice(1), request, { target, timeoutMs: 10_000 }))
+  for await (const each of callInJson(path.slice(1), request, { target, timeoutMs: 10_000 }))
     return each;
   return undefined;
 }

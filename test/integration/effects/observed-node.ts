@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { after, before, mock } from 'node:test';
 import { ChangeRingRequest } from '../../../generated/quorate/v1/cluster.ts';
 import { QuorateClient } from '../../../src/client/index.ts';
-import { callDynamically } from '../../../src/client/transport/dynamic-call.ts';
 import { HintStore } from '../../../src/server/hinted-handoff/hint-store.ts';
 import { BackgroundTask } from '../../../src/server/process/background-task.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
 import { ringActions } from '../../../src/wire/cluster-proto.ts';
 import { methods } from '../../../src/wire/schema/methods.ts';
+import { callInJson } from '../../support/client/call-rpc.ts';
 import { FailingNode } from '../../support/cluster/failing-node.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import type { Fixture as KeyFixture } from '../client/changing-calls.ts';
@@ -70,7 +70,7 @@ export function connect(address: string, options = {}): Promise<QuorateClient> {
 }
 
 export async function callRpc(target: string, path: string, request: unknown): Promise<unknown> {
-  for await (const response of callDynamically(path.slice(1), request, { target, timeoutMs }))
+  for await (const response of callInJson(path.slice(1), request, { target, timeoutMs }))
     return response;
   return undefined;
 }

@@ -12,7 +12,7 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import type { Credentials } from '../../../src/client/transport/credentials.ts';
-import { callDynamically, dynamicMethods } from '../../../src/client/transport/dynamic-call.ts';
+import { dynamicMethods } from '../../../src/client/transport/dynamic-call.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { readTextFile } from '../../../src/runtime/text-file.ts';
@@ -20,6 +20,7 @@ import { httpRoutes } from '../../../src/server/api/http/routes/routes.ts';
 import { hashOf } from '../../../src/tls/secret.ts';
 import { methods, type Verb } from '../../../src/wire/schema/methods.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { callInJson } from '../../support/client/call-rpc.ts';
 import { SingleReplicaEngine } from '../../support/network/http-test-server.ts';
 import {
   type SharedPortProxy,
@@ -125,7 +126,7 @@ const requests = (key: string): Readonly<Record<string, unknown>> => ({
 
 async function leaseOf(name: string, credentials: Credentials, timeoutMs = 5_000): Promise<string> {
   const options = { ...credentials, target: targets[0] ?? '', timeoutMs };
-  for await (const grant of callDynamically('quorate.v1.LockService/Acquire', { name }, options))
+  for await (const grant of callInJson('quorate.v1.LockService/Acquire', { name }, options))
     return (grant as { lease: string }).lease;
   return assert.fail();
 }
@@ -141,7 +142,7 @@ async function refusalOf(name: string, credentials: Credentials, key: string) {
 async function refusalBy(target: string, name: string, credentials: Credentials, key: string) {
   const body = requests(key)[name.replace(/.*\//, '')] ?? {};
   try {
-    for await (const _ of callDynamically(name, body, {
+    for await (const _ of callInJson(name, body, {
       ...credentials,
       target,
       timeoutMs: 5_000,
@@ -330,7 +331,7 @@ describe('a users file that changes', () => {
       target: targets[0] ?? '',
       timeoutMs: 20_000,
     };
-    const watch = callDynamically('KeyValueService/Watch', { prefix: '' }, reader);
+    const watch = callInJson('KeyValueService/Watch', { prefix: '' }, reader);
     const ops = cluster.client(callers['an admin']?.() ?? {});
     const seen: string[] = [];
     const follow = async () => {

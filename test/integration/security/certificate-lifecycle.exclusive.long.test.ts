@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { userCommand } from '../../../src/cli/commands/user-command.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { callDynamically } from '../../../src/client/transport/dynamic-call.ts';
 import { runLine } from '../../support/cli/run-line.ts';
+import { callInJson } from '../../support/client/call-rpc.ts';
 import { until } from '../../support/processes.ts';
 import { describeLapsedCertificates } from '../../support/security/lapsed-certificates.ts';
 import { SecureCluster } from '../../support/security/secure-cluster.ts';
@@ -36,7 +36,7 @@ describe('the audit log', () => {
   it('has writes under the audited prefixes, without values, and ring actions', async () => {
     const options = { ...ada(), target: `127.0.0.1:${cluster.nodes[0]?.port}`, timeoutMs: 5_000 };
     const call = async (method: string, request: object) => {
-      for await (const _ of callDynamically(method, request, options));
+      for await (const _ of callInJson(method, request, options));
     };
     for (const textKey of ['config:a', 'other']) {
       await call('KeyValueService/Put', { textKey, value: 'hidden' });

@@ -172,6 +172,25 @@ describe('update with keepTtl', () => {
     assert.equal(await run(client.ttl('k')), Infinity);
   });
 
+  it('is required for a key with a TTL, unless the update sets another', async () => {
+    const { client, run } = await start();
+    const update = async (options: object) => {
+      await run(client.put('k', 0, { ttlMs: 60_000 }));
+      const code = await run(client.update('k', () => 1, options)).then(
+        () => 'applied',
+        (error) => error.code,
+      );
+      return [
+        code,
+        await run(client.get('k')),
+        Math.round(Number(await run(client.ttl('k'))) / 60_000),
+      ];
+    };
+    assert.deepEqual(await update({}), ['INVALID_TTL', 0, 1]);
+    assert.deepEqual(await update({ keepTtl: false }), ['applied', 1, Infinity]);
+    assert.deepEqual(await update({ ttlMs: 120_000 }), ['applied', 1, 2]);
+  });
+
   it('does not revive a key that expires while the function runs', async () => {
     const { time, client, run } = await start();
     await run(client.put('k', 'old', { ttlMs: 1_000 }));

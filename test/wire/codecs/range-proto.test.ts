@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, mock } from 'node:test';
 import {
   ListRequest,
   ListResponse,
   WatchRequest,
+  WatchResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
+import { WatchCall } from '../../../src/client/keys/watch-call.ts';
 import { PackedRecord } from '../../../src/model/packed-records.ts';
 import { encodeListed } from '../../../src/wire/codecs/listed-codec.ts';
 import {
@@ -13,7 +15,6 @@ import {
   decodeWatch,
   encodeWatchEvents,
 } from '../../../src/wire/codecs/range-proto.ts';
-import { decodeWatchResponse } from '../../../src/wire/codecs/response-decoder.ts';
 import { jsonMethods } from '../../../src/wire/schema/json-methods.ts';
 import { assertOwned } from '../../support/runtime/retained-bytes.ts';
 
@@ -75,8 +76,8 @@ describe('a watched key', () => {
       assert.fail();
     for (const key of [0, 7, 2 ** 32 - 1]) {
       assert.deepEqual(
-        decodeWatch(watch.requestSerialize({ key })),
-        decodeWatch(watch.requestSerialize({ textKey: String(key) })),
+        decodeWatch(watch.prepare({ key }).request),
+        decodeWatch(watch.prepare({ textKey: String(key) }).request),
       );
     }
   });
@@ -109,6 +110,10 @@ describe('an open watch owns the bytes', () => {
   it('of its last message on the node, and of its last position in the client', () => {
     const message = encodeWatchEvents({ changes: [], position, isCurrent: true, isRestart: false });
     assertOwned(message, 'the message');
-    assertOwned(decodeWatchResponse(message).position, 'the position');
+    const call = new WatchCall({ keys: undefined, includeCurrent: false }, () => undefined);
+    call.take(WatchResponse.decode(message));
+    const watch = mock.fn((_request: WatchRequest) => undefined as never);
+    call.ask({ watch } as never, new AbortController().signal);
+    assertOwned(watch.mock.calls[0]?.arguments[0].position, 'the position');
   });
 });

@@ -7,7 +7,6 @@ import { valueBytesMax } from '../../../src/base/limits.ts';
 import { decodeWithGeneratedCode } from '../../../src/wire/codecs/request-codec.ts';
 import { decodeJsonText } from '../../../src/wire/json/json-decoder.ts';
 import { encodeJsonText } from '../../../src/wire/json/json-encoder.ts';
-import { decodePlainJson } from '../../../src/wire/json/plain-json-decoder.ts';
 import { encodePlainJson } from '../../../src/wire/json/plain-json-encoder.ts';
 import { encodedJsonBytesMax, jsonDepthMax } from '../../../src/wire/json/value-size.ts';
 import { outgoingValue } from '../../../src/wire/value-proto.ts';
@@ -94,18 +93,6 @@ describe("the client's one-pass JSON conversion", () => {
       const encoded = encodePlainJson(json);
       assert.ok(encoded?.equals(generatedEncoding(json)) ?? true);
       return encoded !== undefined;
-    });
-  });
-
-  it('decodes like the generated decoder or declines, even if the input is corrupted', () => {
-    checkBothOutcomes(fc.tuple(jsonTree, fc.option(corruption, { freq: 3 })), ([tree, corrupt]) => {
-      const encoded = corrupt?.(protobufOf(tree)) ?? protobufOf(tree);
-      const json = decodePlainJson(encoded);
-      if (json === undefined) return false;
-      const expected = Value.unwrap(Value.decode(encoded));
-      assert.deepEqual(json, expected);
-      assert.equal(JSON.stringify(json), JSON.stringify(expected));
-      return true;
     });
   });
 });

@@ -12,12 +12,12 @@ function methodNamed(name: string) {
 
 describe('a method in JSON', () => {
   it('accepts field names in snake case or camel case', () => {
-    const { requestSerialize } = methodNamed('Put');
+    const { prepare } = methodNamed('Put');
     for (const request of [
       { text_key: 'a', json: { b: [null] }, ttl: '1.5s' },
       { textKey: 'a', json: { b: [null] }, ttl: '1.5s' },
     ]) {
-      const decoded = PutRequest.decode(requestSerialize(request));
+      const decoded = PutRequest.decode(prepare(request).request);
       assert.deepEqual(decoded.keyForm, { $case: 'textKey', value: 'a' });
       assert.deepEqual(decoded.valueForm, { $case: 'json', value: { b: [null] } });
       assert.deepEqual(decoded.ttl, { seconds: 1n, nanos: 500_000_000 });
@@ -30,8 +30,8 @@ describe('a method in JSON', () => {
       valueForm: { $case: 'rawValue', value: Buffer.of(0, 255) },
       writeTime: { seconds: 1n, nanos: 0 },
     });
-    const json = methodNamed('Get').responseDeserialize(
-      Buffer.from(GetResponse.encode(answer).finish()),
+    const json = JSON.parse(
+      methodNamed('Get').prepare({}).format(GetResponse.encode(answer).finish()),
     );
     assert.deepEqual(json, { found: true, rawValue: 'AP8=', writeTime: '1970-01-01T00:00:01Z' });
   });
@@ -44,7 +44,7 @@ describe('a method in JSON', () => {
       [{ ttl: '2 seconds' }, /write seconds such as "1\.5s"$/],
     ];
     for (const [request, message] of wrong) {
-      const call = () => methodNamed('Put').requestSerialize(request);
+      const call = () => methodNamed('Put').prepare(request);
       assert.throws(call, { code: 'CONFIGURATION', message });
     }
   });

@@ -6,9 +6,10 @@ import { describe, it } from 'node:test';
 import { createFileRegistry, fromBinary } from '@bufbuild/protobuf';
 import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
-import { callDynamically, dynamicMethods } from '../../../src/client/transport/dynamic-call.ts';
+import { dynamicMethods } from '../../../src/client/transport/dynamic-call.ts';
 import { fileDescriptorSet } from '../../../src/wire/schema/descriptors.ts';
 import { methods } from '../../../src/wire/schema/methods.ts';
+import { callInJson } from '../../support/client/call-rpc.ts';
 
 /** Deliberately duplicates the table, so that each new method is classified twice. */
 const writes = [
@@ -74,7 +75,7 @@ describe('a call that gets no response', () => {
       for (const name of dynamicMethods()) {
         const isWrite = writes.includes(name.replace(/.*\//, ''));
         const call = async () => {
-          for await (const answer of callDynamically(name, {}, { target, timeoutMs: 5_000 })) {
+          for await (const answer of callInJson(name, {}, { target, timeoutMs: 5_000 })) {
             assert.fail(`${name} was answered: ${JSON.stringify(answer)}`);
           }
         };

@@ -30,12 +30,13 @@ export function watchEvents(
   { headers, context }: HttpRequest,
 ): AsyncIterable<Uint8Array> {
   const method = contractMethods(handlers).get('/quorate.v1.KeyValueService/Watch');
+  const call = method?.decode(Buffer.from('{}'), true);
   const lastId = String(headers['last-event-id'] ?? '');
   let mustRestart = lastId === restartId;
   const position =
     lastId === '' || mustRestart ? undefined : ownedBytes(Buffer.from(lastId, 'base64url'));
   const responses = handlers.watch(
-    { range, position, includesCurrent: includesCurrent || mustRestart },
+    { range, position, includesCurrent: includesCurrent || mustRestart, isJsonAsText: true },
     context,
   );
   let isResumable = position !== undefined;
@@ -44,7 +45,7 @@ export function watchEvents(
     mustRestart = false;
     isResumable = response.isCurrent || (isResumable && !response.isRestart);
     const id = (isResumable && asBuffer(response.position).toString('base64url')) || restartId;
-    return `id: ${id}\ndata: ${method?.encode(response, true)}\n`;
+    return `id: ${id}\ndata: ${call?.encode(response)}\n`;
   };
   return encodeEvents(responses, format, logger);
 }

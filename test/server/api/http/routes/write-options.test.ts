@@ -5,7 +5,6 @@ import { after, before, describe, it } from 'node:test';
 import type { QuorateClient } from '../../../../../src/client/index.ts';
 import type { KeyRequest } from '../../../../../src/model/request.ts';
 import { hashRingRoutes } from '../../../../../src/server/api/http/routes/hash-ring-routes.ts';
-import { envelope } from '../../../../../src/server/api/request/envelopes.ts';
 import { TestCluster } from '../../../../../src/testing/index.ts';
 
 let cluster: TestCluster;
@@ -51,18 +50,23 @@ describe('/put and /delete', () => {
   });
 
   it('accept parameters that ask for nothing', async () => {
-    for (const query of [
-      'trace=7',
-      'ttl=&consistency=',
-      'ttl=never',
-      'ttl=Infinity',
-      'ttl=+Inf',
-      'ttl=NaN',
-      'expire-time=Infinity',
-      'ttl=0&consistency=strong',
-    ]) {
+    for (const query of ['ttl=never', 'ttl=0s', 'ttl=0&consistency=strong']) {
       assert.equal(await send(`/put?${query}`, { key: query, value: 'x' }), 200);
       assert.equal(await client.ttl(query), Number.POSITIVE_INFINITY);
+    }
+  });
+
+  it('refuse parameters that are unknown or have no clear meaning', async () => {
+    for (const query of [
+      'trace=7',
+      'ttl=',
+      'ttl=NaN',
+      'ttl=-1',
+      'expire-time=0',
+      'consistency=AL',
+    ]) {
+      assert.equal(await send(`/put?${query}`, { key: query, value: 'x' }), 400, query);
+      assert.equal(await client.get(query), undefined);
     }
   });
 
@@ -76,8 +80,8 @@ describe('/put and /delete', () => {
       const write = ({ level }: KeyRequest) => levels.push(level);
       const locateKey = () => ({ preferenceList: Array(replicas) });
       const routes = hashRingRoutes({ put: write, delete: write, locateKey } as never);
-      const body = Buffer.from('{"key": "a", "value": "x"}');
       for (const route of routes.filter(({ method }) => method !== 'GET')) {
+        const body = Buffer.from(route.method === 'POST' ? '{"key": "a", "value": "x"}' : '');
         for (const consistency of ['ONE', 'TWO', 'THREE', 'QUORUM', 'ALL']) {
           const query = new Map(Object.entries({ key: 'a', consistency }));
           await route.handle({ query, body, headers: {} } as never);
@@ -90,54 +94,15 @@ describe('/put and /delete', () => {
 
 describe('a Connect write', () => {
   const put = '/quorate.v1.KeyValueService/Put';
-  const time = '2100-01-01T00:00:00Z';
-  for (const [query, headers, fields] of [
-    ['ttl=1h', {}, { ttl: '3600s' }],
-    [`expire-time=${time}`, {}, { expireTime: time }],
-    ['ttl=3600', {}, { ttl: '3600s' }],
-    [`expire-time=${Date.parse(time)}`, {}, { expireTime: time }],
-    ['consistency=ALL', {}, { consistency: 'ALL' }],
-    ['consistency=QUORUM', {}, { consistency: 'QUORUM' }],
-    ['consistency=ONE&trace=7', ifAbsent, { consistency: 'QUORUM', ifAbsent: true }],
-  ] as const) {
-    it(`accepts ?${query} ${Object.keys(headers)} only if its message asks for the same`, async () => {
-      const message = { textKey: query, value: 'x', consistency: 'ONE' };
-      assert.equal(await send(`${put}?${query}`, message, headers), 400);
-      assert.equal(await client.get(query), undefined);
-      assert.equal(await send(`${put}?${query}`, { ...message, ...fields }, headers), 200);
-      assert.equal(await client.get(query), 'x');
-    });
-  }
 
-  it('prefers the expiry of its message to that of its URL', async () => {
-    const message = { textKey: 'timed', value: 'x', expireTime: time };
-    for (const query of ['ttl=1m', 'ttl=60', 'ttl=soon', 'expire-time=2099-01-01T00:00:00Z']) {
-      assert.equal(await send(`${put}?${query}`, message), 200, query);
-      assert.equal((await client.getEntry('timed')).expireTimeMs, Date.parse(time));
-    }
-  });
-
-  it('accepts a TTL in the URL of a call that stores nothing new', async () => {
-    const call = (method: string, message: object) =>
-      send(`/quorate.v1.KeyValueService/${method}?ttl=1h`, { textKey: 'old', ...message });
-    await client.put('old', 'x', { ttlMs: 60_000 });
-    assert.equal(await call('Expire', { persist: true }), 200);
-    assert.equal(await call('Delete', {}), 200);
-    assert.equal(await call('Increment', {}), 400);
-    assert.equal(await client.get('old'), undefined);
-  });
-
-  it('refuses a lease that would not last as long as only its URL asks', async () => {
-    const acquire = async (name: string, query: string, fields = {}) => {
-      const url = `http://${cluster.address('replica0')}/quorate.v1.LockService/Acquire?${query}`;
-      const body = envelope(Buffer.from(JSON.stringify({ name, noWait: true, ...fields })));
-      const headers = { 'content-type': 'application/connect+json' };
-      return (await fetch(url, { method: 'POST', headers, body })).text();
-    };
-    assert.match(await acquire('a', 'ttl=1h'), /does not read ttl/);
-    assert.match(await acquire('a', 'ttl=1h', { ttl: '60s' }), /"lease"/);
-    assert.match(await acquire('b', 'ttl=30s'), /"lease"/);
-    assert.match(await acquire('c', 'ttl=30'), /unit/);
+  it('refuses an option in its URL or headers', async () => {
+    const message = { textKey: 'refused', value: 'x' };
+    for (const query of ['ttl=1h', 'expire-time=2100-01-01T00:00:00Z', 'consistency=ALL'])
+      assert.equal(await send(`${put}?${query}`, message), 400, query);
+    for (const name of ['if-match', 'if-none-match', 'if-unmodified-since', 'quorate-expire-time'])
+      assert.equal(await send(put, message, { [name]: '*' }), 400, name);
+    assert.equal(await client.get('refused'), undefined);
+    assert.equal(await send(put, message), 200);
   });
 
   it('refuses the dry run of a restore', async () => {

@@ -1,0 +1,305 @@
+<<<<<<< Updated upstream
+/** A 64-bit ID keeps its digits on every route that carries JSON as text. */
+import assert from 'node:assert/strict';
+import { after, before, it } from 'node:test';
+import { TestCluster } from '../../../src/testing/index.ts';
+import { runCli } from '../../support/processes.ts';
+
+const given = '{ "id": 1234567890123456789, "price": 1.50 }';
+const shown = '{"id":1234567890123456789,"price":1.5}';
+let cluster: TestCluster;
+
+function send(path: string, method = 'GET', body: string | null = null, type = 'json') {
+  const headers = { 'content-type': `application/${type}` };
+  return fetch(`http://${cluster.address('replica0')}${path}`, { method, body, headers });
+}
+const textOf = async (...request: Parameters<typeof send>) => (await send(...request)).text();
+
+before(async () => {
+  cluster = await TestCluster.start({ nodes: 1 });
+  await textOf('/v1/keys/id:0', 'PUT', 'null');
+  await textOf('/v1/keys/id:1', 'PUT', given);
+});
+after(() => cluster.stop());
+
+it('/put and /get', async () => {
+  const echo = await textOf('/put', 'POST', `{"key": "posted", "value": ${given}}`);
+  assert.equal(echo, `{"key":"posted","value":${shown}}\n`);
+  assert.equal(await textOf('/v1/keys/posted'), shown);
+  assert.equal(await textOf('/get?key=id:1'), `{"key":"id:1","value":${shown}}\n`);
+  const forged = '{"key": "a", "value": [1234567890123456789, "\\udc001234567890123456789"]}';
+  assert.match(await textOf('/put', 'POST', forged), /unpaired surrogate/);
+});
+
+it('HTTP lists and watches', async () => {
+  const request = '{"prefix":"id:"}';
+  const envelope = `\0\0\0\0${String.fromCharCode(request.length)}${request}`;
+  const list = await textOf('/quorate.v1.KeyValueService/List', 'POST', envelope, 'connect+json');
+  let events = '';
+  for await (const chunk of (await send('/v1/watch?prefix=id:&current=true')).body ?? []) {
+    events += Buffer.from(chunk);
+    if (events.includes('isCurrent')) break;
+  }
+  for (const text of [list, events])
+    assert.deepEqual(text.match(/(?<="json":)(null|\{.*?\})/g), ['null', shown]);
+});
+
+it('get in every output format', async () => {
+  const input = 'get id:1\nget id:1 -o json\nget id:0 id:1\nget id:1 -o raw\n';
+  const { stdout } = await runCli(['console', cluster.address('replica0')], { input });
+  assert.deepEqual(stdout.match(/\{\\?"id.*?\}/g), [shown, shown, shown, shown]);
+=======
+/** JSON numbers keep their values through every pair of a writing and a reading interface. */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { json } from '../../../src/client/index.ts';
+import { TestCluster } from '../../../src/testing/index.ts';
+import { fc } from '../../support/fast-check.ts';
+import { isLong } from '../../support/long-suite.ts';
+import { runCli, temporaryFolder } from '../../support/processes.ts';
+import {
+  type Sample,
+  type Target,
+  textReaders,
+  textWriters,
+  valueReaders,
+  valueWriters,
+} from './json-interfaces.ts';
+
+const folder = temporaryFolder();
+let cluster: TestCluster;
+let target: Target;
+
+before(async () => {
+  cluster = await TestCluster.start({ nodes: 1 });
+  target = {
+    address: cluster.address('replica0'),
+    client: await cluster.connect({ timeoutMs: 20_000 }),
+    unaryClient: await cluster.connect({ timeoutMs: 20_000, pipelining: false }),
+    folder: folder.path,
+  };
+});
+after(() => cluster.stop().finally(folder.remove));
+
+async function send(method: string, path: string, body: string | null = null): Promise<string> {
+  const headers = { 'content-type': 'application/json' };
+  return (await fetch(`http://${target.address}${path}`, { method, body, headers })).text();
+}
+const store = (key: string, text: string) => send('PUT', `/v1/keys/${key}`, text);
+const storedText = (key: string) => send('GET', `/v1/keys/${key}`);
+const rpc = (method: string, body: string) =>
+  send('POST', `/quorate.v1.KeyValueService/${method}`, body);
+
+const digits = (max: number) => fc.stringMatching(new RegExp(`^[0-9]{1,${max}}$`), { size: 'max' });
+const integer = fc.oneof(
+  fc.bigInt({ min: -(2n ** 64n), max: 2n ** 64n }),
+  fc.bigInt({ min: -(10n ** 60n), max: 10n ** 60n }),
+  fc.integer({ min: -3, max: 3 }).map((offset) => 2n ** 53n + BigInt(offset)),
+  fc.integer({ min: 53, max: 70 }).map((power) => 2n ** BigInt(power)),
+);
+const double = fc.double({ noNaN: true, noDefaultInfinity: true });
+const decimal = fc.oneof(
+  fc.tuple(integer, digits(30)).map(([whole, fraction]) => `${whole}.${fraction}`),
+  fc
+    .tuple(digits(25), fc.integer({ min: -400, max: 300 }))
+    .map(([fraction, power]) => `1.${fraction}E${power}`),
+  double.map((number) => number.toPrecision(17)),
+  fc.constantFrom('1e-400', '3e-324', '1.10'),
+);
+
+/** A document whose numbers each stand in `{"n":[…]}`, among text that looks like numbers. */
+function sampleOf(numbers: readonly (bigint | number | string)[], note: string): Sample {
+  const label = `${note}"${numbers[0]}\\`;
+  const items = numbers.map((number) => `{"n": [${number}]}`).join(',\t');
+  return {
+    text: `{ "label": ${JSON.stringify(label)}, "items": [${items}] }`,
+    value: { label, items: numbers.map((number) => ({ n: [number] })) },
+  };
+}
+
+/** The value of a JSON number, as its digits without outer zeros and a power of ten. */
+function exactValue(number: string): string {
+  const [, sign, whole, fraction = '', power = '0'] =
+    /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d+))?$/i.exec(number) ??
+    assert.fail(`${number} is not a number`);
+  const all = `${whole}${fraction}`.replace(/^0+/, '');
+  const significant = all.replace(/0+$/, '');
+  const scale = Number(power) - fraction.length + all.length - significant.length;
+  return significant === '' ? '0' : `${sign}${significant}e${scale}`;
+}
+
+const numbersIn = (output: string) =>
+  [...output.matchAll(/"n": ?\[(.*?)\]/g)].map(([, number = '']) => number);
+const nearestDouble = (number: string) => (/[.e]/i.test(number) ? String(Number(number)) : number);
+
+describe('random JSON', () => {
+  const note = fc.stringMatching(/^[0-9a-m.+ -]*$/);
+  const sampleFrom = (number: fc.Arbitrary<bigint | number | string>) =>
+    fc
+      .tuple(fc.array(number, { minLength: 12, maxLength: 30 }), note)
+      .map((parts) => sampleOf(...parts));
+  let keys = 0;
+
+  for (const [kind, writersOf, sample] of [
+    ['text', textWriters, sampleFrom(fc.oneof(integer, decimal, double))],
+    ['values', valueWriters, sampleFrom(fc.oneof(integer, double))],
+  ] as const) {
+    it(`keeps its numbers from each writer of ${kind} to each reader`, () => {
+      const check = async (given: Sample) => {
+        const numbers = numbersIn(given.text);
+        for (const [writer, write] of Object.entries(writersOf(target))) {
+          const key = `k${++keys}x`;
+          await write(key, given);
+          for (const [readers, expected] of [
+            [textReaders(target), numbers],
+            [valueReaders(target), numbers.map(nearestDouble)],
+          ] as const) {
+            for (const [reader, read] of Object.entries(readers)) {
+              const output = await read(key);
+              const message = `${writer}, then ${reader}: ${output}`;
+              assert.deepEqual(
+                numbersIn(output).map(exactValue),
+                expected.map(exactValue),
+                message,
+              );
+            }
+          }
+        }
+      };
+      return fc.assert(fc.asyncProperty(sample, check), {
+        numRuns: isLong ? 50 : 3,
+        endOnFailure: true,
+      });
+    });
+  }
+
+  it('is restored from an export byte for byte', async () => {
+    const texts = fc.sample(sampleFrom(fc.oneof(integer, decimal)), 20).map(({ text }) => text);
+    for (const [index, text] of texts.entries()) await store(`exported:${index}`, text);
+    const run = (...words: string[]) => runCli([...words, '--server', target.address]);
+    const file = `${folder.path}/export.ndjson`;
+    assert.equal((await run('export', file)).code, 0);
+    await target.client.view(json(), { prefix: 'exported:' }).clear();
+    assert.equal((await run('import', file, '--as-new')).code, 0);
+    for (const [index, text] of texts.entries())
+      assert.equal(await storedText(`exported:${index}`), text);
+  });
+});
+
+describe('the typed client', () => {
+  it('reads a bigint only where a number would be wrong', async () => {
+    await store(
+      'mixed',
+      '[9007199254740992,9007199254740993,1152921504606847000,1152921504606846976,1e30,0.10000000000000001]',
+    );
+    assert.deepEqual(await target.client.get('mixed'), [
+      2 ** 53,
+      2n ** 53n + 1n,
+      2 ** 60,
+      2n ** 60n,
+      1e30,
+      0.1,
+    ]);
+  });
+
+  it('stores a bigint as an integer, whatever BigInt.prototype.toJSON returns', async (test) => {
+    Reflect.set(BigInt.prototype, 'toJSON', () => 'text');
+    test.after(() => Reflect.deleteProperty(BigInt.prototype, 'toJSON'));
+    await target.client.put('big', 5n);
+    assert.equal(await storedText('big'), '5');
+    await assert.rejects(target.client.put('big', [10n ** 400n]), { code: 'INVALID_VALUE' });
+  });
+
+  it('updates a value unless that would round a decimal', async () => {
+    const text = '{"id":1234567890123456789,"sums":[12345678901234.56789,0.10000000000000001]}';
+    type Order = { id: bigint | number; sums: number[] };
+    const update = (change: (order: Order) => Order) =>
+      target.client.update<Order>('order', (order) => change(order as Order));
+    await store('order', text);
+    await update(({ id, sums }) => ({ id: Number(id), sums }));
+    await assert.rejects(
+      update(({ id, sums }) => ({ id, sums: [1, ...sums] })),
+      {
+        code: 'INVALID_VALUE',
+        mayHaveApplied: false,
+        message: /12345678901234\.56789/,
+      },
+    );
+    assert.equal(await storedText('order'), text);
+    await update(({ id, sums }) => ({ id: BigInt(id) + 1n, sums: sums.slice(1) }));
+    assert.equal(await storedText('order'), '{"id":1234567890123456790,"sums":[0.1]}');
+  });
+
+  it('keeps the digits that a conflicting write has stored', async () => {
+    await store('contended', '{"sum":1}');
+    let tries = 0;
+    await target.client.update<object>('contended', async (value) => {
+      if (tries++ === 0) await store('contended', '{"sum":1.00000000000000000001}');
+      return { ...value, paid: true };
+    });
+    assert.equal(await storedText('contended'), '{"sum":1.00000000000000000001,"paid":true}');
+  });
+
+  it('refuses stored text that no longer matches its JSON', async () => {
+    const stale = { kind: 'json', json: [2], text: '[1.00000000000000000001]' } as const;
+    const view = target.client.view({ encode: () => stale, decode: () => 0 });
+    await assert.rejects(view.put('stale', 0), { code: 'INVALID_VALUE', message: /differ/ });
+  });
+
+  it('counts beyond the safe integers', async () => {
+    const { client } = target;
+    assert.equal((await client.increment('counter', 2n ** 53n - 2n)).value, 2 ** 53 - 2);
+    assert.equal((await client.increment('counter')).value, Number.MAX_SAFE_INTEGER);
+    assert.equal((await client.increment('counter', 2)).value, 2n ** 53n + 1n);
+    await assert.rejects(client.increment('counter', 2n ** 63n), { mayHaveApplied: false });
+  });
+});
+
+describe('a request in JSON', () => {
+  it('increments by an exact amount', async () => {
+    for (const by of ['1234567890123456789', '1152921504606847000', '-9007199254740993']) {
+      assert.match(
+        await rpc('Increment', `{"textKey":"by${by}","by":${by}}`),
+        new RegExp(`"value":"${by}"`),
+      );
+    }
+  });
+
+  it('may begin with a byte order mark', async () => {
+    await store('marked', '\ufeff{"a":1}');
+    assert.deepEqual(await target.client.get('marked'), { a: 1 });
+    assert.equal(
+      await send('POST', '/put', '\ufeff{"key":"marked","value":2}'),
+      '{"key":"marked","value":2}\n',
+    );
+  });
+
+  it('is refused if it cannot be stored as it is', async () => {
+    const id = '1234567890123456789';
+    const replies = await Promise.all([
+      send('POST', '/put', '{"key":"no","value":"\\ud83d"}'),
+      send('POST', '/put', '{"key":"no\\ud83d","value":"a"}'),
+      send('POST', '/put', `{"key":"no","value":[${id},"\\udc00${id}"]}`),
+      send('POST', '/put', `{"key":${id},"value":"a"}`),
+      rpc('Put', '{"textKey":"no","value":"\\ud83d"}'),
+      rpc('Put', '{"textKey":"no\\ud83d","value":"a"}'),
+      rpc('Put', '{"textKey":"no","jsonText":"{"}'),
+      rpc('Put', `{"textKey":"no","value":${id}}`),
+      rpc('Put', `{"textKey":"no","json":${id},"jsonText":"1"}`),
+      rpc('Put', `{"textKey":"no","json":${'['.repeat(100_000)}${id}${']'.repeat(100_000)}}`),
+      rpc('Increment', '{"textKey":"no","by":1.00000000000000000001}'),
+    ]);
+    for (const reply of replies) assert.match(reply, /"code": ?"invalid_argument"/);
+    assert.match(await send('GET', '/v1/keys?prefix=no'), /"keys": \[\]/);
+  });
+});
+
+it('get -o raw prints the stored bytes, and a list prints one line', async () => {
+  const text = '{"b": 1.10,\n "2": 1234567890123456789}';
+  await store('raw', text);
+  const run = async (...words: string[]) =>
+    (await runCli([...words, 'raw', '-o', 'raw', '-s', target.address])).stdout;
+  assert.equal(await run('get'), text);
+  assert.equal(await run('list'), 'raw\t{"2":1234567890123456789,"b":1.1}\n');
+>>>>>>> Stashed changes
+});
