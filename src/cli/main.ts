@@ -6,7 +6,7 @@
 
 import { Execution } from '../base/execution.ts';
 import { QuorateError } from '../base/quorate-error.ts';
-import { emptySettingsOfEnvironment, settingsOfEnvironment } from '../config/settings.ts';
+import { settingsOfEnvironment } from '../config/settings.ts';
 import { allCommands } from './all-commands.ts';
 import { versionCommand } from './commands/version-command.ts';
 import { closedOutput } from './framework/closed-output.ts';
@@ -45,7 +45,7 @@ try {
 }
 
 async function runCommand(words: readonly string[]): Promise<ExitCode> {
-  if (/^(--version|-v|-V)$/.test(words[0] ?? ''))
+  if (/^(--version|-v|-V)$/.test(words.join(' ')))
     return versionCommand.run({}, commandLineSession, execution);
   return runWords(
     words.map((text) => ({ text, isQuoted: false })),
@@ -54,7 +54,6 @@ async function runCommand(words: readonly string[]): Promise<ExitCode> {
       hints: ['quorate help <command> explains a command.', ...exitCodesHelp],
       session: commandLineSession,
       settings: settingsOfEnvironment(process.env),
-      emptySettings: emptySettingsOfEnvironment(process.env),
       isConsole: false,
       execution,
     },

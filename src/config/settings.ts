@@ -2,35 +2,34 @@
 export type Settings = Readonly<Record<string, string>>;
 
 const prefix = 'QUORATE_';
+const anyPrefix = /^quorate[_-]/i;
+/** Kubernetes and Docker links define these for every service whose name starts with quorate. */
+const serviceVariable =
+  /^QUORATE_(PORT=\w+:\/\/|\w+_PORT=|(\w+_)?(SERVICE_(HOST|PORT)|PORT_\d+_|ENV_)|ZOOKEEPER_NAME=)/;
+/** Deployments record the installed release in this variable, which resembles `if-version`. */
+const releaseVariable = 'QUORATE_VERSION';
+/** A script that passes on the result of a failed lookup must not lose its condition. */
+const conditionVariable = /^QUORATE_(IF_\w+|(NUMBER_)?PREFIX|CLUSTER_ID)$/;
 
-/** The settings in an environment, by the name of their flag. Empty ones count as unset. */
+/**
+ * The settings in an environment. Empty variables count as unset, except conditions. A variable with a
+ * mistyped prefix, such as `quorate_ttl`, keeps its whole name, so that commands find it unknown.
+ */
 export function settingsOfEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
 ): Settings {
   const settings: Record<string, string> = {};
   for (const [name, text] of Object.entries(environment)) {
-    if (!name.startsWith(prefix) || text === undefined || text === '') continue;
-    // Kubernetes and Docker links define this variable for any service named quorate.
-    if (name === 'QUORATE_PORT' && text.startsWith('tcp://')) continue;
-    settings[settingName(name)] = text;
+    if (!anyPrefix.test(name) || name === releaseVariable || text === undefined) continue;
+    if (text === '' ? !conditionVariable.test(name) : serviceVariable.test(`${name}=${text}`))
+      continue;
+    const setting = name.slice(prefix.length).toLowerCase().replaceAll('_', '-');
+    settings[name.startsWith(prefix) ? setting : name] = text;
   }
   return settings;
 }
 
-/** The names of the settings whose variable is defined but empty. */
-export function emptySettingsOfEnvironment(
-  environment: Readonly<Record<string, string | undefined>>,
-): readonly string[] {
-  return Object.keys(environment)
-    .filter((name) => name.startsWith(prefix) && environment[name] === '')
-    .map(settingName);
-}
-
-function settingName(variable: string): string {
-  return variable.slice(prefix.length).toLowerCase().replaceAll('_', '-');
-}
-
 /** The environment variable of a setting. */
 export function environmentName(name: string): string {
-  return prefix + name.toUpperCase().replaceAll('-', '_');
+  return anyPrefix.test(name) ? name : prefix + name.toUpperCase().replaceAll('-', '_');
 }

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { banner } from '../../src/cli/cluster/banner.ts';
@@ -59,6 +60,19 @@ describe('a suggestion', () => {
 describe('text on a terminal', () => {
   it('has no control characters', () => {
     assert.equal(visible('a\n\t\u001b[31m\u007f\u009bé'), 'a\\n\\t\\x1b[31m\\x7f\\x9bé');
+  });
+
+  it('has escapes for the C1 controls of JSON, unlike piped output and raw bytes', () => {
+    const terminal = new URL('../../src/cli/framework/terminal.js', import.meta.url);
+    const outputOf = (isTty: boolean) => {
+      const script = `process.stdout.isTTY = ${isTty};
+        const { print, printBytes } = await import('${terminal}');
+        print(JSON.stringify('\\x9bé'));
+        printBytes(Buffer.from('\\x9b'));`;
+      return String(execFileSync(process.execPath, ['--input-type=module', '--eval', script]));
+    };
+    assert.equal(outputOf(true), '"\\u009bé"\n\u009b');
+    assert.equal(outputOf(false), '"\u009bé"\n\u009b');
   });
 
   it('keeps its line breaks outside a table', () => {

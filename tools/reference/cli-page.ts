@@ -4,6 +4,7 @@ import type { Command, Flag } from '../../src/cli/framework/command.ts';
 import { usageOf } from '../../src/cli/framework/command-parser.ts';
 import { exitCodesHelp } from '../../src/cli/framework/exit-code.ts';
 import { kebab, targetFlags } from '../../src/cli/framework/flags.ts';
+import { isSettable } from '../../src/cli/framework/setting-rules.ts';
 import { environmentName } from '../../src/config/settings.ts';
 import { code, fence, headingLink, page, prose, table } from './markdown.ts';
 
@@ -54,12 +55,13 @@ function commandSection(command: Command): readonly string[] {
 }
 
 function flagTable(flags: readonly NamedFlag[]): string {
-  const rows = flags.map(([name, { letter, aliases = [], isCommandLineOnly, describe }]) => {
+  const rows = flags.map(([name, flag]) => {
+    const { letter, aliases = [], describe } = flag;
     const spellings = [...new Set([name, ...aliases].map((each) => `--${kebab(each)}`))];
     if (letter !== undefined) spellings.push(`-${letter}`);
     return [
       spellings.map(code).join(', '),
-      isCommandLineOnly ? '' : code(environmentName(kebab(name))),
+      isSettable(name, flag) ? code(environmentName(kebab(name))) : '',
       describe,
     ];
   });

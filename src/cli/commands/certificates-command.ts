@@ -1,13 +1,11 @@
 import { existsSync } from 'node:fs';
-import { QuorateError } from '../../base/quorate-error.ts';
 import { Revocations } from '../../config/revocations.ts';
-import type { Warn } from '../../config/source-line.ts';
 import { invalidUserName, isUserName } from '../../config/users-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
 import { CertificateFolder } from '../../tls/certificate-folder.ts';
-import { defineCommand, type Flag } from '../framework/command.ts';
+import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, outputFlag, preset } from '../framework/flags.ts';
 import { nodeFlags } from '../framework/node-flags.ts';
@@ -19,13 +17,6 @@ import { replicasPath } from '../framework/target.ts';
 
 const usersDefault = 'users.txt';
 
-const usersFlag: Flag<{ readonly path: string; readonly isTyped: boolean } | undefined> = {
-  describe: `the users file, whose revoked certificates are not renewed [default: ${usersDefault}]`,
-  group: 'Security',
-  read: (path, origin) =>
-    typeof path === 'string' ? { path, isTyped: origin === undefined } : undefined,
-};
-
 /** `quorate certificates`: creates a CA and issues node and user certificates. */
 export const certificatesCommand = defineCommand({
   names: ['certificates'],
@@ -35,8 +26,12 @@ export const certificatesCommand = defineCommand({
   },
   flags: {
     replicas: preset('replicas.txt', 'file that lists the nodes', replicasPath),
-    directory: preset('certificates', 'directory for the CA and certificates', String),
-    users: usersFlag,
+    directory: preset('certificates', 'directory for the CA and certificates', readDirectory),
+    users: optional(
+      `the users file, whose revoked certificates are not renewed [default: ${usersDefault}]`,
+      String,
+      'Security',
+    ),
     clusterName: nodeFlags.clusterName,
     output: outputFlag,
   },
@@ -54,21 +49,12 @@ export const certificatesCommand = defineCommand({
     folder.requireCluster();
     const nodes = readReplicas(replicas);
     const warn = warnTo(session);
-    if (directory === '')
-      warn('--directory is empty, so the CA and its key are in the current directory');
-    const usersPath = users?.path ?? usersDefault;
+    const usersPath = users ?? usersDefault;
     const hasUsers = users !== undefined || existsSync(usersPath);
-    const revocations = hasUsers ? readRevocations(usersPath, warn) : new Revocations();
+    const revocations = new Revocations(hasUsers ? readTextFile(usersPath) : '', usersPath);
     const isRevokedFile = (path: string): boolean =>
-      revocablesIn(path).some((certificate) => revocations?.includes(certificate));
-    const checkRenewal = (path: string): boolean => {
-      // QUORATE_USERS or a config file may be meant for nodes, and name a path on their machines.
-      if (revocations !== undefined || !users?.isTyped) return isRevokedFile(path);
-      throw usageError(
-        `${path} is not renewed, because it may be revoked: pass --users a valid users file`,
-      );
-    };
-    const certificates = folder.complete(nodes, names, checkRenewal).map((each) => ({
+      revocablesIn(path).some((certificate) => revocations.includes(certificate));
+    const certificates = folder.complete(nodes, names, isRevokedFile).map((each) => ({
       ...each,
       isRevoked: isRevokedFile(each.path),
     }));
@@ -95,14 +81,9 @@ export const certificatesCommand = defineCommand({
   },
 });
 
-/** Warns and returns `undefined` if the users file is missing or invalid. */
-function readRevocations(path: string, warn: Warn): Revocations | undefined {
-  try {
-    return new Revocations(readTextFile(path), path);
-  } catch (error: unknown) {
-    warn(`revocations are not checked: ${QuorateError.from(error).message}`);
-  }
-  return undefined;
+function readDirectory(text: string): string {
+  if (text !== '') return text;
+  throw usageError('--directory is empty: name a directory, or . for the current one');
 }
 
 function readUsers(text: string): readonly string[] {

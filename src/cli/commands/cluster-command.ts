@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { type Settings, settingsOfEnvironment } from '../../config/settings.ts';
 import { parseMode } from '../../model/choices.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
@@ -29,8 +28,7 @@ import {
   rootDefault,
 } from '../framework/data-flags.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
-import { settingNames } from '../framework/flag-sources.ts';
-import { credentialFlags, preset, toggle } from '../framework/flags.ts';
+import { preset, toggle } from '../framework/flags.ts';
 import {
   forwardedArgs,
   forwardedFlags,
@@ -41,10 +39,8 @@ import {
 import { countOf } from '../framework/progress-line.ts';
 import { readReplicas } from '../framework/readers.ts';
 import { requireServerPlatform } from '../framework/server-platform.ts';
-import { type Session, warnTo } from '../framework/session.ts';
 import { stopRequest } from '../framework/stop-request.ts';
 import { type Colour, paintFor, print } from '../framework/terminal.ts';
-import { replicaFlags } from './replica-flags.ts';
 
 const clusterFlags = {
   ...layoutFlags,
@@ -66,7 +62,7 @@ const clusterFlags = {
   },
 } as const;
 
-const ignoredSettings = { users: 'use --secure', tls: 'use --secure' };
+const needsSecure = { advice: 'pass --secure or --no-secure', overriddenBy: 'secure' };
 
 /** `quorate cluster`: runs a local cluster with one process per node. */
 export const clusterCommand = defineCommand({
@@ -81,30 +77,11 @@ export const clusterCommand = defineCommand({
   ],
   notes:
     'While the cluster runs, type help for commands that control the nodes. Ctrl-C stops all of its processes.',
-  ignoredSettings,
-  run: (args, session, _execution, settings = {}) => {
-    if ('config' in args && args.config !== settings['config'])
-      warnOfNodeSettings(settings, session);
-    return runCluster(args);
-  },
+  refusedSettings: { users: needsSecure, tls: { ...needsSecure, defaultValue: 'off' } },
+  run: runCluster,
 });
 
 type ClusterArgs = ValuesOf<typeof clusterFlags>;
-
-/** Nodes inherit the environment, including QUORATE_CONFIG, but do not read the file of `--config`. */
-function warnOfNodeSettings(settings: Settings, session: Session): void {
-  const handled = [
-    ...settingNames({ flags: { ...clusterFlags, ...credentialFlags } }),
-    ...Object.keys(ignoredSettings),
-    ...Object.keys(settingsOfEnvironment(process.env)),
-  ];
-  for (const name of settingNames({ flags: replicaFlags })) {
-    if (name in settings && !handled.includes(name))
-      warnTo(session)(
-        `cluster ignores the setting "${name}" in --config: it is for quorate replica`,
-      );
-  }
-}
 
 async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   requireServerPlatform();

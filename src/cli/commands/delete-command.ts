@@ -1,6 +1,5 @@
 import type { Execution } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { quote } from '../../base/quote.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
 import { formatKey, parseKey } from '../../config/key-spelling.ts';
 import type { KeySpelling } from '../../model/key-bytes.ts';
@@ -9,16 +8,13 @@ import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts'
 import { keyFlags, keysArgument, optional, toggle } from '../framework/flags.ts';
 import { printOutcome, printWrite } from '../framework/key-value-output.ts';
 import { countOf } from '../framework/progress-line.ts';
-import { type Session, warnTo } from '../framework/session.ts';
+import type { Session } from '../framework/session.ts';
 import { scanKeys } from './key-scan.ts';
 import { PipelinedDeletes } from './pipelined-deletes.ts';
 
 const deleteFlags = {
   ...keyFlags,
-  prefix: {
-    ...toggle('delete every key that starts with the argument and that you may read'),
-    isCommandLineOnly: true,
-  },
+  prefix: toggle('delete every key that starts with the argument and that you may read'),
   dryRun: toggle('show which keys would be deleted, and delete nothing'),
   ifPresent: toggle('exit code 1 if the key does not exist'),
   ifVersion: optional('delete only if the key has this version', String),
@@ -39,14 +35,12 @@ export const deleteCommand = defineCommand({
   ],
   notes:
     'Deleting an absent key succeeds and writes a tombstone; use --if-present to detect it. Deleting several keys is not atomic. Keys written under a prefix during the deletion may remain. --prefix finds keys by listing them, so it silently skips keys that your roles can write but not read.',
+  unusedFlags: ({ prefix, dryRun }) => ({
+    explain: (prefix || dryRun) && 'with --prefix or --dry-run',
+  }),
   run: (args, session, execution) => {
     const { key: keys, prefix, dryRun } = args;
     checkFlags(args, keys.length);
-    for (const key of keys.filter((each) => each.endsWith('*'))) {
-      warnTo(session)(
-        `the * in ${quote(key)} is not a wildcard: to preview deleting by prefix, omit it and use --prefix --dry-run`,
-      );
-    }
     if (prefix) return deletePrefix(parseKey(keys[0] ?? ''), args, session, execution);
     return dryRun ? previewKeys(keys, args, session) : deleteKeys(keys, args, session, execution);
   },

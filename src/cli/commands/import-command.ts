@@ -1,4 +1,3 @@
-import { decodeText } from '../../base/bytes.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
@@ -10,9 +9,9 @@ import type { ImportSource } from '../backup/import-source.ts';
 import { Importer } from '../backup/importer.ts';
 import { defineCommand } from '../framework/command.ts';
 import { usageError } from '../framework/exit-code.ts';
-import { clientFlags, required, toggle, warnOfWildcard } from '../framework/flags.ts';
+import { clientFlags, required, toggle } from '../framework/flags.ts';
 import { ProgressLine } from '../framework/progress-line.ts';
-import { type Session, warnTo } from '../framework/session.ts';
+import type { Session } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
 
 /**
@@ -47,7 +46,6 @@ export const importCommand = defineCommand({
     if (args.file === '-' && session.isConsole) {
       throw usageError('the console reads its commands from stdin: name a file to import');
     }
-    warnOfWildcard(args.prefix && decodeText(args.prefix), warnTo(session));
     // Loaded on demand, so that other commands start without the parsers.
     const { ImportSource } = await import('../backup/import-source.ts');
     const clock = new SystemClock();

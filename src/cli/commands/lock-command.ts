@@ -2,7 +2,6 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { quoteUnredacted } from '../../base/quote.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
 import type { HeldLock } from '../../client/recipes/lease.ts';
-import { credentialsOf } from '../../client/transport/credentials.ts';
 import { leaseMsMin } from '../../locks/grant.ts';
 import { formatDuration, parseDuration } from '../../model/duration.ts';
 import { nodesScheme, zookeeperScheme } from '../../model/target.ts';
@@ -10,6 +9,7 @@ import { SystemClock } from '../../runtime/system-clock.ts';
 import { defineCommand, type RawArgumentList, type ValuesOf } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, preset, required, targetFlags } from '../framework/flags.ts';
+import { connectionOf } from '../framework/pinned-client.ts';
 import type { Session } from '../framework/session.ts';
 import { targetOf } from '../framework/target.ts';
 import { visible } from '../framework/terminal.ts';
@@ -56,7 +56,7 @@ export const lockCommand = defineCommand({
     const target = targetOf(args);
     const url = target.startsWith(zookeeperScheme) ? target : nodesScheme + target;
     const client = await QuorateClient.connect(url, {
-      ...credentialsOf(args),
+      ...connectionOf(args),
       timeoutMs: args.timeout,
     });
     // The program's exit code is passed through, even if it is not one of Quorate's.

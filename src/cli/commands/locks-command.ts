@@ -18,13 +18,7 @@ import { formatTime } from '../../runtime/format-time.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
-import {
-  clientFlags,
-  consistencyFlag,
-  limitFlag,
-  prefixArgument,
-  warnOfWildcard,
-} from '../framework/flags.ts';
+import { clientFlags, consistencyFlag, limitFlag, prefixArgument } from '../framework/flags.ts';
 import { warnTo } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
 import { shorten } from '../framework/terminal.ts';
@@ -55,7 +49,6 @@ export const locksCommand = defineCommand({
   run: async (args, session) => {
     const { prefix = '', limit = limitDefault, consistency, output } = args;
     const warn = warnTo(session);
-    warnOfWildcard(prefix, warn);
     const lists = await session.ask(args, (client) =>
       Promise.all(
         lockKinds.map((kind) =>

@@ -18,7 +18,7 @@ import {
 import { isInRing } from '../framework/is-in-ring.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { readWholeNumber } from '../framework/readers.ts';
-import { type Session, warnTo } from '../framework/session.ts';
+import type { Session } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
 
 const changes = ['join', 'replace', 'leave', 'move', 'balance', 'zone', 'replicas'] as const;
@@ -66,7 +66,7 @@ export const ringCommand = defineCommand({
   },
   flags: {
     ...clientFlags,
-    commit: optional('execute the plan with this id; not used by pause, resume or abort', String),
+    commit: optional('execute the plan with this id', readPlanId),
     without: optionalList('proceed without these permanently lost nodes, as name[,name]', String),
     watch: toggle('with status: poll every second until the change ends, and print text'),
   },
@@ -87,6 +87,15 @@ export const ringCommand = defineCommand({
   uncertainAdvice: 'check `quorate ring status` and `quorate ring` before you try again',
   writes: ({ action = 'status', commit }) =>
     isChange(action) ? commit !== undefined : action !== 'status',
+  unusedFlags: ({ action, watch, output }) => {
+    const hasPlan = action !== undefined && isChange(action);
+    return {
+      watch: (hasPlan || !action) && 'here: to wait for a change, run quorate ring status --watch',
+      without: !hasPlan && action !== 'resume' && 'here: it applies to a new change and to resume',
+      commit: !hasPlan && 'here: it applies to a new change, and other actions have no plan',
+      output: watch && output === 'json' && 'with --watch, which prints text',
+    };
+  },
   run: (args, session, execution) =>
     session.ask(args, async (client) => {
       const { action, commit: planId = '', output, watch, without = '' } = args;
@@ -94,7 +103,6 @@ export const ringCommand = defineCommand({
       if (extra !== undefined) {
         throw usageError(`unexpected argument ${quote(extra)} for ring ${action}`);
       }
-      warnOfUnusedFlags(action, args, session);
       if (action === undefined) return showRing(client, session, output);
       if (action === 'status') return showStatus(client, session, output, watch);
       if (isChange(action)) {
@@ -119,21 +127,13 @@ interface ChangeArgs {
 
 type ChangeName = (typeof changes)[number];
 
-function isChange(action: (typeof actions)[number]): action is ChangeName {
-  return changes.some((change) => change === action);
+function readPlanId(text: string): string {
+  if (text !== '') return text;
+  throw usageError('--commit is empty: name the plan to execute');
 }
 
-function warnOfUnusedFlags(
-  action: (typeof actions)[number] | undefined,
-  { watch, without }: { readonly watch: boolean; readonly without: string | undefined },
-  session: Session,
-): void {
-  const warn = warnTo(session);
-  const hasPlan = action !== undefined && isChange(action);
-  if (watch && (hasPlan || action === undefined))
-    warn('--watch is ignored: to wait for a change, run quorate ring status --watch');
-  if (without && !hasPlan && action !== 'resume')
-    warn('--without is ignored: it applies only to a new change and to ring resume');
+function isChange(action: (typeof actions)[number]): action is ChangeName {
+  return changes.some((change) => change === action);
 }
 
 /** Parses each action's arguments. `words` repeats them for the suggested `--commit` command. */

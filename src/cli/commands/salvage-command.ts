@@ -19,7 +19,7 @@ import { type Session, warnTo } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
 import { givenTarget } from '../framework/target.ts';
 
-const { zookeeper: _, ...survivorFlags } = clientFlags;
+const { zookeeper: _, clusterId: _id, ...survivorFlags } = clientFlags;
 
 /** `quorate salvage`: writes an export of a cluster that has lost its quorum for good. */
 export const salvageCommand = defineCommand({

@@ -1,8 +1,7 @@
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
-import { clientFlags, prefixArgument, preset, warnOfWildcard } from '../framework/flags.ts';
+import { clientFlags, prefixArgument, preset } from '../framework/flags.ts';
 import { readWholeNumber } from '../framework/readers.ts';
-import { warnTo } from '../framework/session.ts';
 import { printUsage } from '../usage/print-usage.ts';
 import { scanSizes } from '../usage/scan-sizes.ts';
 import { UsageTally } from '../usage/usage-tally.ts';
@@ -29,7 +28,6 @@ export const usageCommand = defineCommand({
     'Reads every value under the prefix, and needs the same permission as export. Bytes are those of keys and values, without replication or storage overhead.',
   run: async (args, session) => {
     const { separators, limit, output } = args;
-    warnOfWildcard(args.prefix, warnTo(session));
     const prefix = Buffer.from(args.prefix ?? '');
     const tally = new UsageTally({ prefixBytes: prefix.length, separators, limit });
     await scanSizes(session, args, prefix, (record) => tally.add(record));

@@ -1,10 +1,8 @@
 import { existsSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { quote } from '../../base/quote.ts';
 import { formatKey } from '../../config/key-spelling.ts';
 import { type Revocable, Revocations, withRevocation } from '../../config/revocations.ts';
 import { formatPrefix, type KeyVerb } from '../../config/role-line.ts';
-import type { Warn } from '../../config/source-line.ts';
 import { parseUsers, type User, withoutUser, withUser } from '../../config/users-file.ts';
 import { parseChoice } from '../../model/choices.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
@@ -14,21 +12,15 @@ import { readTextFile } from '../../runtime/text-file.ts';
 import { unusableFile } from '../../tls/pem.ts';
 import { hashOf, makeSecret } from '../../tls/secret.ts';
 import { securityPaths } from '../cluster/local-security.ts';
-import { defineCommand } from '../framework/command.ts';
+import { defineCommand, type RawArgument } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
-import {
-  type OutputFormat,
-  optional,
-  outputFlag,
-  preset,
-  required,
-  toggle,
-} from '../framework/flags.ts';
+import { type OutputFormat, optional, outputFlag, required, toggle } from '../framework/flags.ts';
 import { revocablesIn } from '../framework/revocables.ts';
 import { type Session, warnTo } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
 import { withEditLock } from './edit-lock.ts';
 
+const usersDefault = 'users.txt';
 const actions = ['add', 'remove', 'list', 'revoke'] as const;
 
 /** `quorate user`: changes a users file. `list -o json`: `[{name, roles, hasSecret, read, write}]`. */
@@ -47,7 +39,14 @@ export const userCommand = defineCommand({
     ),
   },
   flags: {
-    users: preset('users.txt', 'the file with the users and roles', String, 'Security'),
+    users: {
+      ...optional(
+        `the file with the users and roles [default: ${usersDefault}]`,
+        String,
+        'Security',
+      ),
+      read: (path: RawArgument) => (typeof path === 'string' ? path : defaultUsersFile()),
+    },
     certificateOnly: toggle(
       'create no API token; the user authenticates with a client certificate',
     ),
@@ -61,10 +60,15 @@ export const userCommand = defineCommand({
   notes:
     'Nodes started with --users reload the file within a second; deploy the same file to all of them. The status role can view cluster state, and admin has full access. Define other roles in the file, with lines such as "role shop read,write cart:". Put a prefix in double quotes if it contains spaces or starts with #.',
   writes: ({ action }) => action !== 'list',
-  run: (args, session) =>
-    args.action === 'list'
-      ? runAction(args, session)
-      : withEditLock(new SystemClock(), args.users, () => runAction(args, session)),
+  unusedFlags: ({ action }) => ({ certificateOnly: action !== 'add' && `with user ${action}` }),
+  run: (args, session) => {
+    const { action, name, roles, users } = args;
+    const extra = action === 'list' ? name : roles;
+    if (extra !== undefined && action !== 'add')
+      throw usageError(`unexpected argument ${quote(extra)} for user ${action}`);
+    if (action === 'list') return runAction(args, session);
+    return withEditLock(new SystemClock(), users, () => runAction(args, session));
+  },
 });
 
 interface UserArgs {
@@ -80,11 +84,7 @@ function runAction(
   { action, name, roles, users: path, certificateOnly, output }: UserArgs,
   session: Session,
 ): ExitCode {
-  if (roles !== undefined && action !== 'add') {
-    warnTo(session)(`${quote(roles)} is ignored: only user add takes a second argument`);
-  }
   const isNew = action === 'add' && !existsSync(path);
-  warnIfUnread(path, isNew, warnTo(session));
   const text = isNew ? '' : readTextFile(path);
   const users = parseUsers(text, path);
   const revocations = new Revocations(text, path);
@@ -111,6 +111,8 @@ function runAction(
   const secret = certificateOnly ? undefined : makeSecret(new SystemRandom());
   const user = { name, roles: roles ?? 'status', secretHash: secret && hashOf(secret) };
   replaceFile(path, withUser(text, path, user), fileMode, warnTo(session));
+  if (isNew)
+    session.say(`quorate: created ${path}; nodes read it if they are started with --users`);
   session.say(
     `quorate: saved ${name} in ${path}${secret === undefined ? '' : '; the API token is'}`,
   );
@@ -130,14 +132,13 @@ function readRevocable(path: string | undefined): Revocable {
   throw unusableFile(path, 'expected exactly one certificate of a user or node');
 }
 
-/** Warns if running nodes probably read another file, so that a change would have no effect. */
-function warnIfUnread(path: string, isNew: boolean, warn: Warn): void {
+/** A secured local cluster reads its own file, so a change to the default one would have no effect. */
+function defaultUsersFile(): string {
   const local = securityPaths().users;
-  if (existsSync(local) && resolve(local) !== resolve(path)) {
-    warn(`the cluster in this directory reads ${local}, not ${path}: use --users ${local}`);
-  } else if (isNew) {
-    warn(`${path} is a new file: nodes read it only if they are started with --users`);
-  }
+  if (!existsSync(local)) return usersDefault;
+  throw usageError(
+    `the cluster in this directory reads ${local}, not ${usersDefault}: choose a file with --users`,
+  );
 }
 
 /** The file may be world-readable: it stores only hashes of random API tokens. */

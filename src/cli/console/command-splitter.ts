@@ -1,7 +1,7 @@
 /**
  * Groups lines into commands. A command ends with its line, unless the line ends inside quotes or
- * with a valid prefix of a JSON object or array. A script may also store the text `{` with
- * `put key {`, so a command on the next line ends unclosed JSON. Pure.
+ * with a valid prefix of a JSON object or array. A command on the next line ends unclosed JSON, so
+ * that a line such as `put key {` fails alone. Pure.
  */
 import { valueBytesMax } from '../../base/limits.ts';
 import { type JsonPrefix, scanJson } from './json-prefix.ts';

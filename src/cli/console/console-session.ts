@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Seed } from '../../client/routing/seeds.ts';
-import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
 import type { Settings } from '../../config/settings.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
 import { formatHostPort } from '../../model/node-address.ts';
@@ -13,24 +12,18 @@ import {
   nameOf,
   type OnCoordinatorChange,
 } from '../framework/coordinator-selector.ts';
-import {
-  type ClientArgs,
-  type NodeAction,
-  type Session,
-  type SingleNodeArgs,
-  warnTo,
-} from '../framework/session.ts';
+import { usageError } from '../framework/exit-code.ts';
+import { type ConnectionArgs, connectionOf } from '../framework/pinned-client.ts';
+import type { ClientArgs, NodeAction, Session, SingleNodeArgs } from '../framework/session.ts';
 import { describeFailover, givenTarget } from '../framework/target.ts';
 
 /** The dependencies of a console session. */
 export interface ConsoleSessionComponents {
   readonly open: (target: string, onMoved: OnCoordinatorChange) => CoordinatorSelector;
   /** Also used by commands that target other nodes. */
-  readonly credentials: Credentials;
+  readonly credentials: ConnectionArgs;
   /** Handles all output, and requests from lines that name their own target. */
   readonly commandLine: Session;
-  /** Flag values that apply to every line. */
-  readonly settings?: Settings;
 }
 
 const connectMsMax = 2_000;
@@ -103,15 +96,14 @@ export class ConsoleSession implements Session {
     return this.#addresses;
   }
 
-  /** The credentials with which the console was started. */
-  get credentials(): ReturnType<typeof credentialsOf> {
-    return credentialsOf(this.#components.credentials);
+  /** The credentials and the cluster ID with which the console was started. */
+  get credentials(): ReturnType<typeof connectionOf> {
+    return connectionOf(this.#components.credentials);
   }
 
   /** Default flag values for every line. */
   get settings(): Settings {
     return {
-      ...this.#components.settings,
       consistency: this.level,
       explain: String(this.isExplaining),
       ...this.credentials,
@@ -189,14 +181,14 @@ export class ConsoleSession implements Session {
 
   ask<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result> {
     if (givenTarget(args) !== undefined) return this.#components.commandLine.ask(args, call);
-    this.#warnOfCredentials(args);
+    this.#checkCredentials(args);
     const { timeout } = args;
     return this.#coordinator.use(timeout, (client) => call(client.within(timeout)));
   }
 
   askOne<Result>(args: SingleNodeArgs, call: NodeAction<Result>): Promise<Result> {
     if (givenTarget(args) !== undefined) return this.#components.commandLine.askOne(args, call);
-    this.#warnOfCredentials(args);
+    this.#checkCredentials(args);
     const intended = args.changesNode && this.#isSelected ? this.#address : undefined;
     return this.#coordinator.useOnce(args.timeout, (client) => {
       if (intended !== undefined && intended !== this.#address) {
@@ -207,10 +199,10 @@ export class ConsoleSession implements Session {
     });
   }
 
-  #warnOfCredentials(args: ClientArgs): void {
-    if (isDeepStrictEqual(credentialsOf(args), this.credentials)) return;
-    warnTo(this)(
-      "the credentials on this line are ignored, because it uses the console's connection: add -s HOST:PORT to apply them",
+  #checkCredentials(args: ClientArgs): void {
+    if (isDeepStrictEqual(connectionOf(args), this.credentials)) return;
+    throw usageError(
+      "this line uses the console's connection: add -s HOST:PORT to apply other credentials or another cluster ID",
     );
   }
 

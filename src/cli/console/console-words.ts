@@ -12,22 +12,21 @@ const wordsMax = 150_000;
  * quotes understand the escapes \n, \t, \r, \" and \\; single quotes take everything literally. A
  * JSON object or array is one word, without quotes. Pure.
  *
- * @param onDoubt is told about text that will probably be stored differently than it was meant.
- * @throws QuorateError CONFIGURATION if a quote is not closed, or JSON of several lines is invalid.
+ * @throws QuorateError CONFIGURATION if a quote or JSON is not closed, JSON of several lines is
+ *   invalid, or text would probably be read differently than it was meant.
  */
-export function splitWords(line: string, onDoubt?: (doubt: string) => void): readonly Word[] {
+export function splitWords(line: string): readonly Word[] {
   const words: Word[] = [];
   for (let at = skipBlanks(line, 0); at < line.length; at = skipBlanks(line, at)) {
     const isQuoted = line[at] === '"' || line[at] === "'";
     const inQuotes = isQuoted ? readQuoted(line, at) : { text: '', end: at };
-    const end = isQuoted
-      ? wordEnd(line, inQuotes.end)
-      : (jsonEnd(line, at, onDoubt) ?? wordEnd(line, at));
+    const end = isQuoted ? wordEnd(line, inQuotes.end) : (jsonEnd(line, at) ?? wordEnd(line, at));
     const unquoted = line.slice(inQuotes.end, end);
-    const doubt = isQuoted ? quotingDoubt(line.slice(at, inQuotes.end), unquoted) : undefined;
-    if (doubt !== undefined) onDoubt?.(doubt);
-    const text = inQuotes.text + unquoted;
-    words.push({ text, isQuoted, ...(isQuoted && unquoted !== '' && { suffix: unquoted }) });
+    const doubt = isQuoted
+      ? quotingDoubt(line.slice(at, inQuotes.end), unquoted)
+      : flagDoubt(unquoted);
+    if (doubt !== undefined) throw usageError(doubt);
+    words.push({ text: inQuotes.text + unquoted, isQuoted });
     if (words.length > wordsMax)
       throw usageError(
         `the command has more than ${wordsMax} words: put text with spaces in quotes`,
@@ -35,6 +34,12 @@ export function splitWords(line: string, onDoubt?: (doubt: string) => void): rea
     at = end;
   }
   return words;
+}
+
+/** Only the start of a word opens quotes, so those of `--prefix="a"` would be part of the value. */
+function flagDoubt(word: string): string | undefined {
+  const [, flag] = /^(--?[a-z][\w-]*)=["']/i.exec(word) ?? [];
+  return flag && `put a space instead of = between ${flag} and a quote`;
 }
 
 /** Detects text that was put in quotes without escaping its own quotes or backslashes. */
@@ -78,11 +83,7 @@ function readQuoted(line: string, start: number): { readonly text: string; reado
 }
 
 /** The end of the JSON object or array that begins here, if there is one. */
-function jsonEnd(
-  line: string,
-  start: number,
-  onDoubt?: (doubt: string) => void,
-): number | undefined {
+function jsonEnd(line: string, start: number): number | undefined {
   if (line[start] !== '{' && line[start] !== '[') return undefined;
   const { end, state } = scanJson(line, start);
   if (state === 'closed') return end;
@@ -90,9 +91,8 @@ function jsonEnd(
     const reason = state === 'invalid' ? `unexpected ${quoteInput(line.slice(end))}` : 'not closed';
     throw usageError(`the value is not JSON (${reason}): correct it, or put it in quotes as text`);
   }
-  if (state !== 'invalid')
-    onDoubt?.('a bracket is not closed: close it, or put the text in quotes');
-  return undefined;
+  if (state === 'invalid') return undefined;
+  throw usageError('a bracket is not closed: close it, or put the text in quotes');
 }
 
 function skipBlanks(line: string, start: number): number {

@@ -1,5 +1,4 @@
 import type { Execution } from '../../base/execution.ts';
-import type { Settings } from '../../config/settings.ts';
 import type { ExitCode } from './exit-code.ts';
 import type { Session } from './session.ts';
 
@@ -17,8 +16,6 @@ export interface Word {
   readonly text: string;
   /** A quoted word is never a flag or a level. */
   readonly isQuoted: boolean;
-  /** The part of `text` that follows the closing quote, if any. */
-  readonly suffix?: string;
 }
 
 /** The headings under which help lists flags, in display order. */
@@ -41,9 +38,9 @@ export interface Flag<Value = unknown> {
   readonly choices?: readonly string[];
   /** Whether the value is comma-separated, so that a config file may give it as an array. */
   readonly isList?: true;
-  /** Whether repeating the flag extends its list. Otherwise the last occurrence wins. */
+  /** Whether repeating the flag extends its list. Otherwise different values are refused. */
   readonly isRepeatable?: true;
-  /** Whether the environment and config file are ignored, because the flag changes what the command does. */
+  /** Whether the variable and the config key of this name belong to another command. */
   readonly isCommandLineOnly?: true;
   /** Whether an argument such as `-1` is a number rather than an unknown flag. */
   readonly canBeNegative?: true;
@@ -57,13 +54,8 @@ export interface Flag<Value = unknown> {
   readonly isRequired?: true;
   /** Whether the last argument is variadic. */
   readonly isMany?: true;
-  /**
-   * Parses the raw value.
-   *
-   * @param origin the variable or config line that set it; absent for the command line.
-   * @throws QuorateError CONFIGURATION
-   */
-  read(given: RawArgument | RawArgumentList, origin?: string): Value;
+  /** Parses the raw value. @throws QuorateError CONFIGURATION */
+  read(given: RawArgument | RawArgumentList): Value;
 }
 
 /** Flags or arguments by name; the name `dataDir` is typed as `--data-dir`. */
@@ -74,10 +66,16 @@ export type ValuesOf<Of extends Flags> = {
   readonly [Name in keyof Of]: ReturnType<Of[Name]['read']>;
 };
 
-/**
- * A CLI or console command. Flags, but not arguments, may also come from `QUORATE_*` and from the
- * `--config` file.
- */
+/** A variable or config key that a command cannot apply. */
+export interface RefusedSetting {
+  readonly advice: string;
+  /** A flag or argument that takes the setting's place. If it is given, the setting is accepted. */
+  readonly overriddenBy?: string;
+  /** The value with which the command runs anyway, and which it therefore accepts. */
+  readonly defaultValue?: string | undefined;
+}
+
+/** A CLI or console command. */
 export interface Command {
   /** Its name, then its aliases. */
   readonly names: readonly [string, ...string[]];
@@ -89,39 +87,42 @@ export interface Command {
   readonly examples: readonly (readonly [line: string, meaning: string])[];
   /** The closing paragraph of the help text. */
   readonly notes: string | (() => string);
-  /** Settings of other commands that users may expect to apply here, with the advice to print. */
-  readonly ignoredSettings?: Readonly<Record<string, string>>;
+  /** Settings of other commands that users may expect to apply here, by kebab-case name. */
+  readonly refusedSettings?: Readonly<Record<string, RefusedSetting>>;
   /** What to do after an unknown outcome, if the command changes something other than a key. */
   readonly uncertainAdvice?: string;
   /** Whether these values make the command write. Only commands without `--dry-run` declare it. */
   writes?(values: Readonly<Record<string, unknown>>): boolean;
+  /** The flags that these values leave without effect, and which are refused if they are typed. */
+  unusedFlags?(values: Readonly<Record<string, unknown>>): UnusedFlags;
   /**
    * Returns the exit code. The caller reports thrown errors to the user.
    *
    * @param execution a command that can fail after a write runs its writes through this.
-   * @param settings everything in the environment and the config file, also for other commands.
    */
   run(
     values: Readonly<Record<string, unknown>>,
     session: Session,
     execution: Execution,
-    settings?: Settings,
   ): Promise<ExitCode> | ExitCode;
 }
+
+/** By flag name: the end of the sentence "--flag has no effect …", or `false` if the flag applies. */
+type UnusedFlags = Readonly<Record<string, string | false>>;
 
 type NoFlags = Readonly<Record<never, Flag>>;
 
 interface CommandDefinition<Positionals extends Flags, Options extends Flags>
   extends Pick<Command, 'names' | 'describe'>,
-    Partial<Pick<Command, 'examples' | 'notes' | 'ignoredSettings' | 'uncertainAdvice'>> {
+    Partial<Pick<Command, 'examples' | 'notes' | 'refusedSettings' | 'uncertainAdvice'>> {
   readonly positionals?: Positionals;
   readonly flags?: Options;
   readonly writes?: (values: ValuesOf<Positionals & Options>) => boolean;
+  readonly unusedFlags?: (values: ValuesOf<Positionals & Options>) => UnusedFlags;
   readonly run: (
     values: ValuesOf<Positionals & Options>,
     session: Session,
     execution: Execution,
-    settings?: Settings,
   ) => Promise<ExitCode> | ExitCode;
 }
 

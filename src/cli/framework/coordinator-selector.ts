@@ -1,12 +1,12 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { verdictOf } from '../../client/routing/retry-policy.ts';
 import { openSeeds, type Seed, type Seeds } from '../../client/routing/seeds.ts';
-import type { Credentials } from '../../client/transport/credentials.ts';
-import { NodeClient } from '../../client/transport/node-client.ts';
+import type { NodeClient } from '../../client/transport/node-client.ts';
 import type { Target } from '../../model/target.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
+import { type ConnectionArgs, PinnedClient } from './pinned-client.ts';
 
 /** The dependencies of a coordinator selector. */
 export interface CoordinatorComponents<Client> {
@@ -227,14 +227,14 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
 /** Creates a selector for a target. It connects on first use. */
 export function openCoordinator(
   target: Target,
-  credentials: Credentials,
+  connection: ConnectionArgs,
   onMoved?: OnCoordinatorChange,
 ): CoordinatorSelector {
   const machine = { clock: new SystemClock(), random: new SystemRandom() };
   const opening = openSeeds(machine, target);
   const seeds = { list: async (timeoutMs: number) => (await opening).list(timeoutMs) };
-  return new CoordinatorSelector(
-    { clock: machine.clock, seeds, open: (address) => new NodeClient(address, credentials) },
+  return new CoordinatorSelector<NodeClient>(
+    { clock: machine.clock, seeds, open: (address) => new PinnedClient(address, connection) },
     onMoved,
   );
 }
@@ -252,9 +252,9 @@ function isClientTimeout({ code, details }: QuorateError): boolean {
 function unreachable(failures: readonly FailedNode[], nodes: readonly Seed[]): QuorateError {
   const [only] = failures;
   if (only !== undefined && nodes.length === 1) return only.error;
-  const reasons = [...new Set(failures.map(({ error }) => String(error.details['reason'])))];
-  const each = reasons.map((reason) => {
-    const affected = failures.filter(({ error }) => error.details['reason'] === reason);
+  const reasonOf = ({ error }: FailedNode) => error.details['reason'] ?? error.message;
+  const each = [...new Set(failures.map(reasonOf))].map((reason) => {
+    const affected = failures.filter((failure) => reasonOf(failure) === reason);
     return `${affected.map(({ node }) => nameOf(node)).join(', ')}: ${reason}`;
   });
   const details = { mayHaveApplied: false, missing: 'connection' };

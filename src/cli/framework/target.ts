@@ -3,16 +3,16 @@ import { fileURLToPath } from 'node:url';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import { quote } from '../../base/quote.ts';
 import type { Seed } from '../../client/routing/seeds.ts';
-import type { Credentials } from '../../client/transport/credentials.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import { parseTarget, zookeeperScheme } from '../../model/target.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
 import { type FailedNode, nameOf } from './coordinator-selector.ts';
 import { usageError } from './exit-code.ts';
+import type { ConnectionArgs } from './pinned-client.ts';
 import { readReplicas } from './readers.ts';
 
 /** Where a command finds the cluster: some of its nodes, or a ZooKeeper that knows them. */
-export interface TargetArgs extends Credentials {
+export interface TargetArgs extends ConnectionArgs {
   /** As `host:port[,host:port]` or `zookeeper://…`. */
   readonly server: string | undefined;
   /** As `zookeeper://…`. */

@@ -52,13 +52,13 @@ describe('quorate certificates', () => {
     );
   };
 
-  it('warns that an empty --directory is the current directory', async () => {
+  it('refuses an empty --directory', async () => {
     const { code, stderr } = await runCli(['certificates', '--directory', ''], {
       cwd: folder.path,
     });
-    assert.equal(code, 0);
+    assert.equal(code, 2);
     assert.match(stderr, /--directory is empty/);
-    assert.ok(readdirSync(folder.path).includes('authority.key'));
+    assert.deepEqual(readdirSync(folder.path), ['replicas.txt']);
   });
 
   it('warns about a node certificate that it does not renew', async () => {
@@ -166,36 +166,19 @@ describe('quorate certificates', () => {
     assert.deepEqual(await issued(), ['replica0', 'ada']);
   });
 
-  it('issues certificates although the users file is invalid', async () => {
-    const users = join(folder.path, 'users.txt');
-    writeFileSync(users, '#!revoke ada\n');
-    assert.equal(await run('ada', '--users', users), 0);
-    assert.match(said.join('\n'), /revocations are not checked: .*users\.txt/);
-    assert.match(printed.join('\n'), /ada +\d+ +new /);
-  });
-
-  it('warns if the users file that --users names is missing', async () => {
-    assert.equal(await run('--users', join(folder.path, 'typo.txt')), 0);
-    assert.match(said.join('\n'), /warning: revocations are not .*typo\.txt/);
-  });
-
-  it('renews nothing if --users is mistyped, but only warns about QUORATE_USERS', async () => {
+  it('renews nothing if it cannot read the revocations', async () => {
     await run();
     const read = () => readFileSync(join(folder.path, 'nodes/replica0.pem'), 'utf8');
     const before = read();
     const [users, replicas] = [join(folder.path, 'typo.txt'), join(folder.path, 'replicas.txt')];
-    assert.equal(await run('--users', users), 0, 'no renewal is due');
     writeFileSync(replicas, 'replica0 127.0.0.2 9090\n');
-    await assert.rejects(run('--users', users), {
-      code: 'CONFIGURATION',
-      message: /may be revoked/,
-    });
+    const refusal = { code: 'CONFIGURATION', message: /typo\.txt/ };
+    await assert.rejects(run('--users', users), refusal);
+    const line = `certificates --directory ${folder.path}`;
+    await assert.rejects(runLine([certificatesCommand], line, { users, replicas }), refusal);
+    writeFileSync(users, '#!revoke ada\n');
+    await assert.rejects(run('--users', users), refusal);
     assert.equal(read(), before);
-
-    const settings = { users, replicas, directory: folder.path };
-    const { stderr } = await runLine([certificatesCommand], 'certificates', settings);
-    assert.match(stderr, /revocations are not checked/);
-    assert.notEqual(read(), before);
   });
 
   it('issues no certificates for the wrong cluster when --cluster-name is omitted', async () => {

@@ -68,10 +68,12 @@ describe('quorate user', () => {
     assert.deepEqual(readdirSync(folder.path), ['users.txt']);
   });
 
-  it('warns that it removes only one user', async () => {
-    writeFileSync(path, 'user ops admin\nuser bob admin\nuser cy admin\n');
-    await run('remove bob cy');
-    assert.match(messages.join(), /"cy" is ignored/);
+  it('refuses an argument or flag that its action does not use', async () => {
+    const before = 'user ops admin\nuser bob admin\nuser cy admin\n';
+    writeFileSync(path, before);
+    for (const line of ['remove bob cy', 'list bob', 'remove bob --certificate-only'])
+      await assert.rejects(run(line), /unexpected argument|has no effect/);
+    assert.equal(readFileSync(path, 'utf8'), before);
   });
 
   it('warns when it replaces a symbolic link, whose target keeps the user', async () => {
@@ -96,18 +98,18 @@ describe('quorate user', () => {
     assert.equal(readFileSync(path, 'utf8'), before);
   });
 
-  it('warns of a users file that running nodes do not read', async (context) => {
+  it('asks which file to use if a local cluster has its own', async (context) => {
     const previous = process.cwd();
     process.chdir(folder.path);
     context.after(() => process.chdir(previous));
     const said = async (line: string) => (await runLine([userCommand], `user ${line}`)).stderr;
-    assert.match(await said('add ada'), /warning: users\.txt is a new file/);
-    assert.doesNotMatch(await said('add bob'), /warning/);
+    assert.match(await said('add ada'), /created users\.txt/);
+    assert.doesNotMatch(await said('add bob'), /created/);
     const local = '.quorate/security/users.txt';
     mkdirSync('.quorate/security', { recursive: true });
     writeFileSync(local, '');
     for (const line of ['add eve', 'remove eve', 'list']) {
-      assert.ok((await said(line)).includes(`not users.txt: use --users ${local}`), line);
+      await assert.rejects(said(line), /not users\.txt: choose a file with --users/);
     }
     assert.doesNotMatch(await said(`add eve --users ./${local}`), /warning/);
   });

@@ -116,7 +116,13 @@ const refused: readonly (readonly [string, RegExp])[] = [
   ['clear user:', /unexpected argument .* for clear/],
   ['put 7 "open', /a quote is not closed/],
   ['put 7 --hex 0', /not hexadecimal/],
-  ['put 7 --json {', /not JSON/],
+  ['put 7 --json {x', /not JSON/],
+  ['put 7 {', /a bracket is not closed/],
+  ["put 7 'O''Neill'", /follows a closing quote/],
+  ['put 7 "{"tier":"gold"}"', /follows a closing quote/],
+  ['delete "a"; get b', /follows a closing quote/],
+  ['put 7 "C:\\tools\\new"', /is an escape/],
+  ['delete --prefix="a"', /put a space instead of =/],
   ['put 7 hello --ttl soon', /"soon" is not a duration/],
   ['level MOST', /"MOST" is not a level/],
   ['explain', /use explain <on-or-off>/],
@@ -204,17 +210,13 @@ describe('a console', () => {
     }
   });
 
-  it('refuses a near miss of a short level at the prompt, but not in a script', async () => {
+  it('refuses a near miss of a short level in a script, as at the prompt', async () => {
     for (const key of ['tree', 'ALLL', 'ANY', 'quorum1']) {
-      const { session, calls, said } = startSession();
-      assert.equal(await runLine(session, `delete 9 ${key}`), 0);
-      assert.equal(/is read as a key/.test(said.join()), key === key.toUpperCase());
+      const { session, calls } = startSession();
+      assert.equal(await runLine(session, `delete 9 ${key}`), 2);
       session.terminal = new PassThrough();
       assert.equal(await runLine(session, `delete 9 ${key}`), 2);
-      assert.deepEqual(
-        calls.map((call) => call[1]),
-        ['9', key],
-      );
+      assert.deepEqual(calls, []);
     }
   });
 
@@ -437,12 +439,13 @@ it('points to the ring, not to a key, if a ring change has an unknown outcome', 
 });
 
 describe('credentials in a console', () => {
-  it("draw a warning on a line that uses the console's connection", async () => {
+  it("are refused on a line that uses the console's connection", async () => {
     const { session, said } = startSession({}, undefined, { tlsCa: 'ca.pem', secret: 'own' });
     await runLine(session, 'put k v');
     assert.equal(said.join(), '');
-    assert.equal(await runLine(session, 'put k v --secret other'), 0);
-    assert.match(said.join(), /credentials on this line are ignored/);
+    assert.equal(await runLine(session, 'put k v --secret other'), 2);
+    assert.equal(await runLine(session, 'put k v --cluster-id 0123456789abcdef'), 2);
+    assert.match(said.join(), /add -s HOST:PORT/);
   });
 
   it('are used by display', async (context) => {
@@ -458,7 +461,6 @@ describe('input that may not mean what it seems to', () => {
     for (const line of [
       'delete old # see config',
       'delete a; get b',
-      'delete "a"; get b',
       'delete a;get b',
       'delete a && get b',
       'delete a // see b',
@@ -545,19 +547,6 @@ it('switches to a node by name on the first line of a script', async () => {
   const { session, targets } = startSession();
   assert.equal(await runLine(session, 'use replica1'), 0);
   assert.equal(targets.at(-1), '127.0.0.1:9091');
-});
-
-it('warns about flags that a ring action does not use', async () => {
-  const changeRing = async () => ({ planId: '1', isBegun: true, ringEpoch: 1, shares: [] });
-  for (const [line, ignored] of [
-    ['ring leave a --commit 1 --watch --without a', ['--watch']],
-    ['ring pause --watch --without a', ['--without']],
-    ['ring resume --watch --without a', null],
-  ] as const) {
-    const { session, said } = startSession({ changeRing });
-    assert.equal(await runLine(session, line), 0);
-    assert.deepEqual(said.join().match(/--\w+(?= is ignored)/g), ignored);
-  }
 });
 
 it('does not read the first key as the value of a leading explain', async () => {

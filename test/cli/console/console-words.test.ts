@@ -17,7 +17,7 @@ describe('the words of a console line', () => {
     ['put j {"a":1}', ['put', 'j', '{"a":1}']],
     ['put j {"a b": ["} \\" ]", {}]} ALL', ['put', 'j', '{"a b": ["} \\" ]", {}]}', 'ALL']],
     ['put j [1, 2] --json', ['put', 'j', '[1, 2]', '--json']],
-    ['put j {not json} [', ['put', 'j', '{not', 'json}', '[']],
+    ['put j {not json} [1,5)', ['put', 'j', '{not', 'json}', '[1,5)']],
     ['put j {"a": 1}b', ['put', 'j', '{"a":', '1}b']],
   ];
   for (const [line, words] of split) {
@@ -28,7 +28,7 @@ describe('the words of a console line', () => {
     assert.throws(() => splitWords('put 7 "open'), /a quote is not closed: add " at the end/);
   });
 
-  it('are doubted if quotes or backslashes were not escaped', () => {
+  it('are refused if quotes or backslashes were not escaped', () => {
     for (const line of [
       '"C:\\temp\\new"',
       '"\\d+\\n"',
@@ -36,15 +36,10 @@ describe('the words of a console line', () => {
       '"\\\\host\\share"',
       "'it's'",
     ]) {
-      assert.throws(
-        () => splitWords(line, assert.fail),
-        /is an escape|follows a closing quote/,
-        line,
-      );
-      assert.equal(splitWords(line).length, 1);
+      assert.throws(() => splitWords(line), /is an escape|follows a closing quote/, line);
     }
     for (const line of ['"a\\tb"', '"a:\\n b"', '"C:\\\\temp"', '"\\d+"', "'C:\\temp'"]) {
-      assert.deepEqual(splitWords(line, assert.fail), splitWords(line));
+      assert.equal(splitWords(line).length, 1);
     }
   });
 

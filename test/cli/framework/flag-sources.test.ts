@@ -9,8 +9,9 @@ import { replicaCommand } from '../../../src/cli/commands/replica-command.ts';
 import { consoleCommand } from '../../../src/cli/console/console-command.ts';
 import type { Command } from '../../../src/cli/framework/command.ts';
 import { completionScript } from '../../../src/cli/framework/command-parser.ts';
+import { isSettable } from '../../../src/cli/framework/setting-rules.ts';
 import { targetOf } from '../../../src/cli/framework/target.ts';
-import type { Settings } from '../../../src/config/settings.ts';
+import { type Settings, settingsOfEnvironment } from '../../../src/config/settings.ts';
 import { resourceLimits, workersThatFit } from '../../../src/runtime/resource-limits.ts';
 import { runLine } from '../../support/cli/run-line.ts';
 import { temporaryFolder } from '../../support/processes.ts';
@@ -68,11 +69,11 @@ function config(content: object | string): Settings {
 describe('settings', () => {
   it('reads every boolean spelling from every source', async () => {
     for (const [index, word] of ['True', '1', 'yes', 'ON', 'FALSE', '0', 'No', 'off'].entries()) {
-      const expected = { dryRun: index < 4 };
-      await parses(`import f --dry-run=${word}`, expected);
-      await parses(`import f --dryRun=${word}`, expected);
-      await parses('import f', expected, { 'dry-run': word });
-      await parses('import f', expected, config({ dryRun: word }));
+      const expected = { inMemory: index < 4 };
+      await parses(`replica a --in-memory=${word}`, expected);
+      await parses(`replica a --inMemory=${word}`, expected);
+      await parses('replica a', expected, { 'in-memory': word });
+      await parses('replica a', expected, config({ inMemory: word }));
     }
   });
 
@@ -109,15 +110,66 @@ describe('settings', () => {
     }
   });
 
-  it('warns about settings that have no effect', async () => {
-    assert.match(await parses('get k', {}, config({ team: 'x' })), /json:2: .*"team" is ignored/);
-    assert.match(await parses('replica a', {}, { 'users-file': 'x' }), /mean QUORATE_USERS\?/);
-    assert.match(await parses('replica a', {}, { secure: '1' }), /ignores the setting "secure"/);
-    for (const settings of [{ mode: 'NONE' }, config({ mode: 'NONE' })])
-      assert.match(await parses('replica a', { mode: undefined }, settings), /"mode": pass --mode/);
-    const twice = config('{"limit": 1,\n"limit": 2}');
-    assert.match(await parses('list', { limit: 2 }, twice), /json:1: .* overridden by line 2/);
-    assert.equal(await parses('get k', {}, { ...config({ dataDir: 'x' }), url: 'x' }), '');
+  it('refuses an unknown, repeated or mistyped config key, but allows comments', async () => {
+    await rejects('get k', /json:2: unknown setting "team"/, config({ team: 'x' }));
+    await rejects('get k', /json:2: unknown setting "config"/, config({ config: 'x' }));
+    await rejects('replica a', /json:2: dataDir takes a value/, config({ dataDir: true }));
+    const twice = config('{"timeout": "1s",\n"timeout": "2s"}');
+    await rejects('get k', /json:2: timeout conflicts with .*json:1/, twice);
+    assert.equal(await parses('get k', {}, config({ _team: 'x', comment: 'y' })), '');
+  });
+
+  it('refuses a misspelled variable, unless its flag has a value', async () => {
+    await rejects('replica a', /USERS_FILE .* resembles QUORATE_USERS/, { 'users-file': 'x' });
+    await rejects('console', /resembles the flag --dry-run/, { dryrun: '1' });
+    await rejects('put k v', /^quorate_ttl /, settingsOfEnvironment({ quorate_ttl: '1m' }));
+    assert.equal(await parses('get k -s a:1', { server: 'a:1' }, { servers: 'b:1' }), '');
+  });
+
+  it('accepts the variables of platforms, applications, locks and other commands', async () => {
+    const services = ['', '_ZOOKEEPER', '_SERVER', '_PEERS', '_0', '_CLUSTER', '_TLS'];
+    const suffixes = ['SERVICE_HOST', 'SERVICE_PORT', 'SERVICE_PORT_CLIENT', 'PORT', 'ENV_PATH'];
+    const ports = ['', '_PROTO', '_PORT', '_ADDR'].map((end) => `PORT_9090_TCP${end}`);
+    const names = [
+      ...services.flatMap((name) => [...suffixes, ...ports].map((end) => `${name}_${end}`)),
+      ...['_FENCING_TOKEN', '_LOCK_NAME', '_LOCK_JOBS', '_URL', '_VERSION', '_HOME', '_NAME'],
+    ];
+    const settings = settingsOfEnvironment({
+      ...Object.fromEntries(names.map((name) => [`QUORATE${name}`, 'tcp://10.0.0.1:9090'])),
+      QUORATE_ZOOKEEPER_PORT: '2181',
+      QUORATE_HOST: '0.0.0.0',
+      QUORATE_DATA_DIR: '/data',
+    });
+    const lines = [
+      'cluster',
+      'replica a',
+      'console',
+      'lock l -- x',
+      'put k v',
+      'del k',
+      'import f',
+    ];
+    for (const line of [...lines, 'status', 'export f', 'list'])
+      assert.equal(await parses(line, {}, settings), '', line);
+  });
+
+  it('supplies every flag of a node, except the mode', () => {
+    const flags = [clusterCommand, replicaCommand].flatMap((each) => Object.entries(each.flags));
+    const typedOnly = flags.filter((entry) => !isSettable(...entry)).map(([name]) => name);
+    assert.deepEqual(typedOnly, ['mode']);
+  });
+
+  it("refuses another command's security or mode, unless a flag decides it", async () => {
+    await rejects('replica a', /QUORATE_SECURE does not apply/, { secure: '1' });
+    await parses('replica a --no-users', { users: undefined }, { secure: '1' });
+    await rejects('cluster', /QUORATE_USERS does not apply/, { users: 'users.txt' });
+    await parses('cluster --secure', { secure: true }, { users: 'users.txt' });
+    await parses('cluster', { secure: false }, { tls: 'off' });
+    for (const settings of [{ mode: 'NONE' }, config({ mode: 'NONE' })]) {
+      await rejects('replica a', /pass --mode/, settings);
+      await parses('replica a --mode BOTH', { mode: 'BOTH' }, settings);
+      await parses('replica a 1 replicas.txt BOTH', { repairMode: 'BOTH' }, settings);
+    }
   });
 
   it('warns if a variable overrides its data directory', async () => {
@@ -161,9 +213,29 @@ describe('settings', () => {
     await parses('replica a', { workers: 0 }, config({ doors: 0 }));
   });
 
-  it('deletes by prefix only when the command line says so', async () => {
-    await parses('delete k', { prefix: false }, { prefix: 'true' });
-    await parses('delete k', { prefix: false }, config({ prefix: true }));
+  it('refuses a setting for a flag that changes what the command does', async () => {
+    for (const [line, name, value] of [
+      ['delete k', 'prefix', 'true'],
+      ['put k v', 'ttl', '5m'],
+      ['put k v', 'if-version', '0'],
+      ['lock l -- x', 'ttl', '5m'],
+      ['list --count', 'limit', '5'],
+      ['delete k', 'if-absent', 'true'],
+      ['incr k', 'if-version', '1'],
+      ['import f', 'ttl', '5m'],
+      ['console', 'ttl', '5m'],
+      ['console', 'consistency', 'ALL'],
+    ] as const) {
+      await rejects(line, /^QUORATE_\w+ does not apply/, { [name]: value });
+      await rejects(line, /json:2: \S+ does not apply/, config({ [name]: value }));
+    }
+  });
+
+  it('accepts such a setting if it is off, overridden or irrelevant', async () => {
+    await parses('put k v', { ifAbsent: false }, { 'if-absent': 'no', 'dry-run': '0' });
+    await parses('put k v --ttl 1s', { ttl: 1_000 }, { ttl: '5m' });
+    await parses('get k', { consistency: 'ALL' }, { ttl: '5m', limit: '5', consistency: 'ALL' });
+    await parses('console', {}, { consistency: 'quorum', output: 'json', timeout: '5s' });
   });
 });
 
@@ -249,20 +321,23 @@ describe('legacy-keys', () => {
     await rejects('get text:7 --legacy-keys', /--legacy-keys/);
     for (const settings of [{ 'legacy-keys': '1' }, config({ legacyKeys: true })]) {
       for (const line of ['get text:7', 'put text:7 v', 'delete text:7'])
-        await assert.rejects(runLine(commands, line, settings), /apply only to import/);
+        await assert.rejects(runLine(commands, line, settings), /write the key text:x as x/);
     }
   });
 
-  it('may be off, and still applies to import', async () => {
+  it('may be off, and is a flag of import', async () => {
     assert.equal(await parses('get text:7', { key: ['text:7'] }, { 'legacy-keys': 'no' }), '');
-    await parses('import f', { legacyKeys: true }, { 'legacy-keys': 'yes' });
+    await parses('import f --legacy-keys yes', { legacyKeys: true });
   });
 });
 
 describe('ignored input', () => {
-  it('warns if a command writes despite a dry run', async () => {
+  it('refuses a dry run setting for a command that writes', async () => {
     const writes = [
       'put k v',
+      'delete k',
+      'import f',
+      'console',
       'incr k',
       'expire k 1m',
       'lock l -- x',
@@ -277,8 +352,6 @@ describe('ignored input', () => {
     ];
     const others = [
       'get k',
-      'delete k',
-      'import f',
       'hints',
       'replica a',
       'export',
@@ -287,51 +360,79 @@ describe('ignored input', () => {
       'rpc KeyValueService/Get',
     ];
     for (const settings of [{ 'dry-run': '1' }, config({ dryRun: true })]) {
-      for (const line of writes)
-        assert.match(await parses(line, {}, settings), /has no dry run/, line);
+      for (const line of writes) await rejects(line, /dry.?run does not apply/i, settings);
       for (const line of others) assert.equal(await parses(line, {}, settings), '', line);
     }
-    assert.equal(await parses('put k v', {}, { ...config({ dryRun: true }), 'dry-run': 'no' }), '');
   });
 
-  it('warns that commands do not check the cluster ID', async () => {
-    assert.match(
-      await parses('put k v', {}, { 'cluster-id': 'x' }),
-      /QUORATE_CLUSTER_ID is ignored/,
-    );
+  it('reads a cluster ID', async () => {
+    const clusterId = '0123456789abcdef';
+    await parses('put k v', { clusterId }, { 'cluster-id': clusterId });
+    await parses('put k v', { clusterId: undefined }, { 'cluster-id': 'any' });
+    const empty = settingsOfEnvironment({ QUORATE_CLUSTER_ID: '' });
+    await rejects('put k v', /^QUORATE_CLUSTER_ID: "" is not a cluster ID/, empty);
   });
 
-  it('warns about a repeated list or prefix, but not about an override', async () => {
-    assert.match(await parses('get k -s a:1 -s b:1', { server: 'b:1' }), /--server is repeated/);
-    assert.match(await parses('replica n --mode BOTH --mode NONE', {}), /--mode is repeated/);
-    assert.match(await parses('import f --prefix a --prefix b', {}), /--prefix is repeated/);
-    assert.match(await parses('replica n --audit-writes a --audit-writes b', {}), /is repeated/);
-    assert.equal(await parses('get k -s a:1 -s a:1 --timeout 1s --timeout 3s', {}), '');
+  it('refuses a flag that is repeated with another value', async () => {
+    await rejects('get k -s a:1 -s b:1', /--server is repeated.*commas/);
+    for (const line of [
+      'put k v --ttl 1s --ttl 1h',
+      'delete k --dry-run --no-dry-run',
+      'get k --json -o raw',
+      'get k --config a.json --config b.json',
+      'replica n --users u --no-users',
+    ])
+      await rejects(line, /is repeated with different values/);
+    await parses('get k -s a:1 -s a:1 --explain --explain', { server: 'a:1', explain: true });
     assert.equal(await parses('import f --number-prefix a --number-prefix b', {}), '');
   });
 
-  it('warns about a repeated config file', async () => {
-    const line = `get k --config first.json --config ${config({})['config']}`;
-    assert.match(await parses(line, {}), /--config is repeated/);
+  it('refuses a flag that the other input leaves without effect', async () => {
+    for (const line of [
+      'delete --prefix k --explain',
+      'delete k --dry-run --explain',
+      'ring leave a --commit 1 --watch',
+      'ring pause --without a',
+      'ring abort --commit 1',
+      'ring status --watch -o json',
+      'top --json -o raw',
+      'replica a --zookeeper-auth a:b',
+    ])
+      await rejects(line, /has no effect/);
+    await rejects('ring leave a --commit=', /--commit is empty/);
+    await parses('ring resume --watch --without a', { watch: true, without: 'a' });
+    await parses('delete --prefix k', { prefix: true }, { explain: 'true' });
   });
 
-  it('warns about a misspelled dry run for a console', async () => {
-    assert.match(await parses('console', {}, { dryrun: '1' }), /mean QUORATE_DRY_RUN\?/);
+  it('refuses a long flag with one dash or three', async () => {
+    for (const word of ['-dry-run', '---dry-run', '-dryRun', '-secret=x', '-server', '-'.repeat(3)])
+      await rejects(`delete k ${word}`, /^-\S+ is not a flag/);
   });
 
   it('refuses a flag with a typographic dash', async () => {
-    await rejects('delete k —dry-run', /typographic dash/);
+    for (const word of ['—dry-run', '—Dry-Rn', '–no-explain', '–c', '\u00a0--dry-run'])
+      await rejects(`delete k ${word}`, /typographic dash/);
     assert.equal(await parses('delete —other -- —dry-run', {}), '');
   });
 
-  it('warns about an argument that is not UTF-8', async () => {
-    assert.match(await parses('put caf\ufffd v', {}), /use UTF-8/);
+  it('refuses a flag of delete that follows its keys after --', async () => {
+    await rejects('delete -- -x --dry-run', /put a flag before --/);
+    await parses('delete -- --dry-run -x', { key: ['--dry-run', '-x'], dryRun: false });
   });
 
-  it('warns if a trailing level overrides -c', async () => {
-    assert.match(
-      await parses('put k v ONE -c ALL', { consistency: 'ONE' }, {}, true),
-      /-c is ignored/,
-    );
+  it('refuses a wildcard, except after --', async () => {
+    for (const line of ['delete a*', 'delete --prefix=a*', 'list *', 'import f --prefix a*'])
+      await rejects(line, /is not a wildcard/);
+    await parses('delete --prefix -- a*', { key: ['a*'], prefix: true });
+    await parses('put a* *', { key: 'a*', value: '*' });
+  });
+
+  it('refuses an argument that is not UTF-8', async () => {
+    await rejects('put caf\ufffd v', /use UTF-8/);
+  });
+
+  it('refuses a trailing level that differs from -c', async () => {
+    await assert.rejects(runLine(commands, 'put k v ONE -c ALL', {}, true), /-c conflicts/);
+    await parses('put k v ONE -c one', { consistency: 'ONE' }, {}, true);
   });
 });

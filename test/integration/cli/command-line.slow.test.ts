@@ -42,15 +42,15 @@ describe('client commands', () => {
   };
 
   it('refuse an empty variable only if they would lose a condition or a prefix', async () => {
-    const names = ['IF_VERSION', 'IF_ABSENT', 'PREFIX', 'TTL'];
-    const env = Object.fromEntries(names.map((name) => [`QUORATE_${name}`, '']));
-    const refused = async (line: string) => {
+    const refused = async (line: string, name = 'QUORATE_IF_VERSION') => {
+      const env = { QUORATE_TTL: '', [name]: '' };
       const words = [...line.split(' '), '-s', cluster.address('replica0')];
-      return (await runCli(words, { env })).stderr.match(/QUORATE_\w+(?= is empty)/g)?.join();
+      return (await runCli(words, { env })).stderr.match(/QUORATE_\w+(?= does not apply)/g)?.join();
     };
-    assert.equal(await refused('put unguarded ada'), 'QUORATE_IF_ABSENT');
+    assert.equal(await refused('put unguarded ada'), 'QUORATE_IF_VERSION');
     assert.equal(await refused('put unguarded bob --if-absent'), 'QUORATE_IF_VERSION');
-    assert.equal(await refused('import - --verify'), 'QUORATE_PREFIX');
+    assert.equal(await refused('put unguarded ada', 'QUORATE_IF_ABSENT'), 'QUORATE_IF_ABSENT');
+    assert.equal(await refused('import - --verify', 'QUORATE_PREFIX'), 'QUORATE_PREFIX');
     assert.equal(await refused('get unguarded'), undefined);
     assert.equal(await refused('delete unguarded'), 'QUORATE_IF_VERSION');
     assert.equal((await run('replica0', ['get', 'unguarded'])).code, 1);

@@ -110,15 +110,14 @@ describe('the console on a terminal', { skip }, () => {
     const terminal = await openConsole();
     const client = cluster.client('replica0');
     await terminal.press('put typed [1,5)\r', 'stored');
-    await terminal.press('put typed "Q:\\nWhy?"\r', 'stored');
-    assert.match(terminal.shown, /warning: \\n is an escape/);
-    await terminal.press('\u001b[200~put typed "C:\\temp"\u001b[201~\r', 'is an escape');
+    await terminal.press('put typed "Q:\\nWhy?"\r', '\\n is an escape');
+    await terminal.press('\u001b[200~put typed "C:\\temp"\u001b[201~\r', '\\t is an escape');
     await terminal.press("put typed '", "typed '");
     await terminal.press("\fpage'\r", 'nothing was run');
     await terminal.press('put typed2 ', 'typed2 ');
     await terminal.press('1\rput typed x --ttl bogus\rget typed2\rexit\r', '\u001b[?2004l');
     assert.equal(await terminal.exitCode, 0);
-    assert.deepEqual((await client.get('typed')).value, { kind: 'text', text: 'Q:\nWhy?' });
+    assert.deepEqual((await client.get('typed')).value, { kind: 'text', text: '[1,5)' });
     assert.notEqual((await client.get('typed2')).value, undefined);
   });
 

@@ -53,21 +53,14 @@ describe('the console in a pipe', () => {
     assert.equal(code, 0);
   });
 
-  it('applies a dry run, and warns about the settings that it drops', async () => {
-    const { stdout, stderr } = await runCli(['console', cluster.address('replica0')], {
-      input: 'put dry:1 kept\ndelete --prefix dry:\nget dry:1\n',
-      env: { QUORATE_DRY_RUN: 'true', QUORATE_TTL: '1h', QUORATE_CONSISTENCY: 'ALL' },
-    });
-    assert.match(stdout, /would delete 1 key\nkept\n$/);
-    assert.deepEqual(stderr.match(/(?<=setting ")[\w-]+/g), ['consistency', 'ttl', 'dry-run']);
-  });
-
-  it('does not warn about shared settings that decide no write', async () => {
-    const { stderr } = await runCli(['console', cluster.address('replica0')], {
-      input: 'level\n',
-      env: { QUORATE_TIMEOUT: '5s', QUORATE_OUTPUT: 'json', QUORATE_IF_ABSENT: 'true' },
-    });
-    assert.deepEqual(stderr.match(/(?<=setting ")[\w-]+/g), ['if-absent']);
+  it('runs no line if a setting asks for a dry run', async () => {
+    const run = (input: string, env: Record<string, string>) =>
+      runCli(['console', cluster.address('replica0')], { input, env });
+    const refused = await run('put dry:1 v\n', { QUORATE_DRY_RUN: 'true' });
+    assert.equal(refused.code, 2);
+    assert.match(refused.stderr, /QUORATE_DRY_RUN does not apply to console/);
+    const read = await run('get dry:1\n', { QUORATE_TIMEOUT: '5s', QUORATE_OUTPUT: 'json' });
+    assert.deepEqual([read.code, read.stderr], [1, 'Key does not exist\n']);
   });
 
   it('runs the whole script after its output is closed, and ends its streams', async (context) => {
@@ -155,13 +148,14 @@ describe('the console in a pipe', () => {
 
   it('stops before a delete that only looks like a dry run', async (context) => {
     await runConsole(['put archived kept ALL']);
-    for (const words of [
-      '--prefix archived --dry-run --no-dry-run',
-      '-- archived --dry-run',
-      '--dry-run=false archived',
-    ]) {
+    for (const [words, code] of [
+      ['--prefix archived --dry-run --no-dry-run', 2],
+      ['-- archived --dry-run', 2],
+      ['-- --dry-run archived', 5],
+      ['--dry-run=false archived', 5],
+    ] as const) {
       const script = await runUnread(context, `list archived -o json\ndelete ${words}`);
-      assert.equal(script.exit?.code, 5);
+      assert.equal(script.exit?.code, code);
     }
     assert.equal((await runConsole(['get archived'])).stdout, 'kept\n');
   });
@@ -234,11 +228,23 @@ describe('the console in a pipe', () => {
   });
 
   it('runs the commands after a lone bracket or an unclosed quote, but stores no part of JSON', async () => {
-    const lines = ['put 304 {', '', '# note', 'put 304 "open', 'put 304 [', '1,', 'get 304'];
+    const lines = [
+      'put 304 {',
+      '',
+      '# note',
+      'put 304 "open',
+      'put 304 [',
+      '1,',
+      'get 304',
+      'level',
+    ];
     const { code, stdout, stderr } = await runConsole(lines, '--keep-going');
     assert.equal(code, 2);
-    assert.match(stdout, /^stored at .*\n\{\n$/);
-    assert.match(stderr, /a quote is not closed.*\nthe value is not JSON/);
+    assert.equal(stdout, 'QUORUM\n');
+    assert.match(
+      stderr,
+      /^a bracket is not closed.*\na quote is not closed.*\nthe value is not JSON/,
+    );
   });
 
   it('survives arbitrary binary input', async () => {

@@ -5,7 +5,7 @@ import type { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 import { runLine } from '../../support/cli/run-line.ts';
-import { CliProcess, until } from '../../support/processes.ts';
+import { CliProcess, runCli, until } from '../../support/processes.ts';
 import { putSampleLocks } from '../../support/workloads/sample-locks.ts';
 
 describe('everyday commands', () => {
@@ -23,6 +23,23 @@ describe('everyday commands', () => {
   const output = async (line: string) => (await run(line)).stdout;
   const lock = (words: string, script: string) =>
     new CliProcess(['lock', ...words.split(' '), '-s', server, '--', 'sh', '-c', script]);
+
+  it('use only the cluster that QUORATE_CLUSTER_ID names', async () => {
+    const { clusterId } = JSON.parse(await output('status -o json'));
+    for (const line of ['put pinned v', 'console', 'lock pinned --wait 0s -- true']) {
+      const runWith = (id: string) =>
+        runCli(line.split(' '), {
+          input: 'put pinned v\n',
+          env: { QUORATE_SERVER: server, QUORATE_CLUSTER_ID: id },
+        });
+      const refused = await runWith('0123456789abcdef');
+      assert.equal(refused.code, 3, line);
+      assert.match(refused.stderr, new RegExp(`${clusterId}.*0123456789abcdef`));
+      assert.equal(await client.get('pinned'), undefined);
+      assert.equal((await runWith(clusterId)).code, 0, line);
+      await client.delete('pinned');
+    }
+  });
 
   for (const type of ['text/plain', 'application/json', 'application/octet-stream']) {
     it(`sets and removes the TTL of ${type} without changing a byte`, async () => {
@@ -53,7 +70,7 @@ describe('everyday commands', () => {
       'n:500\nn:5000\nwould delete 2 keys',
     );
     assert.equal(await output('delete n:1 n:x --dry-run'), 'n:1\nwould delete 1 key');
-    assert.match((await run('delete n:*')).stderr, /not a wildcard/);
+    await assert.rejects(run('delete n:*'), /not a wildcard/);
     await assert.rejects(run('delete --prefix='), /cannot be empty/);
     assert.equal(await output('list n: --count'), '5001');
     assert.equal(await output('delete --prefix n:12 --json'), '{"count":111,"dryRun":false}');

@@ -42,19 +42,17 @@ function inConsole({ address }: Fixture, line: string, passed: Passed) {
   const stdin = mock.getter(process, 'stdin', () => Readable.from(script, { objectMode: false }));
   const start = withFlags(`console ${address}`, configFlag);
   const run = runLine(allCommands, start, settingsOfEnvironment(variables));
-  return run.finally(() => stdin.mock.restore());
+  const refusal = (error: unknown) => ({ code: exitCodes.usage, stderr: String(error) });
+  return run.catch(refusal).finally(() => stdin.mock.restore());
 }
 
 function replyOf({ code, stderr }: { code: number | null; stderr: string }): Reply {
   const isResult = code === exitCodes.ok || code === exitCodes.absent;
-  const warnings = stderr.split('\n').filter((line) => /warning: .*ignore/.test(line));
-  return { error: isResult ? undefined : stderr, warnings };
+  return { error: isResult ? undefined : stderr };
 }
 
 function callersOf(command: Command, argumentsOf: (fixture: Fixture) => string, title: string) {
-  const ownSettings = Object.entries(command.flags)
-    .filter(([, flag]) => !flag.isCommandLineOnly)
-    .map(([name]) => kebab(name));
+  const ownSettings = Object.keys(command.flags).map(kebab);
   const places = {
     'a shell': inShell,
     ...(clientCommands.includes(command) && { 'the console': inConsole }),
@@ -71,15 +69,12 @@ function callersOf(command: Command, argumentsOf: (fixture: Fixture) => string, 
         ...(source !== 'flag' && {
           sharesControl: true,
           isExempt: ({ setting: [name] }) => {
-            // A typed flag overrides a setting, as documented. This row types --if-version.
+            // A typed flag overrides a setting, as documented. These rows type the flag.
             if (title === 'put 2' && name === 'if-version') return true;
+            if (title === 'delete 3' && name === 'prefix') return true;
             // All commands share the settings, so each skips those of the others, except a dry run.
             return !ownSettings.includes(name) && name !== 'dry-run';
           },
-          // Existing scripts must keep working: a command that has no dry run still writes, and the
-          // console passes no other setting on to its lines.
-          mayOnlyWarn: ({ setting: [name] }) =>
-            name === 'dry-run' ? !ownSettings.includes(name) : run === inConsole,
         }),
       }),
     ),

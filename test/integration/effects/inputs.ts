@@ -145,6 +145,4 @@ export interface Caller {
   readonly sharesControl?: boolean;
   /** Whether the input is left out. Each use states its reason. */
   readonly isExempt?: (input: Spellings) => boolean;
-  /** Whether a warning is enough, although the input rules the write out. */
-  readonly mayOnlyWarn?: (input: Spellings) => boolean;
 }

@@ -40,7 +40,7 @@ async function defectOf(caller: Caller, input: Input): Promise<string | undefine
     if (changes.length > 0) return `refused after changing ${changed}: ${error}`;
     return input.mention.test(error) ? undefined : `failed for another reason: ${error}`;
   }
-  const mayWarn = !input.forbidsWrite || caller.mayOnlyWarn?.(spellings);
+  const mayWarn = !input.forbidsWrite;
   const hasWarned = warnings.some((warning) => input.mention.test(warning));
   return shows(input) || (mayWarn && hasWarned) ? undefined : `ignored, changing ${changed}`;
 }
