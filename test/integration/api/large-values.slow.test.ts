@@ -54,7 +54,7 @@ describe('large values', () => {
       assert.deepEqual(await get({ textKey: 'absent', ...asText }), [undefined, undefined]);
     }
     const { value } = await cluster.client('replica0').get('a-document');
-    assert.deepEqual(value, { kind: 'json', json: parsed });
+    assert.deepEqual(value, { kind: 'json', json: parsed, text: body });
   });
 
   it('can be listed, exported and imported as JSON that takes seven times its length', async () => {

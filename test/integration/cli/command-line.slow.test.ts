@@ -365,13 +365,8 @@ describe('client commands', () => {
       [['increment', '7', '-9223372036854775809'], /out of range/],
       [['export', ''], /the file name is empty/],
       [['salvage', ''], /the file name is empty/],
-      [
-        ['put', '7', '{"id": 1029384756019283745}', '--json'],
-        /would be rounded to 102938475601928\d+:/,
-      ],
       [['put', '7', '--file', 'missing.bin'], /cannot read missing\.bin/],
       [['rpc', 'KeyValueService/Put', '{"key": "7"'], /not JSON/],
-      [['rpc', 'KeyValueService/Increment', '{"key": 7, "by": 9007199254740993}'], /in quotes/],
       [['rpc', 'KeyValueService/Put', '{"keey": 7}'], /"keey" is unknown; it takes key, text_key/],
       [['rpc', 'KeyValueService/Put', '{"key": "abc"}'], /key .*expected number/],
       [['rpc', 'KeyValueService/Get', '{"key": 1, "consistency": "MOST"}'], /QUORUM/],

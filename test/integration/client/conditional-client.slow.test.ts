@@ -76,14 +76,9 @@ for (const pipelining of [true, false]) {
       await assert.rejects(client.increment('seat'), { code: 'NOT_A_NUMBER' });
     });
 
-    it('reject increments beyond the safe integer range', async () => {
+    it('return a bigint for a counter beyond the safe integer range', async () => {
       await client.put('large', String(Number.MAX_SAFE_INTEGER));
-      await assert.rejects(client.increment('large'), {
-        code: 'NOT_A_NUMBER',
-        mayHaveApplied: true,
-        message:
-          'the sum is stored, but 9007199254740992 is outside the safe integer range: read it as text with get()',
-      });
+      assert.equal((await client.increment('large')).value, 2n ** 53n);
       await assert.rejects(client.increment('large', 0.5), { code: 'INVALID_ARGUMENT' });
     });
 
