@@ -1,7 +1,9 @@
+import { parseExact } from '../../base/exact-json.ts';
 import { withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
+import { exactJsonText } from '../../wire/value-proto.ts';
 import { anyKind } from '../keys/codec.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
 import { RegisteredKey } from './registered-key.ts';
@@ -53,7 +55,10 @@ export async function register(
   const { clock, limiter, openWork } = context;
   openWork.signal.throwIfAborted();
   // A copy, so that later changes to the caller's object cannot make renewals fail.
-  const value = anyKind.decode(anyKind.encode(given));
+  const stored = anyKind.encode(given);
+  // It must equal what reads return, which is a `number` for a small `bigint`.
+  const exact = stored.kind === 'json' ? exactJsonText(stored.json) : undefined;
+  const value = exact === undefined ? anyKind.decode(stored) : parseExact(exact);
   const timeoutMs = Math.min(ttlMs / 4, renewalMsMax);
   const closing = new AbortController();
   let problem: QuorateError | undefined;
