@@ -1,6 +1,6 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { checkEntry } from '../../client/transport/check-entry.ts';
-import { keyBytes } from '../../model/key-bytes.ts';
+import { type KeySpelling, keyBytes } from '../../model/key-bytes.ts';
 import { usageError } from '../framework/exit-code.ts';
 import { type Chunked, elementsOf } from './formats/chunked.ts';
 import { readCsv } from './formats/csv.ts';
@@ -13,6 +13,7 @@ import type { ImportFormat } from './formats/import-flags.ts';
 import { ImportInput } from './formats/import-input.ts';
 import {
   type ImportItem,
+  type ImportRecord,
   noVersion,
   type ReadContext,
   UnreadableInput,
@@ -60,8 +61,6 @@ export class ImportSource {
   readonly #options: SourceOptions;
   readonly #report: ImportReport;
   readonly #context: ReadContext;
-  /** The error that ended a chunk early. */
-  #unreadable: UnreadableInput | undefined;
   #afterSnapshotMs: Promise<number | undefined> | undefined;
 
   /** @throws QuorateError CONFIGURATION if there is no such file. */
@@ -106,8 +105,8 @@ export class ImportSource {
       const read = await this.#readerOf(format);
       if (!isExport) await this.#check(read);
       for await (const items of read(this.#context)) {
-        yield this.#select(items);
-        if (this.#unreadable !== undefined) throw this.#unreadable;
+        // An unchecked chunk is read here, so that its errors do not surface in the consumer's loop.
+        yield isExport ? [...this.#select(items)] : this.#select(items);
       }
       this.#reportIncomplete(this.#context.totals.problem);
     } catch (error: unknown) {
@@ -136,16 +135,6 @@ export class ImportSource {
     );
     for await (const _ of elementsOf(copy.items()));
     return copy.#context.totals.afterSnapshotMs;
-  }
-
-  /** Runs in the consumer's loop, so it leaves an unreadable input for {@link items} to report. */
-  *#select(items: Iterable<ImportItem>): Iterable<ImportItem> {
-    try {
-      for (const item of items) if (this.#isSelected(item)) yield validate(item);
-    } catch (error: unknown) {
-      if (!(error instanceof UnreadableInput)) throw error;
-      this.#unreadable = error;
-    }
   }
 
   /** @throws UnreadableInput if any part of the input is ambiguous or unreadable. */
@@ -181,18 +170,20 @@ export class ImportSource {
     if (delimitedFormats.has(format)) {
       const layout = chooseLayout(input, options, options.format);
       const dialect = await chooseDialect(input, layout, options.format);
-      return (context) => readCsv(input.chunks(), layout, dialect, context);
+      return (context) => readCsv(input.chunks(), { ...layout, dialect, isDetected }, context);
     }
     const bytes = await input.readAll(documentMebibytesMax);
     if (format === 'json') return (context) => [readJson(bytes, isDetected, context)];
     return (context) => [(format === 'etcd' ? readEtcd : readConsul)(bytes, context)];
   }
 
-  #isSelected(item: ImportItem): boolean {
+  *#select(items: Iterable<ImportItem>): Iterable<ImportItem> {
     const { fromLine = 1, prefix } = this.#options;
-    if (item.line < fromLine) return false;
-    if (prefix === undefined || 'problem' in item) return true;
-    return compareBytes(keyBytes(item.entry.key).subarray(0, prefix.length), prefix) === 0;
+    for (const item of items) {
+      if (item.line < fromLine) continue;
+      if ('problem' in item) yield item;
+      else if (prefix === undefined || hasPrefix(item.entry.key, prefix)) yield validate(item);
+    }
   }
 
   #reportIncomplete(reason: string | undefined): void {
@@ -203,8 +194,11 @@ export class ImportSource {
   }
 }
 
-function validate(item: ImportItem): ImportItem {
-  if ('problem' in item) return item;
+function hasPrefix(key: KeySpelling, prefix: Uint8Array): boolean {
+  return compareBytes(keyBytes(key).subarray(0, prefix.length), prefix) === 0;
+}
+
+function validate(item: ImportRecord): ImportItem {
   const problem = checkEntry(item.entry, item.entry.version === noVersion);
   return problem === undefined ? item : { line: item.line, problem };
 }

@@ -154,7 +154,7 @@ describe('import formats', () => {
   it('keeps long numbers in an export record without their text', async () => {
     const record = (digits: string) =>
       `{"key":"a","tombstone":false,"kind":"json","value":[${digits}],"version":"0000019b00000000-a"}`;
-    for (const digits of ['12345678901234567891', '-9007199254740993'])
+    for (const digits of ['12345678901234567891', '0.12345678901234567891'])
       assert.deepEqual((await read(record(digits))).values, { a: `[${digits}]` });
   });
 
@@ -236,7 +236,7 @@ describe('import formats', () => {
     ['config_key,value\na,1\n', /may be a header/],
     ['key,ttl\na,1h\n', /"key,ttl" may be a header/],
     ['Name;Expires at\na;2030-01-31T12:00:00Z\n', /"Name;Expires at" may be a header/],
-    [' key | value\n-----+------\n a   | 1\n', /may be padding/],
+    [' key | value\n-----+------\n a   | 1\n', /may have padding/],
     ['{"key":"a","version":"01a2831266d10000-replica0"}', /line 1 .* has no value/],
     ['{"key":"a","value":"1","ttl":{"hours":1}}', /its TTL is invalid/],
     ['{"key":"a","tombstone":false,"kind":"text","value":"1","ttl":"1h"}', /cannot have "ttl"/],

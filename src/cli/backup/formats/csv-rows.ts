@@ -3,7 +3,7 @@ import { CsvError, type Options, Parser } from 'csv-parse';
 import { asBuffer, decodeText } from '../../../base/bytes.ts';
 import { quote } from '../../../base/quote.ts';
 import type { Chunked } from './chunked.ts';
-import { type CsvLayout, csvOptions, hasPaddedHeader } from './csv-layout.ts';
+import { type CsvLayout, csvOptions } from './csv-layout.ts';
 import { tooLong, UnreadableInput } from './import-item.ts';
 import { foreignSyntaxAt } from './json-syntax.ts';
 import { recordBytesMax } from './lines.ts';
@@ -41,10 +41,9 @@ class UnbufferedParser extends Parser {
 /** Yields the rows that are not blank. @throws UnreadableInput naming the line. */
 export async function* rowsOf(
   chunks: AsyncIterable<Buffer>,
-  layout: CsvLayout,
+  { delimiter, header, skippedRows }: CsvLayout,
   quoting: Pick<Options, 'quote' | 'relaxQuotes'>,
 ): Chunked<Row> {
-  const { delimiter, skippedRows } = layout;
   const rows: Row[] = [];
   let line = 1;
   let count = 0;
@@ -53,7 +52,8 @@ export async function* rowsOf(
     ...quoting,
     delimiter,
     encoding: null,
-    ltrim: hasPaddedHeader(layout),
+    // A header such as "key, value" shows that spaces after the delimiter are padding.
+    ltrim: delimiter !== '\t' && header?.some((name) => name.startsWith(' ')) === true,
     ignore_last_delimiters: columnsMax,
     maxRecordSize: recordBytesMax,
   };
