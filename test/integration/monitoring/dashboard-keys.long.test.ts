@@ -64,7 +64,8 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     }
   });
 
-  for (const draft of ['[3]', '[12345678901234567890]']) {
+  for (const number of [3, 12345678901234567890n]) {
+    const draft = `[${number}]`;
     it(`keeps the expiry and a concurrent write when saving ${draft}`, async (context) => {
       const cluster = await TestCluster.start({ nodes: 1 });
       context.after(() => cluster.stop());
@@ -89,7 +90,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
       await choose('Write');
       await page.getByText('Written', { exact: true }).waitFor();
       const saved = await client.getEntry('session');
-      assert.deepEqual(saved.value, JSON.parse(draft));
+      assert.deepEqual(saved.value, [number]);
       assert.equal(saved.expireTimeMs, theirs.expireTimeMs);
     });
   }
