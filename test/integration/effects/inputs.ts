@@ -104,7 +104,7 @@ export const inputs: readonly Input[] = [
       setting: ['consistency', 'THREE'],
       http: { query: { consistency: 'THREE' } },
     }),
-    mention: /consistency|THREE/,
+    mention: /consistency|CONSISTENCY|THREE/,
     // One node cannot satisfy THREE, so the level shows as a refusal.
     isApplied: () => false,
   },
