@@ -27,11 +27,11 @@ after(() => folder.remove());
 /** The refusals that the upgrade steps list, each with the text that must have caused it. */
 const ambiguities: readonly (readonly [cause: RegExp, sign: RegExp])[] = [
   [/its delimiter may be/, /^.*([,;|\t]).*(?!\1)[,;|\t]/],
-  [/may be a header/, /^"?key\b|^"?\w+"?\W"?(ttl|value)\b|^"?timeout|^Zoë|^Doe|^Roe/],
+  [/may be a (header|title)/, /^"?\p{L}[^\d\n]*\n/u],
   [/a quote may enclose a cell/, /(^|[\t|])"/m],
   [/may have escapes|has escapes/, /\\/],
-  [/its format is ambiguous/, /^.*=|^\w+\|/],
-  [/may not be meant for Java/, /='/],
+  [/its format is ambiguous/, /^.*(=|[,;|].* {2}| {2}.*[,;|])/],
+  [/may not be meant for Java/, /=['"]/],
   [/key may extend/, /\S {2}\S.* {2}/],
   [/may be one record/, /^\{.*\}\n$/],
   [/may be encoded in base64/, /"flags":0/],

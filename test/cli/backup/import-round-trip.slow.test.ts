@@ -109,9 +109,9 @@ const writers: Readonly<Record<string, Writer>> = {
   ...spreadsheet('CSV with semicolons', ';'),
   ...spreadsheet("Python's excel-tab", '\t'),
   ...delimited('jq @csv', { format: 'csv', delimiter: ',' }, quoted),
-  ...delimited('jq @tsv', { format: 'escaped', delimiter: '\t' }, jqEscaped),
-  ...delimited('awk', { format: 'unquoted', delimiter: '\t' }, String, /[\t\n]/),
-  ...delimited('sqlite3', { format: 'unquoted', delimiter: '|' }, String, /[|\n]/),
+  ...delimited('jq @tsv', { format: 'escaped', delimiter: '\t' }, jqEscaped, /(^|\0)".*""/),
+  ...delimited('awk', { format: 'unquoted', delimiter: '\t' }, String, /[\t\n]|(^|\0)".*""/),
+  ...delimited('sqlite3', { format: 'unquoted', delimiter: '|' }, String, /[|\n]|(^|\0)".*""/),
 };
 
 const punctuation = [...'"",;|=#\\\'{[ ', '""', '  ', '\\n', 'é'];

@@ -67,18 +67,21 @@ async function detectDialect(
   layout: CsvLayout,
   plain: Survey,
 ): Promise<CsvDialect> {
-  if (plain.quoteLine !== undefined) {
-    const { fits, mergedLine } = await survey(input, layout, strict);
-    if (fits && !plain.fits) return 'quoted';
-    if (fits ? plain.hasQuotedPair || mergedLine : !plain.fits)
-      throw ambiguousQuote(plain.quoteLine, layout);
-  }
+  if (await isQuoted(input, layout, plain)) return 'quoted';
   // `quorate list -o raw` has no header, and escapes control characters but not backslashes.
   const line = plain.escapeLine ?? (layout.header ? undefined : plain.listLine);
   if (layout.delimiter !== '\t' || line === undefined) return 'unquoted';
   throw new UnreadableInput(
     `line ${line} may have escapes; use --format escaped to decode them, as jq and databases write them, or --format unquoted to keep the text unchanged; to copy keys from Quorate, use list -o json`,
   );
+}
+
+async function isQuoted(input: ImportInput, layout: CsvLayout, plain: Survey): Promise<boolean> {
+  if (plain.quoteLine === undefined) return false;
+  const { fits, mergedLine } = await survey(input, layout, strict);
+  if (fits && (!plain.fits || (plain.hasDoubledQuote && !mergedLine))) return true;
+  if (fits ? !plain.hasQuotedPair && !mergedLine : plain.fits) return false;
+  throw ambiguousQuote(plain.quoteLine, layout);
 }
 
 function ambiguousQuote(line: number, { delimiter }: CsvLayout): UnreadableInput {
@@ -117,6 +120,8 @@ class Survey {
   startsQuoted: boolean | undefined;
   /** Whether a key or a value starts with a quote. */
   hasQuotedPair = false;
+  /** Whether a quoted key or value has `""` inside, which only a writer of quoted cells produces. */
+  hasDoubledQuote = false;
   /** A cell that starts with a quote. */
   quoteLine: number | undefined;
   /** A cell that starts with a quote, or has a backslash before each of its quotes. */
@@ -140,6 +145,9 @@ class Survey {
     if (!row.isData) return;
     this.fits &&= pair[0] !== '' && columnProblem(row, layout) === undefined;
     this.hasQuotedPair ||= pair.some(startsWithQuote);
+    this.hasDoubledQuote ||= pair.some(
+      (cell) => cell[0] === '"' && cell.slice(1, -1).includes('""'),
+    );
     if (cells.some(startsWithQuote)) this.quoteLine ??= line;
     if (cells.some(hasStrayQuote)) this.strayLine ??= line;
     if (mayHideRows(row, layout)) this.mergedLine ??= line;

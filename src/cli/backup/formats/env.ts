@@ -22,7 +22,7 @@ const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`
 const otherSyntax: readonly (readonly [pattern: RegExp, reading: string])[] = [
   [/^(?:"[^"]*|(?!['"])[^#]*)\$\{/, 'a variable that a shell would expand'],
   [/^".*\\(["\\$`t]|u[\da-fA-F]{4})/s, 'escapes that a shell would decode'],
-  [/^(?!["'`]).*\\([\\:=#! ]|u[\da-fA-F]{4}|$)/s, 'escapes that --format properties would decode'],
+  [/^(?!["'`.]|\w:\\).*\\([\\:=#! tnrf]|u\w{4}|$)/s, 'escapes that --format properties decodes'],
   [/^(['`]).*\\\1[ \t]*\n[ \t]*[\w.]+=/s, 'a quote that may end the value or be escaped'],
 ];
 
