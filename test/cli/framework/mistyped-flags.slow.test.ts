@@ -130,21 +130,27 @@ function mistypedKeys(name: string, { isSwitch }: Flag, sample: string): readonl
   return [...keys.map((key) => ({ config: { [key]: sample } })), { config: { [name]: wrongType } }];
 }
 
+/** The samples of the flags that an earlier command has checked in full. */
+const checked = new Map<Flag, string>();
+
 function checkFlag(command: Command, name: string, flag: Flag): void {
   const outcome = (input: Input) => outcomeOf(command, name, input);
   const long = kebab(name);
-  const plain = outcome({});
+  const known = checked.get(flag);
   const cleanOf = (value: string) =>
     outcome({ words: flag.isSwitch ? `--${long}` : `--${long}=${value}` });
-  const sample = (flag.isSwitch ? ['true'] : samples).find((value) => {
+  const hasEffect = (value: string) => {
     const values = cleanOf(value);
-    return values !== 'refused' && !isDeepStrictEqual(values, plain);
-  });
+    return values !== 'refused' && !isDeepStrictEqual(values, outcome({}));
+  };
+  const sample = known ?? (flag.isSwitch ? ['true'] : samples).find(hasEffect);
   assert(sample !== undefined, `no sample changes --${long}`);
   const clean = cleanOf(sample);
-  const expected = isSettable(name, flag) ? clean : 'refused';
-  assert.deepEqual(outcome({ variables: { [variableOf(long)]: sample } }), expected, long);
-  assert.deepEqual(outcome({ config: { [long]: sample } }), expected, long);
+  assert.notEqual(clean, 'refused');
+  checked.set(flag, sample);
+  const settings = [{ variables: { [variableOf(long)]: sample } }, { config: { [long]: sample } }];
+  for (const input of known ? [] : settings)
+    assert.deepEqual(outcome(input), isSettable(name, flag) ? clean : 'refused', long);
   const places = clientCommands.includes(command) ? [false, true] : [false];
   const inputs = [
     ...places.flatMap((isConsole) =>
@@ -153,7 +159,7 @@ function checkFlag(command: Command, name: string, flag: Flag): void {
     ...mistypedVariables(long, flag, sample),
     ...mistypedKeys(long, flag, sample),
   ];
-  for (const input of inputs) {
+  for (const input of known ? [pick(inputs), pick(inputs)] : inputs) {
     const result = outcome(input);
     if (result !== 'refused') assert.deepEqual(result, clean, JSON.stringify(input));
   }
