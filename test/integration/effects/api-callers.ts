@@ -1,7 +1,6 @@
 /** Passes inputs through the typed client, HTTP, Connect, gRPC and Pipeline. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mock } from 'node:test';
 import { fromJson, type JsonValue, toBinary } from '@bufbuild/protobuf';
 import { Client, credentials } from '@grpc/grpc-js';
 import { PipelineResponse } from '../../../generated/quorate/v1/key_value.ts';
@@ -26,33 +25,18 @@ const replyOf = (call: Promise<unknown>): Promise<Reply> =>
   );
 
 export function clientCallers(): Caller[] {
-  // A method warns only once in a process, so its earlier warnings count too.
-  const emitted = mock.method(process, 'emitWarning', () => undefined).mock;
-  const warningsOf = (name: string) =>
-    emitted.calls
-      .map((call) => String(call.arguments[0]))
-      .filter((warning) => warning.startsWith(`${name.split(' ')[0]}()`));
   return [...new Set([...writingMethods, ...Object.keys(clientCalls)])].map((name) => ({
     title: `${name} in the typed client`,
     prepare: (fixture, input) => async () => {
       const call = rowOf(clientCalls, name)(fixture, input?.option ?? {});
-      return { ...(await replyOf(call)), warnings: warningsOf(name) };
+      return replyOf(call);
     },
   }));
 }
 
-/** HTTP cannot warn, and routes that have always accepted undefined parameters must keep doing so. */
-const lacksHttpSpelling = ({ http }: Spellings) => http === undefined;
-
-/**
- * Released programs append a TTL to the URL of every call. These methods store nothing that could expire,
- * or have their own expiry in the message, which takes precedence.
- */
-function isRedundantExpiry(method: string, { http }: Spellings): boolean {
-  const isExpiry = ['ttl', 'expire-time'].some((name) => name in (http?.query ?? {}));
-  return (
-    isExpiry && ['delete', 'expire', 'renew', 'release', 'dropHints', 'changeRing'].includes(method)
-  );
+/** An input that HTTP does not define is sent as a parameter with the name of its flag. */
+function httpOf(input: Spellings | undefined): Spellings['http'] {
+  return input && (input.http ?? { query: Object.fromEntries([input.setting]) });
 }
 
 function urlOf({ address }: Fixture, path: string, http: Spellings['http']): string {
@@ -74,11 +58,11 @@ export function httpCallers(): Caller[] {
     rowOf(table.routes, name).map(
       (requestOf, index): Caller => ({
         title: `${name} ${index + 1} over HTTP`,
-        isExempt: lacksHttpSpelling,
         prepare: (fixture, input) => () => {
           const [path, init] = requestOf(fixture);
           const method = name.replace(/ .*/, '');
-          return send(urlOf(fixture, path, input?.http), { method, ...init }, input?.http?.headers);
+          const http = httpOf(input);
+          return send(urlOf(fixture, path, http), { method, ...init }, http?.headers);
         },
       }),
     ),
@@ -143,8 +127,7 @@ function callersOfRpc(
     },
     {
       title: `${title} over Connect, in the URL or a header`,
-      isExempt: (input) => lacksHttpSpelling(input) || isRedundantExpiry(name, input),
-      prepare: (fixture, input) => () => overConnect(fixture, requestOf(fixture), input?.http),
+      prepare: (fixture, input) => () => overConnect(fixture, requestOf(fixture), httpOf(input)),
     },
   ];
   if (name in messageType('PipelineCall').field) {

@@ -15,12 +15,10 @@ export interface Spellings {
 export interface Input {
   readonly name: string;
   readonly spell: (values: Pick<Fixture, 'key' | 'otherVersion'>) => Spellings;
-  /** Matches a refusal or a warning that is about this input. */
+  /** Matches a refusal that is about this input. */
   readonly mention: RegExp;
   /** Whether the changes of a call that started at `startMs` show the input's effect. */
   readonly isApplied: (changes: readonly Change[], key: string, startMs: number) => boolean;
-  /** Whether the input rules the write out, so that a warning is not enough. */
-  readonly forbidsWrite?: true;
   /** Matches the operations whose key must be absent for the input to matter. */
   readonly needsAbsentKey?: RegExp;
 }
@@ -31,7 +29,6 @@ const toleranceMs = 60_000;
 const expireTime = '2999-01-01T00:00:00Z';
 
 const noWrite = {
-  forbidsWrite: true,
   isApplied: (changes: readonly Change[]) => changes.length === 0,
 } as const;
 
@@ -133,7 +130,6 @@ export const inputs: readonly Input[] = [
 /** What an interface tells its caller. An unmet condition is a result, not an error. */
 export interface Reply {
   readonly error?: string | undefined;
-  readonly warnings?: readonly string[];
 }
 
 /** One way to pass inputs to one writing operation. */

@@ -1,6 +1,6 @@
 /**
- * Passes each input to each writing operation in each interface. The input must take effect, be
- * refused by name with nothing written, or draw a warning that names it.
+ * Passes each input to each writing operation in each interface. The input must take effect, or be
+ * refused by name with nothing written.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -34,15 +34,13 @@ async function checkControl(caller: Caller): Promise<void> {
 async function defectOf(caller: Caller, input: Input): Promise<string | undefined> {
   const spellings = input.spell({ key: '', otherVersion: '' });
   if (caller.isExempt?.(spellings)) return undefined;
-  const { error, warnings = [], changes, shows } = await call(caller, input);
+  const { error, changes, shows } = await call(caller, input);
   const changed = JSON.stringify(changes.slice(0, 3));
   if (error !== undefined) {
     if (changes.length > 0) return `refused after changing ${changed}: ${error}`;
     return input.mention.test(error) ? undefined : `failed for another reason: ${error}`;
   }
-  const mayWarn = !input.forbidsWrite;
-  const hasWarned = warnings.some((warning) => input.mention.test(warning));
-  return shows(input) || (mayWarn && hasWarned) ? undefined : `ignored, changing ${changed}`;
+  return shows(input) ? undefined : `ignored, changing ${changed}`;
 }
 
 describe('a write ignores no input', () => {
