@@ -12,7 +12,7 @@ it('keeps any 64-bit integer, and formats the rest like JSON.stringify', () => {
   const id = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n });
   fc.assert(
     fc.property(id, fc.jsonValue(), (id, json) => {
-      const rest = [json, `"${id}\\`, `\\udc00${id}`];
+      const rest = [json, `"${id}\\`, `#number${id}`, { [`"#number#number${id}`]: 0 }];
       const text = `[ ${id}, ${JSON.stringify(rest, undefined, 2)}, {"${id}": ${id}} ]`;
       assert.equal(compactJson(text), `[${id},${JSON.stringify(rest)},{"${id}":${id}}]`);
       assert.equal(compactJson(`${id}`), `${id}`);

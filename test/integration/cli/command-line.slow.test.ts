@@ -77,21 +77,6 @@ describe('client commands', () => {
     assert.deepEqual((await json('replica0', ['get', 'wide']))['value'], ['é']);
   });
 
-  it('warn that a list rounds long integers, but not about short numbers', async () => {
-    for (const [number, warns] of [
-      ['6.022e23', false],
-      ['-1e300', false],
-      ['1000000000000000001', true],
-      ['123456789012345678901234567890', true],
-    ] as const) {
-      const record = `{"key":"magnitude","value":{"n":${number}}}`;
-      assert.equal((await run('replica0', ['import', '-', '--overwrite'], record)).code, 0);
-      const { stderr } = await run('replica0', ['list', 'magnitude']);
-      assert.equal(stderr.includes('may round'), warns, number);
-    }
-    await run('replica0', ['delete', 'magnitude']);
-  });
-
   it('store and read text, with exit code 0 and data on stdout only', async () => {
     const put = await run('replica0', ['put', '7', 'hello']);
     assert.deepEqual([put.code, put.stderr], [0, '']);
@@ -310,7 +295,7 @@ describe('client commands', () => {
     const [put] = await rpc('KeyValueService/Put', { text_key: 'rpc', json: value });
     const client = cluster.client('replica1');
     const read = await client.get('rpc');
-    assert.deepEqual(read.value, { kind: 'json', json: value });
+    assert.deepEqual(read.value, { kind: 'json', json: value, text: JSON.stringify(value) });
     assert.equal(put?.['version'], read.version);
 
     await client.put('rpc', { kind: 'bytes', bytes: Buffer.of(0, 255) });

@@ -83,7 +83,7 @@ describe('the console on a terminal', { skip }, () => {
       const json = { 'a"}': ['é😀', {}] };
       await terminal.press(paste(`put pasted ${JSON.stringify(json, null, '\t')}`), '... \\t]');
       await terminal.press(' --json\r', 'stored');
-      assert.deepEqual(await stored(), { kind: 'json', json });
+      assert.deepEqual(await stored(), { kind: 'json', json, text: JSON.stringify(json) });
       await terminal.press("put pasted ''\u001b[D", '\u001b[1D');
       await terminal.press(paste('a\n'), "... '");
       await terminal.press('\r', 'stored');

@@ -159,24 +159,34 @@ describe('the typed client', () => {
     await assert.rejects(target.client.put('big', [10n ** 400n]), { code: 'INVALID_VALUE' });
   });
 
-  it('updates a value unless that would round a decimal', async () => {
-    const text = '{"id":1234567890123456789,"sums":[12345678901234.56789,0.10000000000000001]}';
+  it('keeps the digits of the numbers that an update moves or converts', async () => {
     type Order = { id: bigint | number; sums: number[] };
-    const update = (change: (order: Order) => Order) =>
-      target.client.update<Order>('order', (order) => change(order as Order));
-    await store('order', text);
-    await update(({ id, sums }) => ({ id: Number(id), sums }));
-    await assert.rejects(
-      update(({ id, sums }) => ({ id, sums: [1, ...sums] })),
-      {
-        code: 'INVALID_VALUE',
-        mayHaveApplied: false,
-        message: /12345678901234\.56789/,
-      },
+    await store('order', '{"id":1234567890123456789,"sums":[12345678901234.56789]}');
+    await target.client.update<Order>('order', (order) => ({
+      id: Number(order?.id),
+      sums: [1, ...(order?.sums ?? [])],
+    }));
+    assert.equal(
+      await storedText('order'),
+      '{"id":1234567890123456789,"sums":[1,12345678901234.56789]}',
     );
-    assert.equal(await storedText('order'), text);
-    await update(({ id, sums }) => ({ id: BigInt(id) + 1n, sums: sums.slice(1) }));
-    assert.equal(await storedText('order'), '{"id":1234567890123456790,"sums":[0.1]}');
+  });
+
+  it('refuses an update whose doubles may stand for several numbers', async () => {
+    const dropFirst = (key: string) =>
+      target.client.update<number[]>(key, (numbers = []) => numbers.slice(1));
+    for (const text of [
+      '[1.00000000000000000001,1.00000000000000000002]',
+      '[1e-400,0]',
+      '[2,1.00000000000000000001]',
+    ]) {
+      await store('sums', text);
+      await assert.rejects(dropFirst('sums'), { code: 'INVALID_VALUE', mayHaveApplied: false });
+      assert.equal(await storedText('sums'), text);
+    }
+    await store('sums', '[1,0.1,0.10000000000000001]');
+    await dropFirst('sums');
+    assert.equal(await storedText('sums'), '[0.1,0.1]');
   });
 
   it('keeps the digits that a conflicting write has stored', async () => {
