@@ -1,8 +1,10 @@
 /** The flags that `replica` and `cluster` share. */
 
+import { parseKey } from '../../config/key-spelling.ts';
 import { isNodeName } from '../../config/replicas-file.ts';
 import { parseChoice, parsePartitioner } from '../../model/choices.ts';
 import { parseDuration } from '../../model/duration.ts';
+import type { KeySpelling } from '../../model/key-bytes.ts';
 import { parseHost } from '../../model/node-address.ts';
 import { logLevels } from '../../runtime/log-line.ts';
 import type { Flag, RawArgument, ValuesOf } from './command.ts';
@@ -57,6 +59,13 @@ export const nodeFlags = {
     readHosts,
     'Security',
   ),
+  auditWrites: {
+    setting: 'auditedPrefixes',
+    ...optionalList(
+      'log who writes or deletes keys under these prefixes, as prefix[,prefix], or * for all keys',
+      (text) => text.split(',').map(readAuditedPrefix),
+    ),
+  },
   logLevel: preset(
     'info',
     `minimum log level: ${logLevels.join(', ')}`,
@@ -84,6 +93,14 @@ export function forwardedArgs(values: ValuesOf<typeof forwardedFlags>): readonly
     if (given === undefined) return [];
     return given === false ? `--no-${kebab(name)}` : `--${kebab(name)}=${given}`;
   });
+}
+
+function readAuditedPrefix(text: string): KeySpelling {
+  if (text === '*') return '';
+  if (text !== '' && !text.includes('*')) return parseKey(text);
+  throw usageError(
+    '--audit-writes takes literal prefixes, such as config:, or a single * for all keys',
+  );
 }
 
 /** Timers of more than 24 days would fire at once. */

@@ -35,6 +35,8 @@ interface ResolvedInput {
   readonly values: Readonly<Record<string, unknown>>;
   /** The flags and arguments that have a value from any source. */
   readonly givenNames: readonly string[];
+  /** Those whose value comes from the config file, which a variable would override. */
+  readonly configuredNames: readonly string[];
   /** The flag names of all commands. */
   readonly known: readonly string[];
   readonly variables: readonly Setting[];
@@ -43,9 +45,10 @@ interface ResolvedInput {
 
 /** @throws QuorateError CONFIGURATION for a setting that does not apply, or is misspelled. */
 export function checkSettings(command: Command, input: ResolvedInput): void {
-  const { values, givenNames, known, variables, entries } = input;
+  const { values, givenNames, configuredNames, known, variables, entries } = input;
   const refused = new Map(Object.entries(refusalsOf(command, values)));
-  const isGiven = (name = ''): boolean => givenNames.map(kebab).includes(kebab(name));
+  const isGiven = (name = '', names = givenNames): boolean =>
+    names.map(kebab).includes(kebab(name));
   for (const { key, value, origin } of [...variables, ...entries]) {
     const refusal = refused.get(kebab(key));
     if (refusal === undefined || isGiven(key) || isGiven(refusal.overriddenBy)) continue;
@@ -56,7 +59,8 @@ export function checkSettings(command: Command, input: ResolvedInput): void {
   const candidates = [...spellingsOfAll(command.flags), ...refused.keys()];
   for (const { key, origin } of variables.filter(({ key }) => !known.includes(key))) {
     const similar = similarSetting(key.replace(/^quorate/i, ''), candidates);
-    if (similar === undefined || similar === key || isGiven(similar)) continue;
+    if (similar === undefined || similar === key) continue;
+    if (isGiven(similar) && !isGiven(similar, configuredNames)) continue;
     const meant = refused.has(similar) ? `the flag --${similar}` : environmentName(similar);
     throw usageError(`${origin} is unknown, but resembles ${meant}: correct it, or unset it`);
   }

@@ -8,7 +8,10 @@ import { lockCommand } from '../../../src/cli/commands/lock-command.ts';
 import { replicaCommand } from '../../../src/cli/commands/replica-command.ts';
 import { consoleCommand } from '../../../src/cli/console/console-command.ts';
 import type { Command } from '../../../src/cli/framework/command.ts';
+import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { completionScript } from '../../../src/cli/framework/command-parser.ts';
+import { forwardedArgs } from '../../../src/cli/framework/node-flags.ts';
+import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import { isSettable } from '../../../src/cli/framework/setting-rules.ts';
 import { targetOf } from '../../../src/cli/framework/target.ts';
 import { type Settings, settingsOfEnvironment } from '../../../src/config/settings.ts';
@@ -119,10 +122,14 @@ describe('settings', () => {
     assert.equal(await parses('get k', {}, config({ _team: 'x', comment: 'y' })), '');
   });
 
-  it('refuses a misspelled variable, unless its flag has a value', async () => {
+  it('refuses a misspelled variable, unless it would be overridden', async () => {
     await rejects('replica a', /USERS_FILE .* resembles QUORATE_USERS/, { 'users-file': 'x' });
     await rejects('console', /resembles the flag --dry-run/, { dryrun: '1' });
     await rejects('put k v', /^quorate_ttl /, settingsOfEnvironment({ quorate_ttl: '1m' }));
+    await rejects('get k', /resembles QUORATE_SERVER/, {
+      ...config({ server: 'a:1' }),
+      servers: 'b:1',
+    });
     assert.equal(await parses('get k -s a:1', { server: 'a:1' }, { servers: 'b:1' }), '');
   });
 
@@ -425,6 +432,37 @@ describe('ignored input', () => {
       await rejects(line, /is not a wildcard/);
     await parses('delete --prefix -- a*', { key: ['a*'], prefix: true });
     await parses('put a* *', { key: 'a*', value: '*' });
+  });
+
+  it('refuses a quoted wildcard in a console', async () => {
+    const words = [
+      { text: 'list', isQuoted: false },
+      { text: 'a*', isQuoted: true },
+    ];
+    const init = {
+      commands,
+      hints: [],
+      session: commandLineSession,
+      settings: {},
+      isConsole: true,
+    };
+    await assert.rejects(runWords(words, init), /is not a wildcard/);
+  });
+
+  it('refuses a delete in a console whose quotes or comment would become keys', async () => {
+    for (const line of [
+      'delete “old cart items”',
+      'delete user:"a b"',
+      'delete a //old b',
+      'delete s;',
+    ])
+      await assert.rejects(runLine(commands, line, {}, true), /in (straight )?quotes/, line);
+    await parses("delete o'neill", { key: ["o'neill"] }, {}, true);
+  });
+
+  it('passes the audited prefixes of a config file to the nodes of a cluster', async () => {
+    await parses('cluster', {}, config({ 'audit-writes': '*' }));
+    assert.ok(forwardedArgs(received as never).includes('--audit-writes=*'));
   });
 
   it('refuses an argument that is not UTF-8', async () => {
