@@ -101,7 +101,7 @@ async function unmetCondition(
   request: KeyRequest,
   seen: KeyResponse | undefined,
 ): Promise<KeyError> {
-  // The response has the current value too, but not as its stored text.
+  // The response has the current value too, but reformatted.
   const error = conflict(request, seen, await readKey(request));
   const message = `${error.message} If this is your own change, the browser sent it twice.`;
   return { ...error, message, mayHaveApplied: true };

@@ -1,7 +1,7 @@
 /** Changes the whitespace of JSON text without changing a digit, an escape or the order of members. */
 
 /** Whether valid JSON is spelled exactly as `JSON.stringify` would spell it, so that parsing is lossless. */
-export function isCanonicalJson(text: string): boolean {
+function isCanonicalJson(text: string): boolean {
   return JSON.stringify(JSON.parse(text)) === text;
 }
 

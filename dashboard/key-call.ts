@@ -5,7 +5,6 @@
 import { encodeText } from '../src/base/bytes.ts';
 import { formatHexKey } from '../src/config/key-spelling.ts';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
-import { isCanonicalJson } from './json-text.ts';
 import { retryWhileClockSettles } from './retry-while-clock-settles.ts';
 
 export type Verb = 'read' | 'write' | 'delete';
@@ -101,8 +100,7 @@ export function deleteKey(request: KeyRequest, ifVersion: string): Promise<KeyRe
 /** Stores exactly the given text if the condition holds. */
 export function putKey(request: KeyRequest, write: KeyWrite): Promise<KeyResult> {
   const { value, valueIsJson, ifVersion, expiry } = write;
-  if (valueIsJson && !isCanonicalJson(value)) return putVerbatim(request, write);
-  const form = valueIsJson ? { json: JSON.parse(value) as unknown } : { value };
+  const form = valueIsJson ? { jsonText: value } : { value };
   const condition = ifVersion === undefined ? { ifAbsent: true } : { ifVersion };
   return callMethod(request, { ...form, ...condition, ...expiry });
 }
@@ -123,32 +121,6 @@ function callMethod(request: KeyRequest, fields: object): Promise<KeyResult> {
   });
 }
 
-/**
- * Writes JSON through the REST route, because protobuf's `Value` keeps neither long numbers nor
- * spelling. This route returns no per-replica explanation.
- */
-function putVerbatim(request: KeyRequest, write: KeyWrite): Promise<KeyResult> {
-  const { ttl, expireTime } = write.expiry;
-  const query = new URLSearchParams({
-    // Browsers and proxies rewrite `..` and `//` in paths.
-    key: formatHexKey(keyBytes(request.key)),
-    consistency: request.level,
-    ...(ttl !== undefined && { ttl }),
-    ...(expireTime !== undefined && { 'expire-time': expireTime }),
-  });
-  const condition =
-    write.ifVersion === undefined
-      ? { 'if-none-match': '*' }
-      : { 'if-match': `"${write.ifVersion}"` };
-  return send(request, async () => {
-    const put = { method: 'PUT', headers: { ...jsonType, ...condition }, body: write.value };
-    const response = await fetch(`./v1/keys/?${query}`, put);
-    if (response.status === 412) return { applied: false };
-    if (!response.ok) return errorOf(response, 'write');
-    return { applied: true, version: response.headers.get('etag')?.split('"')[1] ?? '' };
-  });
-}
-
 async function send({ verb, key }: KeyRequest, call: () => Promise<KeyResult>): Promise<KeyResult> {
   if (key.startsWith('hex:') && digitsOf(key) === undefined) {
     return refused(`Write pairs of 0-9 a-f after hex:. The text itself is ${formatHexKey(key)}.`);
@@ -161,11 +133,17 @@ async function send({ verb, key }: KeyRequest, call: () => Promise<KeyResult>): 
   }
 }
 
-/** A proxy's error has no `mayHaveApplied`, and may follow a write that the node has applied. */
+/**
+ * A browser silently resends a request whose connection closed, and a proxy's error may follow a write that
+ * the node has applied. Only an error that the first copy would also have met proves that nothing changed.
+ */
 async function errorOf(response: Response, verb: Verb): Promise<KeyError> {
   const body = (await response.json()) as Partial<KeyError>;
-  const { message = `HTTP status ${response.status}`, mayHaveApplied = verb !== 'read' } = body;
-  return { ...body, message, mayHaveApplied };
+  const isRejected = /^(INVALID_|LEVEL_UNREACHABLE|PERMISSION_DENIED|UNAUTHENTICATED)/.test(
+    body.reason ?? '',
+  );
+  const { message = `HTTP status ${response.status}` } = body;
+  return { ...body, message, mayHaveApplied: verb !== 'read' && !isRejected };
 }
 
 /** How far the node's clock is ahead. The Date header has whole seconds, so a small offset is noise. */

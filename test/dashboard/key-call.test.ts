@@ -103,30 +103,24 @@ describe('the outcome of a dashboard request', () => {
   }
 });
 
-it("treats a proxy's error as an unknown outcome", async (context) => {
-  for (const body of [{ message: 'timed out' }, { error: 'bad gateway' }]) {
-    context.mock.method(globalThis, 'fetch', async () => Response.json(body, { status: 504 }));
-    // The second value is written through the REST route.
-    for (const value of ['1', '1.10']) {
-      const outcome = await create(value);
-      assert.match(outcomeLabel(outcome, ago), /^It may have been written/);
-    }
+it('treats an error that may follow an applied copy of the write as an unknown outcome', async (context) => {
+  const unavailable = { message: 'Not enough replicas', mayHaveApplied: false };
+  for (const [body, status, label] of [
+    [{ error: 'bad gateway' }, 504, /^It may have been written/],
+    [unavailable, 503, /^It may have been written/],
+    [{ ...unavailable, reason: 'INVALID_VALUE' }, 400, /^Not written/],
+  ] as const) {
+    context.mock.method(globalThis, 'fetch', async () => Response.json(body, { status }));
+    assert.match(outcomeLabel(await create('1.10'), ago), label);
     context.mock.restoreAll();
   }
 });
 
 it('does not take a conflict as proof that nothing was written', async (context) => {
-  // The second value is written through the REST route.
-  for (const [value, status] of [
-    ['1', 200],
-    ['1.10', 412],
-  ] as const) {
-    context.mock.method(globalThis, 'fetch', async () => Response.json({}, { status }));
-    const outcome = await create(value);
-    assert.equal(outcomeLabel(outcome, ago), 'The key has a value that you have not read');
-    assert.equal((outcome.result as KeyError).mayHaveApplied, true);
-    context.mock.restoreAll();
-  }
+  context.mock.method(globalThis, 'fetch', async () => Response.json({}));
+  const outcome = await create('1.10');
+  assert.equal(outcomeLabel(outcome, ago), 'The key has a value that you have not read');
+  assert.equal((outcome.result as KeyError).mayHaveApplied, true);
 });
 
 it('decodes a key only if its hex prefix is in lower case', () => {
