@@ -22,17 +22,16 @@ it('keeps any 64-bit integer, and formats the rest like JSON.stringify', () => {
 });
 
 it('leaves numbers that lose no digit to JSON.parse', () => {
-  const text =
-    '[1.50, 0.30000000000000004, 0e-400, 1000000000000000000000, 9007199254740992.0, -0]';
+  const text = '[1.50, 0.30000000000000004, 0e-400, 100000000000000000000, 9007199254740992.0, -0]';
   assert.equal(parseIfRounded(text), undefined);
 });
 
 it('keeps long decimals and numbers that underflow, which a read returns as doubles', () => {
   const text =
-    '[0.10000000000000001,1e-400,3e-324,1234567890123456789.5,{"__proto__":9007199254740993}]';
+    '[1000000000000000000000,0.10000000000000001,1e-400,3e-324,1234567890123456789.5,{"__proto__":9007199254740993}]';
   assert.equal(compactJson(text), text);
   assert.equal(
     stringifyExact(parseExact(text)),
-    '[0.1,0,5e-324,1234567890123456800,{"__proto__":9007199254740993}]',
+    '[1000000000000000000000,0.1,0,5e-324,1234567890123456800,{"__proto__":9007199254740993}]',
   );
 });

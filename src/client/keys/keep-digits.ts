@@ -2,7 +2,14 @@
  * Keeps the stored digits of long numbers through a read-modify-write, in which the application sees
  * such a number as the nearest double.
  */
-import { LongNumber, parseIfRounded, significantDigits } from '../../base/exact-json.ts';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  isInteger,
+  LongNumber,
+  parseExact,
+  parseIfRounded,
+  significantDigits,
+} from '../../base/exact-json.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Codec } from './codec.ts';
 
@@ -22,45 +29,57 @@ export function keepDigits<T>(codec: Codec<T>): Codec<ReadValue<T>> {
     encode: ({ value, text = '' }) => {
       const encoded = codec.encode(value);
       if (encoded.kind !== 'json' || encoded.text !== undefined) return encoded;
-      const stored = parseIfRounded(text);
-      if (stored === undefined) return encoded;
-      return { kind: 'json', json: withStoredDigits(encoded.json, stored) };
+      const exact = parseIfRounded(text);
+      if (exact === undefined) return encoded;
+      return {
+        kind: 'json',
+        json: withStoredDigits(encoded.json, { exact, read: parseExact(text) }),
+      };
     },
   };
 }
 
+/** A stored value or a part of it, with its `LongNumber`s and as the application has read it. */
+interface Stored {
+  readonly exact: unknown;
+  readonly read: unknown;
+}
+
 /**
- * Returns a copy of `json` in which each double that stands for a long number of `stored` is that number.
+ * Returns a copy of `json` in which each double that stands for a stored long number is that number.
  *
- * @param stored the result of `parseIfRounded`.
  * @throws QuorateError INVALID_VALUE if a double may stand for more than one number.
  */
-export function withStoredDigits(json: unknown, stored: unknown): unknown {
+export function withStoredDigits(json: unknown, stored: Stored): unknown {
   const spellings = new Map<number, Set<string>>();
   for (const text of numbersIn(stored))
     spellings.set(Number(text), (spellings.get(Number(text)) ?? new Set<string>()).add(text));
-  const restore = (part: unknown, before: unknown): unknown => {
-    if (typeof part === 'number') return restoreNumber(part, before, spellings.get(part));
+  /** @param isShifted whether the part is in a changed array, where `before` may be another item. */
+  const restore = (part: unknown, before: Stored, isShifted: boolean): unknown => {
+    const isUnchanged = isDeepStrictEqual(part, before.read);
+    if (isUnchanged && !isShifted) return before.exact;
+    if (typeof part === 'number') return restoreNumber(part, isUnchanged, spellings.get(part));
     if (typeof part !== 'object' || part === null) return part;
-    const at = (name: string | number, each: unknown) => restore(each, Object(before)[name]);
-    if (Array.isArray(part)) return part.map((item, index) => at(index, item));
-    return Object.fromEntries(Object.entries(part).map(([name, each]) => [name, at(name, each)]));
+    if (Array.isArray(part))
+      return part.map((item, index) => restore(item, partOf(before, index), true));
+    return Object.fromEntries(
+      Object.entries(part).map(([name, member]) => [
+        name,
+        restore(member, partOf(before, name), isShifted),
+      ]),
+    );
   };
-  return restore(json, stored);
+  return restore(json, stored, false);
 }
 
-/** @param before what was stored in the number's place. */
-function restoreNumber(
-  number: number,
-  before: unknown,
-  spellings: ReadonlySet<string> = new Set(),
-) {
-  const isInPlace = before instanceof LongNumber && Number(before.text) === number;
-  const long = [...spellings].find((text) => !spellsDouble(text));
-  if (long === undefined) return isInPlace ? before : number;
+function restoreNumber(number: number, isInPlace: boolean, spellings: Iterable<string> = []) {
+  const [only, ...others] = spellings;
+  if (only === undefined) return number;
   // In another place, a short double such as 1 may be unrelated to 1.00000000000000000001.
-  if (spellings.size === 1 && (isInPlace || String(number).length > 15))
-    return new LongNumber(long);
+  if (others.length === 0 && (isInPlace || String(number).length > 15))
+    return only === String(number) ? number : new LongNumber(only);
+  const long = [only, ...others].find((text) => !spellsDouble(text));
+  if (long === undefined) return number;
   const message = `JavaScript cannot tell ${number} from the stored number ${long.slice(0, 40)}: store that number as a string`;
   throw QuorateError.invalid('value', message, 'INVALID_VALUE');
 }
@@ -69,13 +88,17 @@ function restoreNumber(
 function spellsDouble(text: string): boolean {
   const number = Number(text);
   if (String(number) === text) return true;
-  return (
-    /[.e]/i.test(text) && significantDigits(number.toPrecision(17)) === significantDigits(text)
-  );
+  return !isInteger(text) && significantDigits(number.toPrecision(17)) === significantDigits(text);
 }
 
-function numbersIn(json: unknown): string[] {
-  if (json instanceof LongNumber) return [json.text];
-  if (typeof json === 'number') return [String(json)];
-  return typeof json === 'object' ? Object.values(json ?? {}).flatMap(numbersIn) : [];
+/** The stored text of each number that was read as a double. */
+function numbersIn(stored: Stored): string[] {
+  const { exact, read } = stored;
+  if (typeof read === 'number') return [exact instanceof LongNumber ? exact.text : String(read)];
+  if (typeof read !== 'object' || read === null) return [];
+  return Object.keys(read).flatMap((name) => numbersIn(partOf(stored, name)));
+}
+
+function partOf({ exact, read }: Stored, name: string | number): Stored {
+  return { exact: Object(exact)[name], read: Object(read)[name] };
 }

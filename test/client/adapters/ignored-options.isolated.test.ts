@@ -175,6 +175,8 @@ it('refuses an expiry, condition or level that unstorageDriver would not apply',
     await refuses(storage.clear('', options), name);
   }
   await refuses(storage.getItem('a', { consistency: 'ALL' }), 'consistency');
+  for (const [name, value] of Object.entries({ px: 1, ttlMs: 1, keepTtl: true, maxAge: 1_000 }))
+    await refuses(storage.setItem('a', 'new', { ttl: 1, [name]: value }), name);
   assert.equal(await time.settle(storage.getItem('a')), 'old');
 });
 
@@ -224,14 +226,12 @@ it('counts with a limiter that is recreated with a new window', async (test) => 
   assert.equal(await time.settle(client.get('reloaded:a')), '6');
 });
 
-it('refuses the hits of a limiter whose prefix a later one uses with another window', async (test) => {
+// With `passOnStoreError`, a limiter whose hits failed would admit every request.
+it('keeps counting for a limiter whose prefix a later one uses with another window', async (test) => {
   const { time, client } = await start(test);
-  const first = limiter(client, 'api:', 9_000);
-  const others = [limiter(client, 'api:', 9_000), limiter(client, 'login:', 2_000)];
-  for (const store of [first, ...others]) await time.settle(store.increment('a'));
-  const later = limiter(client, 'api:', 2_000);
-  await assert.rejects(time.settle(first.increment('a')), /another windowMs .* prefix "api:"/);
-  assert.equal((await time.settle(later.increment('a'))).totalHits, 3);
+  const stores = [limiter(client, 'api:', 9_000), limiter(client, 'api:', 2_000)];
+  for (const [index, store] of stores.entries())
+    assert.equal((await time.settle(store.increment('a'))).totalHits, index + 1);
 });
 
 it('lets only one rate limit store of a client omit its prefix', async (test) => {

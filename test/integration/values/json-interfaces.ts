@@ -136,10 +136,7 @@ export function textWriters(target: Target): Record<string, Writer> {
     import: (key, { text }) => imported('keys.jsonl', `{"key":"${key}","value":${text}}\n`),
     'update of another member': async (key, { text }) => {
       await http('PUT', `/v1/keys/${key}`, text);
-      await target.client
-        .update<object>(key, (value) => ({ ...value, paid: true }))
-        // Two of the numbers may have the same nearest double.
-        .catch((error) => assert.match(error.message, /cannot tell/));
+      await target.client.update<object>(key, (value) => ({ ...value, paid: true }));
     },
     'a codec that copies the stored text': async (key, { text }) => {
       await http('PUT', `/v1/keys/source-${key}`, text);

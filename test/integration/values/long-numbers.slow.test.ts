@@ -159,17 +159,26 @@ describe('the typed client', () => {
     await assert.rejects(target.client.put('big', [10n ** 400n]), { code: 'INVALID_VALUE' });
   });
 
-  it('keeps the digits of the numbers that an update moves or converts', async () => {
+  it('keeps the digits of the numbers that an update moves', async () => {
     type Order = { id: bigint | number; sums: number[] };
-    await store('order', '{"id":1234567890123456789,"sums":[12345678901234.56789]}');
+    await store(
+      'order',
+      '{"id":1234567890123456789,"sums":[12345678901234.56789,808857208.77689731]}',
+    );
     await target.client.update<Order>('order', (order) => ({
-      id: Number(order?.id),
+      id: order?.id ?? 0,
       sums: [1, ...(order?.sums ?? [])],
     }));
     assert.equal(
       await storedText('order'),
-      '{"id":1234567890123456789,"sums":[1,12345678901234.56789]}',
+      '{"id":1234567890123456789,"sums":[1,12345678901234.56789,808857208.77689731]}',
     );
+  });
+
+  it('stores a number that replaces a bigint as it is', async () => {
+    await store('replaced', '{"n":10000000000000000001}');
+    await target.client.update('replaced', () => ({ n: 1e19 }));
+    assert.equal(await storedText('replaced'), '{"n":10000000000000000000}');
   });
 
   it('refuses an update whose doubles may stand for several numbers', async () => {
@@ -203,6 +212,9 @@ describe('the typed client', () => {
     const stale = { kind: 'json', json: [2], text: '[1.00000000000000000001]' } as const;
     const view = target.client.view({ encode: () => stale, decode: () => 0 });
     await assert.rejects(view.put('stale', 0), { code: 'INVALID_VALUE', message: /differ/ });
+    const encode = (text: string) => ({ kind: 'json', json: JSON.parse(text), text }) as const;
+    await target.client.view({ encode, decode: () => '' }).put('text', '[9007199254740993]');
+    assert.equal(await storedText('text'), '[9007199254740993]');
   });
 
   it('counts beyond the safe integers', async () => {
