@@ -19,7 +19,7 @@ import { type Session, warnTo } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
 import { givenTarget } from '../framework/target.ts';
 
-const { zookeeper: _, clusterId: _id, ...survivorFlags } = clientFlags;
+const { zookeeper: _, ...survivorFlags } = clientFlags;
 
 /** `quorate salvage`: writes an export of a cluster that has lost its quorum for good. */
 export const salvageCommand = defineCommand({
@@ -46,7 +46,7 @@ export const salvageCommand = defineCommand({
     const options = { timeoutMs: args.timeout, ...credentialsOf(args) };
     const clients = target.addresses.map((address) => new NodeClient(address, options));
     try {
-      const salvage = new Salvage(await Promise.all(clients.map(survivorOf)));
+      const salvage = new Salvage(await Promise.all(clients.map(survivorOf)), args.clusterId);
       const exported =
         args.export === undefined ? [] : readExport(args.export, args.allowIncomplete, session);
       const warn = warnTo(session);
@@ -90,15 +90,19 @@ async function* readExport(
   // Loaded on demand, so that other commands start without the parsers.
   const { ImportSource } = await import('../backup/import-source.ts');
   const report = new ImportReport((line) => session.say(line));
-  const options = { allowIncomplete, legacyKeys: false, nowMs: new SystemClock().realtimeMs() };
+  const options = { allowIncomplete, nowMs: new SystemClock().realtimeMs() };
+  let isUsed = false;
   for await (const items of new ImportSource(path, options, report).items()) {
     const entries: ImportedEntry[] = [];
     for (const item of items) {
       if ('problem' in item) report.reject(item.line, item.problem);
       else entries.push(item.entry);
     }
+    isUsed ||= entries.length > 0;
     yield entries;
   }
+  if (report.hasInputFailed && !isUsed)
+    throw usageError('salvage cannot use this export: name another one, or omit --export');
   if (report.exitCode !== exitCodes.ok && !allowIncomplete)
     throw usageError('the export is not intact: name another one, or add --allow-incomplete');
 }

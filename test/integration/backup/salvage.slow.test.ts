@@ -44,6 +44,19 @@ it('quorate salvage reads a lone survivor or its snapshot into an importable exp
     );
   assert.deepEqual(clustersIn('out'), clustersIn('nightly'));
 
+  const [clusterId] = String([...clustersIn('out')][0]).split('.');
+  assert.equal((await salvage('pinned', `nightly --cluster-id ${clusterId}`)).code, 0);
+  await assert.rejects(
+    salvage('other', `nightly --cluster-id ${'0'.repeat(16)}`),
+    /belongs to cluster/,
+  );
+
+  // The first release spelled the key "a" as 97.
+  const old = { key: '97', token: 97, tombstone: false, kind: 'text', value: 'x' };
+  const { version } = JSON.parse(read('nightly').split('\n')[0] ?? '');
+  writeFileSync(path('old'), `${JSON.stringify({ ...old, version })}\n`);
+  await assert.rejects(salvage('misread', 'old --allow-incomplete'), /cannot use this export/);
+
   writeFileSync(path('torn'), read('nightly').slice(0, 5_000));
   await assert.rejects(salvage('partly', 'torn'), /--allow-incomplete/);
   assert.ok(!readdirSync(cluster.folder.path).some((name) => name.startsWith('partly')));
