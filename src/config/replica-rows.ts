@@ -55,7 +55,7 @@ export function replicaRows(file: string, path: string): readonly ReplicaRow[] {
     else rejectTitle(rows.splice(0).find(mayBeNode));
     header = found ?? header;
   }
-  rejectTitle(findTitle(rows));
+  rejectTitle(findTitle(rows, header));
   return rows;
 }
 
@@ -67,9 +67,11 @@ function mayBeNode({ cells }: ReplicaRow): boolean {
  * A row such as `Production nodes 2027`: two words and a year or a count, in a file whose other
  * rows have neither that host nor such a low port.
  */
-function findTitle(rows: readonly ReplicaRow[]): ReplicaRow | undefined {
+function findTitle(rows: readonly ReplicaRow[], header?: Header): ReplicaRow | undefined {
   const hasLowPort = ({ cells }: ReplicaRow) => Number(cells[2]) < 2_100;
-  const isPhrase = ({ text }: ReplicaRow) => /^[^\s,;]+ +(?!localhost )\w+ +\d+[\s,;]*$/.test(text);
+  // Below a header, a row that is split into cells is a node.
+  const isPhrase = ({ text }: ReplicaRow) =>
+    /^[^\s,;]+ +(?!localhost )\w+ +\d+[\s,;]*$/.test(header ? text : cellsOf(text).join(' '));
   const suspects = rows.filter(hasLowPort);
   const hosts = rows.flatMap((row) => (hasLowPort(row) ? [] : [row.cells[1]]));
   if (hosts.length === 0 || !suspects.every(isPhrase)) return undefined;
@@ -103,7 +105,9 @@ function withoutRemarks(line: string, source: SourceLine, header: Header): strin
   const column = header.remarksColumn;
   if (column === -1) return line;
   const cells = line.split(/[,;]/.exec(header.line)?.[0] ?? '\t');
-  if (/^[\s"]*(\d+[\s"]*$|zone=)/i.test(cells[column] ?? '')) {
+  const remarks = cells.slice(column).join('\n');
+  const unquoted = remarks.replace(/"([^"]*)"/g, (_all, text) => text.replaceAll('\n', ' '));
+  if (/^\s*\d+\s*$|\bzone=/im.test(unquoted)) {
     throw errorAt(source, 'the remark may be a peer port or a zone. Start a remark with #.');
   }
   // Commas keep the position of an empty cell.
