@@ -28,6 +28,7 @@ after(() => folder.remove());
 const ambiguities: readonly (readonly [cause: RegExp, sign: RegExp])[] = [
   [/its delimiter may be/, /^.*([,;|\t]).*(?!\1)[,;|\t]/],
   [/may be a (header|title)/, /^"?\p{L}[^\d\n]*\n/u],
+  [/may be a header/, /^"?key"?[,;|\t]|^.*[,;|\t]"?value"?\n/],
   [/a quote may enclose a cell/, /(^|[\t|])"/m],
   [/may have escapes|has escapes/, /\\/],
   [/its format is ambiguous/, /^.*(=|[,;|].* {2}| {2}.*[,;|])/],

@@ -20,6 +20,7 @@ import {
 } from './formats/import-item.ts';
 import { readConsul, readEtcd, readJson } from './formats/json-document.ts';
 import { readJsonLines } from './formats/json-lines.ts';
+import { firstRecordOf } from './formats/json-record.ts';
 import { type LegacyOptions, legacyMapperFor, mayBeLegacy } from './formats/legacy-export.ts';
 import { readListOutput } from './formats/list-output.ts';
 import { readProperties } from './formats/properties.ts';
@@ -100,7 +101,9 @@ export class ImportSource {
       const format = this.#options.format ?? detectFormat(input.head, input.name, this.#options);
       this.format = format;
       this.#rejectUnusedFlags(format);
-      const isExport = format === 'jsonl' && /"tombstone"\s*:\s*(true|false)/.test(input.head);
+      // The first record may exceed the sample, but an export has `tombstone` before `kind`.
+      const first = Object(firstRecordOf(input.head.replace(/^(.*?),"kind":.*/, '$1}')));
+      const isExport = format === 'jsonl' && typeof first.tombstone === 'boolean';
       if (!isExport && !wholeFormats.has(format)) await input.allowRereading();
       const read = await this.#readerOf(format);
       if (!isExport) await this.#check(read);
@@ -156,7 +159,7 @@ export class ImportSource {
   }
 
   async #readerOf(format: ImportFormat): Promise<Reader> {
-    const [input, options] = [this.#input, this.#options];
+    const [input, options, report] = [this.#input, this.#options, this.#report];
     const isDetected = options.format === undefined;
     if (format === 'jsonl') {
       const mapLegacy = await legacyMapperFor(input, options);
@@ -168,7 +171,7 @@ export class ImportSource {
       return () => [(format === 'env' ? readEnv : readProperties)(bytes, isDetected)];
     }
     if (delimitedFormats.has(format)) {
-      const layout = chooseLayout(input, options, options.format);
+      const layout = chooseLayout(input, options, options.format, (line) => report.print(line));
       const dialect = await chooseDialect(input, layout, options.format);
       return (context) => readCsv(input.chunks(), { ...layout, dialect, isDetected }, context);
     }

@@ -22,7 +22,14 @@ const filler = (row: string) => `${row}\n`.repeat(70_000 / row.length);
 const unambiguous: readonly (readonly [name: string, text: string, values: Values])[] = [
   ['in', 'cache:eviction,ttl\n', { 'cache:eviction': 'ttl' }],
   ['in', 'theme,dark\nsize,10\n', { theme: 'dark', size: '10' }],
-  ['in', 'Settings\nSaved on,2027-01-04\n\nValue,Name\nEUR,currency\n', { currency: 'EUR' }],
+  ['in', 'Settings,\nOur shop,\n# saved, by Ada\n\nkey,value\na,1\n', { a: '1' }],
+  ['in', 'key1,value1\nkey2,value2\n', { key1: 'value1', key2: 'value2' }],
+  ['in', 'key,value,ttl,plan\na,1,1h,30 days\n', { a: '1' }],
+  [
+    'in.env',
+    'A="-----BEGIN KEY-----\\nab\\n"\nB=\'C:\\new\'\n',
+    { A: '-----BEGIN KEY-----\nab\n', B: 'C:\\new' },
+  ],
   ['in', 'id,key,value\n1,a,2\n', { a: '2' }],
   ['in', 'key,value\na, 1\nb,2\nc,3\n', { a: ' 1', b: '2', c: '3' }],
   ['in', 'key,value\na,"Dear Ann,\nThanks, Bob"\n', { a: 'Dear Ann,\nThanks, Bob' }],
@@ -92,6 +99,24 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
     'Saved on,2027-01-04\nValue,Name\nEUR,currency\n',
     [{ keyColumn: 'Name', valueColumn: 'Value' }, { currency: 'EUR' }],
     [headerless, { 'Saved on': '2027-01-04', Value: 'Name', EUR: 'currency' }],
+  ],
+  [
+    'in',
+    'host,db1\nport,5432\n\nkey,value\n',
+    [headerless, { host: 'db1', port: '5432', key: 'value' }],
+  ],
+  ['in', 'host,db1\n,\nkey,value\n', [headerless, { host: 'db1', key: 'value' }]],
+  ['in', 'password,\nkey,value\n', [headerless, { password: '', key: 'value' }]],
+  ['in', 'key,value1\na,1\n', [headerless, { key: 'value1', a: '1' }]],
+  ['in', 'Key:,Value:\na,1\n', [headerless, { 'Key:': 'Value:', a: '1' }]],
+  ['in', 'Product code,Price ($)\na,1\n', [headerless, { 'Product code': 'Price ($)', a: '1' }]],
+  ['in', 'sku,description\na,b\n', [headerless, { sku: 'description', a: 'b' }]],
+  ['in', 'key,value,ttl_seconds,expires_at\na,1,60,2030-01-01\n', [drop, { a: '1' }]],
+  ['in.env', 'A="C:\\new\\reports"\n', [env, { A: 'C:\new\reports' }]],
+  [
+    'in',
+    `{"key":"a","value":{"tombstone":true,"kind":1}}\n${filler(record)}{"key":"b","value":2,"lifetime":5}\n`,
+    [drop, { a: '1', b: '2' }],
   ],
   ['in', 'id,name,value\n1,a,2\n', [{ keyColumn: 'name' }, { a: '2' }]],
   ['in', 'Prices 2027,\n,\na,1\n', [headerless, { 'Prices 2027': '', a: '1' }]],
@@ -174,6 +199,32 @@ describe('an import', () => {
       }
     });
   }
+
+  it('skips at most one record-like title above named columns', async () => {
+    const options = { keyColumn: 'name', valueColumn: 'value' };
+    const { entries, code, messages } = await read('in', 'a,1\nb,2\nname,value\nc,3\n', options);
+    assert.deepEqual([entries.length, code], [0, 4]);
+    assert.match(messages, /remove the rows above the header/);
+  });
+
+  it('says which lines it skips, and that a file has no header', async () => {
+    assert.equal(
+      (await read('in', 'sep=,\nSettings\n\nkey,value\na,1\n')).messages,
+      'quorate: the title "Settings" is not imported',
+    );
+    assert.equal(
+      (await read('in', 'a,1\n')).messages,
+      'quorate: no header: the first row is imported as a key and a value',
+    );
+  });
+
+  it('takes a bare number for a time only in a field that is named like one', async () => {
+    const options = { nowMs: Date.UTC(2027, 0) };
+    const text = 'key,value,phone,order_id\na,1,2025550123,1896091200000000000\n';
+    assert.deepEqual((await read('in', text, options)).values, { a: '1' });
+    assert.equal((await read('in', text.replace('phone', 'purge_at'), options)).code, 4);
+    assert.equal((await read('in', text.replace('2025550123', '12/31/27'), options)).code, 4);
+  });
 
   it('applies a known expiry when it drops an unknown one', async () => {
     const text = 'key,value,TTL (s),note\na,1,60,x\nb,2,-1,\n';

@@ -18,12 +18,13 @@ const lineTail = /[ \t]*(?:#.*)?$/.source;
 const quotedValue = new RegExp(`^(?:${quoted})${lineTail}`);
 /** An assignment with a quoted value, which may span lines, or else any single line. */
 const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`, 'gm');
-/** Values that dotenv reads literally, but other readers of such files do not. */
+/** Values that dotenv and other readers of such files read differently. */
 const otherSyntax: readonly (readonly [pattern: RegExp, reading: string])[] = [
-  [/^(?:"[^"]*|(?!['"])[^#]*)\$\{/, 'a variable that a shell would expand'],
-  [/^".*\\(["\\$`t]|u[\da-fA-F]{4})/s, 'escapes that a shell would decode'],
+  [/^(?:"[^"]*|(?!['"])[^#]*)\$\{/, 'a variable that a shell expands, but dotenv does not'],
+  [/^".*\\(["\\$`t]|u[\da-fA-F]{4})/s, 'escapes that a shell decodes, but dotenv does not'],
   [/^(?!["'`.]|\w:\\).*\\([\\:=#! tnrf]|u\w{4}|$)/s, 'escapes that --format properties decodes'],
   [/^(['`]).*\\\1[ \t]*\n[ \t]*[\w.]+=/s, 'a quote that may end the value or be escaped'],
+  [/^"(?!.*-----BEGIN )[^"]*\\[nr]/s, 'escapes that dotenv decodes, but a shell does not'],
 ];
 
 /** @throws UnreadableInput if the format was detected, and a value depends on it. */
@@ -44,7 +45,7 @@ export function* readEnv(bytes: Buffer, isDetected: boolean): Iterable<ImportIte
     const [, reading] = otherSyntax.find(([pattern]) => pattern.test(value)) ?? [];
     if (isDetected && reading !== undefined) {
       throw new UnreadableInput(
-        `line ${line} has ${reading}; --format env reads it literally, as dotenv does`,
+        `line ${line} has ${reading}; --format env reads it as dotenv does`,
       );
     }
     records.delete(entry.key);

@@ -4,7 +4,7 @@
  */
 import { parseZonedTime } from '../../../runtime/format-time.ts';
 
-const months = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
+export const months = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
 
 /** Hours east of UTC. CST, CDT, PST, IST and BST are absent because each names several zones. */
 const zoneHours: ReadonlyMap<string, number> = new Map(

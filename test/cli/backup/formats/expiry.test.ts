@@ -154,6 +154,16 @@ describe('an expiry that cannot be read', () => {
     ['Ablauf', '31.01.1975', /may be an expiry/],
     ['end', '1975-01-31 12:00:00', /may be an expiry/],
     ['keep', '30d', /may be an expiry/],
+    ['retention', '30 days', /may be an expiry/],
+    ['keep', '1 Year', /may be an expiry/],
+    ['keep', '1h30m', /may be an expiry/],
+    ['keep', 'PT10M', /may be an expiry/],
+    ['ends', '12/31/1975', /may be an expiry/],
+    ['ends', '1/2/1975', /may be an expiry/],
+    ['ends', '1975/1/2', /may be an expiry/],
+    ['ends', 'Jan 31, 1975', /may be an expiry/],
+    ['ends', 'Friday, 31 January 1975', /may be an expiry/],
+    ['ends', '31-Jan-1975', /may be an expiry/],
   ] as const) {
     it(`is dropped only on request from ${field} ${text}`, () => {
       assert.match(String(read(field, text)), cause);
@@ -168,6 +178,9 @@ describe('an expiry that cannot be read', () => {
       ['created', '1969-01-31'],
       ['settled', '1'],
       ['size', '3600'],
+      ['size', '10M'],
+      ['release', '1.2.75'],
+      ['room', 'Hall 12 1975'],
       ['lease', '0'],
       ['expired', 'false'],
     ] as const)
