@@ -39,7 +39,10 @@ it('runs one node without a file, restores its snapshot, and restarts it by name
   await start(`${cluster} --data-dir copy --restore`);
   assert.equal(await ask('get', 'k'), 'before\n');
 
-  await assert.rejects(start(`${cluster} --data-dir live --nodes 2`), /data for 1 of 2 nodes/);
+  await assert.rejects(
+    start(`${cluster.replace('--nodes 1', '--nodes 2')} --data-dir live`),
+    /data for 1 of 2 nodes/,
+  );
 
   writeReplicas(folder.path, [port]);
   await start('replica replica0 --data-dir live/replica0 --workers 0');
