@@ -16,6 +16,7 @@ it('keeps any 64-bit integer, and formats the rest like JSON.stringify', () => {
       const text = `[ ${id}, ${JSON.stringify(rest, undefined, 2)}, {"${id}": ${id}} ]`;
       assert.equal(compactJson(text), `[${id},${JSON.stringify(rest)},{"${id}":${id}}]`);
       assert.equal(compactJson(`${id}`), `${id}`);
+      assert.equal(String(parseExact(`${id}`)), `${id}`);
       assert.equal(stringifyExact(parseExact(text)), compactJson(text));
     }),
   );
