@@ -69,6 +69,8 @@ export function nextStep(error: QuorateError): string {
   }
   if (error.details['cause'] === 'UNAUTHENTICATED')
     return 'replace the certificate, then run the command again.';
+  if (error.message.includes('its cluster ID is'))
+    return 'check --cluster-id or QUORATE_CLUSTER_ID; -s names other nodes.';
   if (error.code === 'CONNECTION_FAILED' || error.details['missing'] === 'connection') {
     return listeningServer.test(error.message)
       ? 'a server is listening there, so check its log; -s names other nodes.'

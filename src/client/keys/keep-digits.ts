@@ -54,14 +54,16 @@ export function withStoredDigits(json: unknown, stored: Stored): unknown {
   const spellings = new Map<number, Set<string>>();
   for (const text of numbersIn(stored))
     spellings.set(Number(text), (spellings.get(Number(text)) ?? new Set<string>()).add(text));
-  /** @param isShifted whether the part is in a changed array, where `before` may be another item. */
+  /** @param isShifted whether the part is in a rearranged array, where `before` may be another item. */
   const restore = (part: unknown, before: Stored, isShifted: boolean): unknown => {
     const isUnchanged = isDeepStrictEqual(part, before.read);
     if (isUnchanged && !isShifted) return before.exact;
     if (typeof part === 'number') return restoreNumber(part, isUnchanged, spellings.get(part));
     if (typeof part !== 'object' || part === null) return part;
-    if (Array.isArray(part))
-      return part.map((item, index) => restore(item, partOf(before, index), true));
+    if (Array.isArray(part)) {
+      const mayHaveMoved = isShifted || !keepsPositions(part, before.read);
+      return part.map((item, index) => restore(item, partOf(before, index), mayHaveMoved));
+    }
     return Object.fromEntries(
       Object.entries(part).map(([name, member]) => [
         name,
@@ -70,6 +72,13 @@ export function withStoredDigits(json: unknown, stored: Stored): unknown {
     );
   };
   return restore(json, stored, false);
+}
+
+/** Whether an array differs from the one that was read only by appended items, or in a single item. */
+function keepsPositions(items: readonly unknown[], read: unknown): boolean {
+  if (!Array.isArray(read)) return false;
+  const changes = read.filter((item, index) => !isDeepStrictEqual(item, items[index])).length;
+  return changes <= (items.length === read.length ? 1 : 0);
 }
 
 function restoreNumber(number: number, isInPlace: boolean, spellings: Iterable<string> = []) {

@@ -31,6 +31,9 @@ const unambiguous: readonly (readonly [name: string, text: string, values: Value
     { A: '-----BEGIN KEY-----\nab\n', B: 'C:\\new' },
   ],
   ['in', 'id,key,value\n1,a,2\n', { a: '2' }],
+  ['in', 'key,value\na,1\nb,"id;name;value"\n', { a: '1', b: 'id;name;value' }],
+  ['in', 'key,value\na,x;y\nb,x;z\n', { a: 'x;y', b: 'x;z' }],
+  ['in.tsv', 'a\t1\nb\tid,name,value\nc\tx,y,z\n', { a: '1', b: 'id,name,value', c: 'x,y,z' }],
   ['in', 'key,value\na, 1\nb,2\nc,3\n', { a: ' 1', b: '2', c: '3' }],
   ['in', 'key,value\na,"Dear Ann,\nThanks, Bob"\n', { a: 'Dear Ann,\nThanks, Bob' }],
   ['in', 'key,value\na,"C:\\"\nb,"\\""x\\"""\n', { a: 'C:\\', b: '\\"x\\"' }],
@@ -78,6 +81,12 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
     [{ delimiter: ';' }, { 'price:a': '1,50' }],
     [{ delimiter: ',' }, { 'price:a;1': '50' }],
   ],
+  [
+    'in',
+    'a,1\nb,id|name|value\nc,S|M|L\n',
+    [{ delimiter: ',' }, { a: '1', b: 'id|name|value', c: 'S|M|L' }],
+  ],
+  ['in', 'b,id|name|value\nc,S|M|L\n', [{ delimiter: ',' }, { b: 'id|name|value', c: 'S|M|L' }]],
   ['in', 'auth0|17,admin\n', [{ delimiter: ',' }, { 'auth0|17': 'admin' }]],
   [
     'in',
@@ -218,11 +227,12 @@ describe('an import', () => {
     );
   });
 
-  it('takes a bare number for a time only in a field that is named like one', async () => {
+  it('takes a bare number for a time, except in a field that is named like an ID', async () => {
     const options = { nowMs: Date.UTC(2027, 0) };
     const text = 'key,value,phone,order_id\na,1,2025550123,1896091200000000000\n';
     assert.deepEqual((await read('in', text, options)).values, { a: '1' });
-    assert.equal((await read('in', text.replace('phone', 'purge_at'), options)).code, 4);
+    for (const name of ['purge_at', 'exp_ts', 'not_after', 'valid'])
+      assert.equal((await read('in', text.replace('phone', name), options)).code, 4, name);
     assert.equal((await read('in', text.replace('2025550123', '12/31/27'), options)).code, 4);
   });
 

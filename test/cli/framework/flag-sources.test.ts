@@ -455,6 +455,8 @@ describe('ignored input', () => {
       'delete user:"a b"',
       'delete a //old b',
       'delete s;',
+      'delete “a”',
+      'delete a, b',
     ])
       await assert.rejects(runLine(commands, line, {}, true), /in (straight )?quotes/, line);
     await parses("delete o'neill", { key: ["o'neill"] }, {}, true);

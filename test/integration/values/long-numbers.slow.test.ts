@@ -175,6 +175,18 @@ describe('the typed client', () => {
     );
   });
 
+  it('keeps the digits in an array whose items stay in place', async () => {
+    type Line = { t: number; n: number };
+    const lines = (n: number) => `{"t":98765432.109876543,"n":${n}},{"t":98765432.10987654,"n":0}`;
+    await store('lines', `[${lines(0)}]`);
+    await target.client.update<Line[]>('lines', ([first, ...rest] = []) => [
+      { t: Number(first?.t), n: 7 },
+      ...rest,
+    ]);
+    await target.client.update<Line[]>('lines', (all = []) => [...all, { t: 1, n: 1 }]);
+    assert.equal(await storedText('lines'), `[${lines(7)},{"t":1,"n":1}]`);
+  });
+
   it('stores a number that replaces a bigint as it is', async () => {
     await store('replaced', '{"n":10000000000000000001}');
     await target.client.update('replaced', () => ({ n: 1e19 }));
