@@ -78,7 +78,9 @@ export function withStoredDigits(json: unknown, stored: Stored): unknown {
 function keepsPositions(items: readonly unknown[], read: unknown): boolean {
   if (!Array.isArray(read)) return false;
   const changes = read.filter((item, index) => !isDeepStrictEqual(item, items[index])).length;
-  return changes <= (items.length === read.length ? 1 : 0);
+  if (changes !== 1 || items.length !== read.length) return changes === 0;
+  // Shifting items that were read as equal would also change only one.
+  return !read.some((item, index) => isDeepStrictEqual(item, read[index + 1]));
 }
 
 function restoreNumber(number: number, isInPlace: boolean, spellings: Iterable<string> = []) {

@@ -203,6 +203,8 @@ describe('the typed client', () => {
     ]) {
       await store('sums', text);
       await assert.rejects(dropFirst('sums'), { code: 'INVALID_VALUE', mayHaveApplied: false });
+      const rotate = (numbers: number[] = []) => [...numbers.slice(1), 5];
+      await assert.rejects(target.client.update('sums', rotate), { code: 'INVALID_VALUE' });
       assert.equal(await storedText('sums'), text);
     }
     await store('sums', '[1,0.1,0.10000000000000001]');
