@@ -4,7 +4,6 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import {
-  isInteger,
   LongNumber,
   parseExact,
   parseIfRounded,
@@ -47,59 +46,59 @@ interface Stored {
 
 /**
  * Returns a copy of `json` in which each double that stands for a stored long number is that number.
+ * Stored numbers that share a double could have changed places unnoticed, so the top-level members that
+ * hold them must be unchanged.
  *
  * @throws QuorateError INVALID_VALUE if a double may stand for more than one number.
  */
 export function withStoredDigits(json: unknown, stored: Stored): unknown {
-  const spellings = new Map<number, Set<string>>();
-  for (const text of numbersIn(stored))
-    spellings.set(Number(text), (spellings.get(Number(text)) ?? new Set<string>()).add(text));
-  /** @param isShifted whether the part is in a rearranged array, where `before` may be another item. */
-  const restore = (part: unknown, before: Stored, isShifted: boolean): unknown => {
-    const isUnchanged = isDeepStrictEqual(part, before.read);
-    if (isUnchanged && !isShifted) return before.exact;
-    if (typeof part === 'number') return restoreNumber(part, isUnchanged, spellings.get(part));
-    if (typeof part !== 'object' || part === null) return part;
-    if (Array.isArray(part)) {
-      const mayHaveMoved = isShifted || !keepsPositions(part, before.read);
-      return part.map((item, index) => restore(item, partOf(before, index), mayHaveMoved));
-    }
-    return Object.fromEntries(
-      Object.entries(part).map(([name, member]) => [
-        name,
-        restore(member, partOf(before, name), isShifted),
-      ]),
-    );
+  const written = numbersIn({ exact: json, read: json });
+  const spellings = new Map(written.map((text) => [Number(text), new Set<string>()]));
+  for (const text of numbersIn(stored)) spellings.get(Number(text))?.add(text);
+  const restore = (part: unknown, read: unknown): unknown => {
+    if (typeof part === 'number') return restoreNumber(part, part === read, spellings.get(part));
+    return mapParts(part, (each, name) => restore(each, Object(read)[name]));
   };
-  return restore(json, stored, false);
+  const restoreMember = (member: unknown, { exact, read }: Stored): unknown => {
+    if (isDeepStrictEqual(member, read)) return exact;
+    // This throws if the change has removed a number that may now be in another's place.
+    restore(read, read);
+    return restore(member, read);
+  };
+  if (!isRecord(json) || !isRecord(stored.read)) return restoreMember(json, stored);
+  for (const name of Object.keys(stored.read))
+    if (!Object.hasOwn(json, name)) restoreMember(undefined, partOf(stored, name));
+  return mapParts(json, (member, name) => restoreMember(member, partOf(stored, name)));
 }
 
-/** Whether an array differs from the one that was read only by appended items, or in a single item. */
-function keepsPositions(items: readonly unknown[], read: unknown): boolean {
-  if (!Array.isArray(read)) return false;
-  const changes = read.filter((item, index) => !isDeepStrictEqual(item, items[index])).length;
-  if (changes !== 1 || items.length !== read.length) return changes === 0;
-  // Shifting items that were read as equal would also change only one.
-  return !read.some((item, index) => isDeepStrictEqual(item, read[index + 1]));
+function isRecord(json: unknown): json is object {
+  return typeof json === 'object' && json !== null && !Array.isArray(json);
+}
+
+function mapParts(json: unknown, map: (part: unknown, name: string | number) => unknown): unknown {
+  if (Array.isArray(json)) return json.map(map);
+  if (!isRecord(json)) return json;
+  return Object.fromEntries(Object.entries(json).map(([name, part]) => [name, map(part, name)]));
 }
 
 function restoreNumber(number: number, isInPlace: boolean, spellings: Iterable<string> = []) {
   const [only, ...others] = spellings;
   if (only === undefined) return number;
   // In another place, a short double such as 1 may be unrelated to 1.00000000000000000001.
-  if (others.length === 0 && (isInPlace || String(number).length > 15))
+  const isShort = String(number).length <= 15;
+  if (others.length === 0 && (isInPlace || !isShort))
     return only === String(number) ? number : new LongNumber(only);
-  const long = [only, ...others].find((text) => !spellsDouble(text));
+  const long = [only, ...others].find(
+    (text) => text !== String(number) && !(isShort && spellsDouble(text)),
+  );
   if (long === undefined) return number;
   const message = `JavaScript cannot tell ${number} from the stored number ${long.slice(0, 40)}: store that number as a string`;
   throw QuorateError.invalid('value', message, 'INVALID_VALUE');
 }
 
-/** Whether a number is a double as JavaScript prints it, or a fraction as C's `%.17g` does. */
+/** Whether a number is a double as C's `%.17g` prints it, such as 0.10000000000000001. */
 function spellsDouble(text: string): boolean {
-  const number = Number(text);
-  if (String(number) === text) return true;
-  return !isInteger(text) && significantDigits(number.toPrecision(17)) === significantDigits(text);
+  return significantDigits(Number(text).toPrecision(17)) === significantDigits(text);
 }
 
 /** The stored text of each number that was read as a double. */

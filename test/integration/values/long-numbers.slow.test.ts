@@ -175,16 +175,22 @@ describe('the typed client', () => {
     );
   });
 
-  it('keeps the digits in an array whose items stay in place', async () => {
-    type Line = { t: number; n: number };
-    const lines = (n: number) => `{"t":98765432.109876543,"n":${n}},{"t":98765432.10987654,"n":0}`;
-    await store('lines', `[${lines(0)}]`);
-    await target.client.update<Line[]>('lines', ([first, ...rest] = []) => [
-      { t: Number(first?.t), n: 7 },
-      ...rest,
-    ]);
-    await target.client.update<Line[]>('lines', (all = []) => [...all, { t: 1, n: 1 }]);
-    assert.equal(await storedText('lines'), `[${lines(7)},{"t":1,"n":1}]`);
+  it('keeps numbers that share a double only while their members are unchanged', async () => {
+    const members = '"current":{"t":1799151816.123456701},"queue":[{"t":1799151816.123456702}]';
+    const update = (change: (value: { queue: object[] }) => object) =>
+      target.client.update<object>('shared', (value) => change(value as never));
+    await store('shared', `{${members}}`);
+    await update((value) => ({ ...value, n: 1 }));
+    await assert.rejects(
+      update(({ queue }) => ({ current: queue[0] })),
+      { code: 'INVALID_VALUE' },
+    );
+    await assert.rejects(
+      update(({ queue }) => ({ current: queue[0], queue: [] })),
+      { code: 'INVALID_VALUE' },
+    );
+    assert.equal(await storedText('shared'), `{${members},"n":1}`);
+    await update(() => ({ queue: [] }));
   });
 
   it('stores a number that replaces a bigint as it is', async () => {
@@ -199,6 +205,7 @@ describe('the typed client', () => {
     for (const text of [
       '[1.00000000000000000001,1.00000000000000000002]',
       '[1e-400,0]',
+      '[98765432.109876543,98765432.10987654,98765432.109876543]',
       '[2,1.00000000000000000001]',
     ]) {
       await store('sums', text);
