@@ -104,10 +104,19 @@ export class Importer {
     const bytes = id.length + Buffer.byteLength(content ?? '');
     // Concurrent writes of one key would be applied in any order.
     const isRepeat = this.#isPending(id);
+    if (isRepeat && asNew) this.#reportRepeat(record);
     const isFitting = this.#batch.asNew === asNew && this.#batch.bytes + bytes <= batchBytesMax;
     if (isFitting && !isRepeat) return this.#append(id, record, bytes, asNew);
     const room = isRepeat ? this.#flush() : this.#send();
     return room.then(() => this.#append(id, record, bytes, asNew));
+  }
+
+  #reportRepeat({ line }: ImportRecord): void {
+    const kept = this.#mode.overwrite ? 'last' : 'first';
+    this.#components.report.warn(
+      `line ${line} repeats a key; its ${kept} value is kept`,
+      'repeats',
+    );
   }
 
   #append(

@@ -44,7 +44,9 @@ const unambiguous: readonly (readonly [name: string, text: string, values: Value
   ['in', 'key\tvalue\na\t"all:\n\tmake"\n', { a: 'all:\n\tmake' }],
   ['in', 'key\tvalue\na\t"x"\nb\t5" disk\n', { a: '"x"', b: '5" disk' }],
   ['in', `${longKey}=1  # note\n`, { [longKey]: '1' }],
-  ['in.env', "A='it\\'s'\nB=`a\\`b`\nC='$\x7bD}'\n", { A: "it\\'s", B: 'a\\`b', C: '$\x7bD}' }],
+  ['in.env', "B=`a\\`b`\nC='$\x7bD}'\n", { B: 'a\\`b', C: '$\x7bD}' }],
+  ['in', 'key,value\na,1\nb,sku|id|name|value\n', { a: '1', b: 'sku|id|name|value' }],
+  ['in.tsv', '# id, key, value\nid\tkey\tvalue\n1\ta\tx,y,z\n', { a: 'x,y,z' }],
   ['in.env', "A='1\nReply \\'stop\\'\nto end.'\n", { A: "1\nReply \\'stop\\'\nto end." }],
   ['in.env', "A='C:\\'\nB='x'\nB=2\n", { A: 'C:\\', B: '2' }],
   ['in.env', 'A=C:\\temp\n', { A: 'C:\\temp' }],
@@ -87,6 +89,16 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
     [{ delimiter: ',' }, { a: '1', b: 'id|name|value', c: 'S|M|L' }],
   ],
   ['in', 'b,id|name|value\nc,S|M|L\n', [{ delimiter: ',' }, { b: 'id|name|value', c: 'S|M|L' }]],
+  ['in.env', "A='it\\'s'\n", [env, { A: "it\\'s" }]],
+  ['in.env', "A='C:\\\\tmp'\n", [env, { A: 'C:\\\\tmp' }]],
+  ['in.env', 'A=pa\\$word\n', [env, { A: 'pa\\$word' }]],
+  [
+    'in',
+    '\na,1\nb,id|name|value\nc,S|M|L\n',
+    [{ delimiter: ',' }, { a: '1', b: 'id|name|value', c: 'S|M|L' }],
+  ],
+  ['in', 'a|1\nb|"name|value"\nc|"x|y"\n'],
+  ['in', 'A=1\nPEM="a\nb"\nCOLS=id,name,value\n'],
   ['in', 'auth0|17,admin\n', [{ delimiter: ',' }, { 'auth0|17': 'admin' }]],
   [
     'in',
@@ -229,7 +241,7 @@ describe('an import', () => {
 
   it('takes a bare number for a time, except in a field that is named like an ID', async () => {
     const options = { nowMs: Date.UTC(2027, 0) };
-    const text = 'key,value,phone,order_id\na,1,2025550123,1896091200000000000\n';
+    const text = 'key,value,phone,tweetid\na,1,2025550123,1896091200000000000\n';
     assert.deepEqual((await read('in', text, options)).values, { a: '1' });
     for (const name of ['purge_at', 'exp_ts', 'not_after', 'valid'])
       assert.equal((await read('in', text.replace('phone', name), options)).code, 4, name);

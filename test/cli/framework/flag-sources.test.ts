@@ -424,7 +424,8 @@ describe('ignored input', () => {
 
   it('refuses a flag of delete that follows its keys after --', async () => {
     await rejects('delete -- -x --dry-run', /put a flag before --/);
-    await parses('delete -- --dry-run -x', { key: ['--dry-run', '-x'], dryRun: false });
+    await rejects('delete -- --dry-run a', /put a flag before --/);
+    await parses('delete -- --dry-run', { key: ['--dry-run'], dryRun: false });
   });
 
   it('refuses a wildcard, except after --', async () => {
@@ -457,6 +458,9 @@ describe('ignored input', () => {
       'delete s;',
       'delete “a”',
       'delete a, b',
+      'delete a,',
+      'delete a -- not b',
+      'delete a > b',
     ])
       await assert.rejects(runLine(commands, line, {}, true), /in (straight )?quotes/, line);
     await parses("delete o'neill", { key: ["o'neill"] }, {}, true);
