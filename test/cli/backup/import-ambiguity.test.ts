@@ -46,7 +46,8 @@ const unambiguous: readonly (readonly [name: string, text: string, values: Value
   ['in', `${longKey}=1  # note\n`, { [longKey]: '1' }],
   ['in.env', "B=`a\\`b`\nC='$\x7bD}'\n", { B: 'a\\`b', C: '$\x7bD}' }],
   ['in', 'key,value\na,1\nb,sku|id|name|value\n', { a: '1', b: 'sku|id|name|value' }],
-  ['in.tsv', '# id, key, value\nid\tkey\tvalue\n1\ta\tx,y,z\n', { a: 'x,y,z' }],
+  ['in.csv', '#,key,value\n1,a,id|name|value\n2,b,S|M|L\n', { a: 'id|name|value', b: 'S|M|L' }],
+  ['in', '# id,key,value\n1,a,2\n', { a: '2' }],
   ['in.env', "A='1\nReply \\'stop\\'\nto end.'\n", { A: "1\nReply \\'stop\\'\nto end." }],
   ['in.env', "A='C:\\'\nB='x'\nB=2\n", { A: 'C:\\', B: '2' }],
   ['in.env', 'A=C:\\temp\n', { A: 'C:\\temp' }],
@@ -99,6 +100,8 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   ],
   ['in', 'a|1\nb|"name|value"\nc|"x|y"\n'],
   ['in', 'A=1\nPEM="a\nb"\nCOLS=id,name,value\n'],
+  ['in.tsv', '# id, key, value\nid\tkey\tvalue\n1\ta\tx,y,z\n'],
+  ['in', '# Settings by section, name, value\nname,value,section\nhost,db1,db\n'],
   ['in', 'auth0|17,admin\n', [{ delimiter: ',' }, { 'auth0|17': 'admin' }]],
   [
     'in',

@@ -151,7 +151,7 @@ describe('the console in a pipe', () => {
     for (const [words, code] of [
       ['--prefix archived --dry-run --no-dry-run', 2],
       ['-- archived --dry-run', 2],
-      ['-- --dry-run archived', 5],
+      ['-- --dry-run archived', 2],
       ['--dry-run=false archived', 5],
     ] as const) {
       const script = await runUnread(context, `list archived -o json\ndelete ${words}`);
