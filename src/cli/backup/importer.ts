@@ -112,9 +112,8 @@ export class Importer {
   }
 
   #reportRepeat({ line }: ImportRecord): void {
-    const kept = this.#mode.overwrite ? 'last' : 'first';
     this.#components.report.warn(
-      `line ${line} repeats a key; its ${kept} value is kept`,
+      `line ${line} repeats a key, which keeps only one value`,
       'repeats',
     );
   }

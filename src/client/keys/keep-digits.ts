@@ -98,7 +98,10 @@ function restoreNumber(number: number, isInPlace: boolean, spellings: Iterable<s
 
 /** Whether a number is a double as C's `%.17g` prints it, such as 0.10000000000000001. */
 function spellsDouble(text: string): boolean {
-  return significantDigits(Number(text).toPrecision(17)) === significantDigits(text);
+  return (
+    text.includes('.') &&
+    significantDigits(Number(text).toPrecision(17)) === significantDigits(text)
+  );
 }
 
 /** The stored text of each number that was read as a double. */

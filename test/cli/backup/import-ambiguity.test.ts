@@ -102,6 +102,11 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   ['in', 'A=1\nPEM="a\nb"\nCOLS=id,name,value\n'],
   ['in.tsv', '# id, key, value\nid\tkey\tvalue\n1\ta\tx,y,z\n'],
   ['in', '# Settings by section, name, value\nname,value,section\nhost,db1,db\n'],
+  [
+    'in.tsv',
+    'key\tvalue\tnote\na\t"1\n2"\tx\nb\t27" disk\ty\n',
+    [tsv, { a: '1\n2', b: '27" disk' }],
+  ],
   ['in', 'auth0|17,admin\n', [{ delimiter: ',' }, { 'auth0|17': 'admin' }]],
   [
     'in',

@@ -80,7 +80,10 @@ async function isQuoted(input: ImportInput, layout: CsvLayout, plain: Survey): P
   if (plain.quoteLine === undefined) return false;
   const { fits, mergedLine } = await survey(input, layout, strict);
   if (fits && (!plain.fits || (plain.hasDoubledQuote && !mergedLine))) return true;
-  if (fits ? !plain.hasQuotedPair && !mergedLine : plain.fits) return false;
+  // A writer may quote only the cells that span lines, and leave other quotes as they are.
+  const relaxed = fits ? undefined : await survey(input, layout, {});
+  const maySpanLines = relaxed?.fits && relaxed.hasLineBreak;
+  if (fits ? !plain.hasQuotedPair && !mergedLine : plain.fits && !maySpanLines) return false;
   throw ambiguousQuote(plain.quoteLine, layout);
 }
 
@@ -122,6 +125,8 @@ class Survey {
   hasQuotedPair = false;
   /** Whether a quoted key or value has `""` inside, which only a writer of quoted cells produces. */
   hasDoubledQuote = false;
+  /** Whether a cell spans lines. */
+  hasLineBreak = false;
   /** A cell that starts with a quote. */
   quoteLine: number | undefined;
   /** A cell that starts with a quote, or has a backslash before each of its quotes. */
@@ -148,6 +153,7 @@ class Survey {
     this.hasDoubledQuote ||= pair.some(
       (cell) => cell[0] === '"' && cell.slice(1, -1).includes('""'),
     );
+    this.hasLineBreak ||= cells.some((cell = '') => /[\r\n]/.test(cell));
     if (cells.some(startsWithQuote)) this.quoteLine ??= line;
     if (cells.some(hasStrayQuote)) this.strayLine ??= line;
     if (mayHideRows(row, layout)) this.mergedLine ??= line;
