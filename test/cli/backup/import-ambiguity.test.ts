@@ -23,6 +23,8 @@ const unambiguous: readonly (readonly [name: string, text: string, values: Value
   ['in', 'cache:eviction,ttl\n', { 'cache:eviction': 'ttl' }],
   ['in', 'theme,dark\nsize,10\n', { theme: 'dark', size: '10' }],
   ['in', 'Settings,\nOur shop,\n# saved, by Ada\n\nkey,value\na,1\n', { a: '1' }],
+  ['in', 'Settings, March 2027\nkey;value\na;1\n', { a: '1' }],
+  ['in', '[{"key":"a","value":"on","flags":1}]', { a: 'on' }],
   ['in', 'key1,value1\nkey2,value2\n', { key1: 'value1', key2: 'value2' }],
   ['in', 'key,value,ttl,plan\na,1,1h,30 days\n', { a: '1' }],
   [
@@ -99,6 +101,16 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
     [{ delimiter: ',' }, { a: '1', b: 'id|name|value', c: 'S|M|L' }],
   ],
   ['in', 'a|1\nb|"name|value"\nc|"x|y"\n'],
+  ['in.csv', 'sku,cols,note\n1,id|name|value|size,x\n2,a|S|M|L,y\n'],
+  ['in.csv', 'sku,cols,note\n1,id|name|value|size,x\n\n'],
+  ['in.csv', 'a,"x\nname|value\ny|z",note\n'],
+  ['in', "A=1\nB='x\nname,value\nk,v'\n"],
+  ['in', '[{"key":"a","value":"test","flags":1}]', [json, { a: 'test' }]],
+  [
+    'in',
+    '[\n {\n  "flags": 0,\n  "key": "{a}",\n  "value": "MQ=="\n }\n]',
+    [{ format: 'consul' }, { '{a}': '1' }],
+  ],
   ['in', 'A=1\nPEM="a\nb"\nCOLS=id,name,value\n'],
   ['in.tsv', '# id, key, value\nid\tkey\tvalue\n1\ta\tx,y,z\n'],
   ['in', '# Settings by section, name, value\nname,value,section\nhost,db1,db\n'],
@@ -254,6 +266,13 @@ describe('an import', () => {
     for (const name of ['purge_at', 'exp_ts', 'not_after', 'valid'])
       assert.equal((await read('in', text.replace('phone', name), options)).code, 4, name);
     assert.equal((await read('in', text.replace('2025550123', '12/31/27'), options)).code, 4);
+  });
+
+  it('does not take a time of creation from a slightly fast clock for an expiry', async () => {
+    const options = { nowMs: Date.UTC(2027, 0) };
+    const text = 'key,value,saved\na,1,2027-01-01T00:00:30Z\n';
+    assert.deepEqual((await read('in', text, options)).values, { a: '1' });
+    assert.equal((await read('in', text.replace('00:00:30', '00:02:00'), options)).code, 4);
   });
 
   it('applies a known expiry when it drops an unknown one', async () => {

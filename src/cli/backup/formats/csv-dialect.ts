@@ -6,7 +6,7 @@
  */
 import type { Options } from 'csv-parse';
 import { type CsvLayout, isQuotingOptional } from './csv-layout.ts';
-import { columnProblem, mayHideRows, type Row, rowsOf } from './csv-rows.ts';
+import { columnProblem, hasLineBreak, mayHideRows, type Row, rowsOf } from './csv-rows.ts';
 import type { ImportFormat } from './import-flags.ts';
 import type { ImportInput } from './import-input.ts';
 import { UnreadableInput } from './import-item.ts';
@@ -80,10 +80,12 @@ async function isQuoted(input: ImportInput, layout: CsvLayout, plain: Survey): P
   if (plain.quoteLine === undefined) return false;
   const { fits, mergedLine } = await survey(input, layout, strict);
   if (fits && (!plain.fits || (plain.hasDoubledQuote && !mergedLine))) return true;
-  // A writer may quote only the cells that span lines, and leave other quotes as they are.
-  const relaxed = fits ? undefined : await survey(input, layout, {});
-  const maySpanLines = relaxed?.fits && relaxed.hasLineBreak;
-  if (fits ? !plain.hasQuotedPair && !mergedLine : plain.fits && !maySpanLines) return false;
+  if (fits && !plain.hasQuotedPair && !mergedLine) return false;
+  if (!fits && plain.fits) {
+    // A writer may quote only the cells that span lines, and leave other quotes as they are.
+    const relaxed = await survey(input, layout, {});
+    if (!relaxed.fits || !relaxed.hasLineBreak) return false;
+  }
   throw ambiguousQuote(plain.quoteLine, layout);
 }
 
@@ -153,7 +155,7 @@ class Survey {
     this.hasDoubledQuote ||= pair.some(
       (cell) => cell[0] === '"' && cell.slice(1, -1).includes('""'),
     );
-    this.hasLineBreak ||= cells.some((cell = '') => /[\r\n]/.test(cell));
+    this.hasLineBreak ||= cells.some(hasLineBreak);
     if (cells.some(startsWithQuote)) this.quoteLine ??= line;
     if (cells.some(hasStrayQuote)) this.strayLine ??= line;
     if (mayHideRows(row, layout)) this.mergedLine ??= line;

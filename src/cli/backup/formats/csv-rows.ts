@@ -88,7 +88,7 @@ export function mayHideRows({ cells }: Row, { delimiter, keyIndex }: CsvLayout):
   });
 }
 
-function hasLineBreak(cell: string): boolean {
+export function hasLineBreak(cell = ''): boolean {
   return cell.includes('\n') || cell.includes('\r');
 }
 
