@@ -463,6 +463,10 @@ describe('input that may not mean what it seems to', () => {
       'delete a; get b',
       'delete a;get b',
       'delete a && get b',
+      'delete a — not b',
+      'delete a (keep b too)',
+      'delete a < b',
+      'delete a 2> b',
       'delete a // see b',
       'put k --from-file=k.json',
     ]) {
