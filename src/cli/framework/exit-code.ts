@@ -1,5 +1,6 @@
 import { isRefusal } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { otherCluster } from '../../client/routing/cluster-pin.ts';
 
 /** The process exit codes that scripts rely on. */
 export const exitCodes = {
@@ -69,7 +70,7 @@ export function nextStep(error: QuorateError): string {
   }
   if (error.details['cause'] === 'UNAUTHENTICATED')
     return 'replace the certificate, then run the command again.';
-  if (error.message.includes('its cluster ID is'))
+  if (`${error.message} ${error.details['reason']}`.includes(otherCluster))
     return 'check --cluster-id or QUORATE_CLUSTER_ID; -s names other nodes.';
   if (error.code === 'CONNECTION_FAILED' || error.details['missing'] === 'connection') {
     return listeningServer.test(error.message)

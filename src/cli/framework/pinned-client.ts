@@ -1,4 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import { otherCluster } from '../../client/routing/cluster-pin.ts';
 import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
 
@@ -27,7 +28,9 @@ export class PinnedClient extends NodeClient {
     if (this.#clusterId === undefined) return;
     const { clusterId } = await this.describeCluster();
     if (clusterId === this.#clusterId) return;
-    const reason = `its cluster ID is ${clusterId || 'not known yet'}, not ${this.#clusterId}`;
+    const reason = clusterId
+      ? `${otherCluster}, which has ID ${clusterId}, expected ${this.#clusterId}`
+      : 'its cluster ID is not known yet';
     const details = { target: this.target, mayHaveApplied: false, reason };
     throw new QuorateError('CONNECTION_FAILED', details, `cannot use ${this.target}: ${reason}`);
   }

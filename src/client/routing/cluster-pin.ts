@@ -39,7 +39,10 @@ export class ClusterPin {
   }
 }
 
+/** Starts the reason of a mismatch. An error that lists the problems of several nodes keeps only their text. */
+export const otherCluster = 'the node belongs to another cluster';
+
 function mismatch(difference: string): QuorateError {
-  const reason = `the node belongs to another cluster, which ${difference}`;
+  const reason = `${otherCluster}, which ${difference}`;
   return new QuorateError('CONNECTION_FAILED', { mayHaveApplied: false, reason }, reason);
 }

@@ -35,6 +35,7 @@ describe('everyday commands', () => {
       const refused = await runWith('0123456789abcdef');
       assert.equal(refused.code, 3, line);
       assert.match(refused.stderr, new RegExp(`${clusterId}.*0123456789abcdef`));
+      if (line !== 'console') assert.match(refused.stderr, /check --cluster-id/, line);
       assert.equal(await client.get('pinned'), undefined);
       assert.equal((await runWith(clusterId)).code, 0, line);
       await client.delete('pinned');
