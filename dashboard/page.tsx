@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { formatHostPort } from '../src/model/node-address.ts';
 import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
@@ -23,16 +24,14 @@ export function Page() {
   if (state === undefined) return <Connecting hasFailed={isSilent} />;
   return (
     <div class={isSilent ? 'page is-silent' : 'page'}>
-      <header>
-        <Logo />
-        <strong>Quorate</strong>
+      <Header>
         <span class="crumb">{state.clusterName}</span>
         <span class="seen">
           seen by {state.node}
           {state.user !== undefined && ` · signed in as ${state.user}`}
         </span>
         <NodeFacts state={state} />
-      </header>
+      </Header>
       <Status cluster={cluster} state={state} />
       {state.failures.map((line) => (
         <p key={line} class="notice bad">
@@ -82,6 +81,16 @@ export function Page() {
   );
 }
 
+function Header({ children }: { readonly children?: ComponentChildren }) {
+  return (
+    <header>
+      <Logo />
+      <strong>Quorate</strong>
+      {children}
+    </header>
+  );
+}
+
 /** The repair mode and ZooKeeper session of the node that serves the page. */
 function NodeFacts({ state }: { readonly state: DashboardState }) {
   const { mode, membership, membershipState } = state;
@@ -101,10 +110,7 @@ function NodeFacts({ state }: { readonly state: DashboardState }) {
 function Connecting({ hasFailed }: { readonly hasFailed: boolean }) {
   return (
     <div class="page">
-      <header>
-        <Logo />
-        <strong>Quorate</strong>
-      </header>
+      <Header />
       <div class={hasFailed ? 'status bad' : 'status healing'}>
         <i class="lamp" />
         <h1 aria-live="polite">
@@ -124,10 +130,7 @@ function SignedOut({ draft }: { readonly draft: string | undefined }) {
   }, []);
   return (
     <div class="page">
-      <header>
-        <Logo />
-        <strong>Quorate</strong>
-      </header>
+      <Header />
       <div class="status bad" role="alert">
         <i class="lamp" />
         <h1>
