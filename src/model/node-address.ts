@@ -87,5 +87,5 @@ export function formatEndpoint(endpoint: ResolvedEndpoint): string {
 
 /** Whether only the local machine can reach an IP address. */
 export function isLoopback(ip: string): boolean {
-  return ip === '::1' || ip.startsWith('127.');
+  return ip === '::1' || /^(::ffff:)?127\./.test(ip);
 }

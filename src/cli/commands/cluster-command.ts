@@ -32,6 +32,7 @@ import { preset, toggle } from '../framework/flags.ts';
 import {
   forwardedArgs,
   forwardedFlags,
+  insecureConflict,
   modeHelp,
   nodeFlags,
   zookeeperHelp,
@@ -85,6 +86,7 @@ type ClusterArgs = ValuesOf<typeof clusterFlags>;
 
 async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   requireServerPlatform();
+  if (args.secure && nodeFlags.insecure.read(args.insecure)) throw insecureConflict('--secure');
   const layout = chooseLayout(args);
   const listed = readReplicas(layout.path);
   const replicas = args.inMemory ? listed : nodesOnDisk(args.dataDir ?? rootDefault, listed);

@@ -23,7 +23,7 @@ const settableNames: ReadonlySet<string> = new Set(
   certificate tlsKey tlsCa tlsCluster tlsServerName secret
   nodes port replicas restart secure mode partitioner replicationFactor clusterName hintLimit
   tombstoneAge startupWindow allowedHosts logLevel dataDir inMemory tempDir join zone host tls users
-  auditWrites workers rebuild acceptLostRecords restore zookeeperAuth`.split(/\s+/),
+  insecure auditWrites workers rebuild acceptLostRecords restore zookeeperAuth`.split(/\s+/),
 );
 
 /** Whether a variable or a config key may supply the flag. */

@@ -16,6 +16,7 @@ import { handlerChain } from './handler-chain.ts';
 import { httpHandler } from './http/core/http-handler.ts';
 import { KnownHosts } from './http/core/known-hosts.ts';
 import { httpRoutes } from './http/routes/routes.ts';
+import type { AddressCheck } from './listening-sockets.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { ClientPacer } from './request/client-pacer.ts';
 import { cutOff } from './request/cut-off.ts';
@@ -138,11 +139,11 @@ export class ApiServer {
    *
    * @throws QuorateError CONFIGURATION if the address cannot be bound.
    */
-  async listen(host: string, port: number): Promise<number> {
+  async listen(host: string, port: number, check?: AddressCheck): Promise<number> {
     this.#metrics.start();
     this.#guard.start();
     await this.#workers?.start();
-    const bound = await this.#listener.listen(host, port, 'choose another port');
+    const bound = await this.#listener.listen(host, port, 'choose another port', check);
     await this.#workers?.begun();
     return bound;
   }

@@ -35,7 +35,7 @@ import type { OverloadListener } from '../status/recent-refusals.ts';
 import { detectProtocol, type Protocol, peerAlpn } from './detect-protocol.ts';
 import { httpIdleMsMax } from './http2-keepalive.ts';
 import { type Http2RouterComponents, routeHttp2Streams } from './http2-router.ts';
-import { ListeningSockets } from './listening-sockets.ts';
+import { type AddressCheck, ListeningSockets } from './listening-sockets.ts';
 import { bindConnection, connectionOf, SocketConnection } from './request/socket-connection.ts';
 import { redirectToHttps, TlsSockets } from './request/tls-sockets.ts';
 import type { Tunnels } from './workers/tunnels.ts';
@@ -142,8 +142,8 @@ export class ClientListener {
    * @returns the bound port, which the system chooses if `port` is 0.
    * @throws QuorateError CONFIGURATION
    */
-  listen(host: string, port: number, advice: string): Promise<number> {
-    return this.#listening.listen(host, port, advice);
+  listen(host: string, port: number, advice: string, check?: AddressCheck): Promise<number> {
+    return this.#listening.listen(host, port, advice, check);
   }
 
   /** Detects the protocol of a new connection, and serves it. */

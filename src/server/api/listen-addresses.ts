@@ -1,3 +1,4 @@
+import { type AddressInfo, createServer } from 'node:net';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { FailureCauses } from '../../runtime/failure-causes.ts';
@@ -44,6 +45,17 @@ export async function listenAddresses(
     }
   }
   return [];
+}
+
+/** An IP address as the kernel spells it; `undefined` if this machine cannot bind it. */
+export function bindableAddress(ip: string): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const probe = createServer().on('error', () => resolve(undefined));
+    probe.listen({ host: ip, port: 0, exclusive: true }, () => {
+      resolve((probe.address() as AddressInfo).address);
+      probe.close();
+    });
+  });
 }
 
 /** The remedy for an error for which {@link isAddressUnavailable} holds. */

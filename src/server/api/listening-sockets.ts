@@ -1,6 +1,6 @@
 import cluster from 'node:cluster';
 import { createServer, type RequestListener, type Server } from 'node:http';
-import type { Socket } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { assert } from '../../base/assert.ts';
 import { headerBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
@@ -16,6 +16,9 @@ import {
   listenAddresses,
   unavailableAdvice,
 } from './listen-addresses.ts';
+
+/** Sees each IP address that has been bound. @throws QuorateError to close the port again. */
+export type AddressCheck = (ip: string) => void;
 
 interface ListeningComponents {
   readonly clock: Clock;
@@ -50,7 +53,7 @@ export class ListeningSockets {
   }
 
   /** Returns the bound port. @throws QuorateError CONFIGURATION, ending with `advice`. */
-  async listen(host: string, port: number, advice: string): Promise<number> {
+  async listen(host: string, port: number, advice: string, check?: AddressCheck): Promise<number> {
     const address = formatHostPort({ host, port });
     const components = { ...this.#components, resolver: systemResolver };
     const ips = await listenAddresses(components, host, this.#closed.signal);
@@ -63,11 +66,14 @@ export class ListeningSockets {
       await bindAll(ips, async (ip) => {
         if (cluster.isWorker && !exclusive && (await isInUse(ip, port)))
           this.#components.logger.info(sharedPortNotice, { address });
-        bound = await this.#listenOn(ip, bound, exclusive);
+        const info = await this.#listenOn(ip, bound, exclusive);
+        check?.(info.address);
+        bound = info.port;
       });
       return bound;
     } catch (error: unknown) {
       for (const listener of this.#listeners) listener.close();
+      if (error instanceof QuorateError) throw error;
       const message = isAddressUnavailable(error)
         ? `cannot listen on ${formatEndpoint({ host, port, ips })}: ${unavailableAdvice}`
         : `cannot listen on ${address}: it is in use or reserved. Stop the process that uses it, or ${advice}`;
@@ -89,7 +95,7 @@ export class ListeningSockets {
     for (const listener of this.#listeners) listener.closeIdleConnections();
   }
 
-  #listenOn(ip: string, port: number, exclusive: boolean): Promise<number> {
+  #listenOn(ip: string, port: number, exclusive: boolean): Promise<Omit<AddressInfo, 'family'>> {
     const { onConnection, onRequest, pauseOnConnect } = this.#components;
     const warnings = new RepeatedWarnings(this.#components);
     const options = {
@@ -113,7 +119,7 @@ export class ListeningSockets {
           warnings.warn('cannot accept a connection', { reason: error.message });
         });
         const address = listener.address();
-        resolve(typeof address === 'object' && address !== null ? address.port : port);
+        resolve(typeof address === 'object' && address !== null ? address : { address: ip, port });
       });
     });
   }

@@ -1,5 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort, type NodeAddress, peerPortOf } from '../../model/node-address.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
 import type { ApiServer } from '../api/api-server.ts';
 import type { NodeStatus } from '../handlers/cluster-handlers.ts';
 import type { NodeEngineService } from '../handlers/engine-service.ts';
@@ -16,6 +17,7 @@ import {
 } from './node-options.ts';
 import { createNodeParts } from './node-parts.ts';
 import { type NodeResources, openNodeResources } from './node-resources.ts';
+import { checkAccess, checkAddress, recordUsers } from './open-access.ts';
 import type { AddressWarnings } from './warnings/address-warnings.ts';
 import type { Warnings } from './warnings/warnings.ts';
 
@@ -51,14 +53,18 @@ export class QuorateNode {
   /**
    * Opens the node's storage and constructs the node without starting it.
    *
-   * @throws QuorateError CONFIGURATION if the node belongs to no cluster, or its data directory is
-   * incomplete, in use or owned by another node.
+   * @throws QuorateError CONFIGURATION if the node belongs to no cluster or needs users, or its data
+   * directory is incomplete, in use or owned by another node.
    */
   static async open(
     components: QuorateNodeComponents,
     options: QuorateNodeOptions,
   ): Promise<QuorateNode> {
+    const { logger, clock = new SystemClock() } = components;
+    const { dataDirectory, usersFile } = options;
+    await checkAccess({ clock, logger }, options);
     const resources = await openNodeResources(components, options);
+    if (dataDirectory !== undefined) recordUsers(logger, dataDirectory, usersFile !== undefined);
     return new QuorateNode(resources, options, (message) => components.onOutdated?.(message));
   }
 
@@ -119,8 +125,11 @@ export class QuorateNode {
   async #listen(): Promise<NodePorts> {
     const own = this.#own;
     const { host = own.host, port = own.port, peerPort = peerPortOf(own) } = this.#options;
-    const bound = await this.#apiServer.listen(host, port);
-    return { port: bound, peerPort: (await this.#peerServer?.listen(host, peerPort)) ?? bound };
+    // A host name may resolve differently now than when the node was opened.
+    const check = (ip: string): void => checkAddress(this.#options, ip);
+    const bound = await this.#apiServer.listen(host, port, check);
+    const boundForPeers = await this.#peerServer?.listen(host, peerPort, check);
+    return { port: bound, peerPort: boundForPeers ?? bound };
   }
 
   /**

@@ -24,7 +24,7 @@ describe('a new cluster', { skip }, () => {
       kill -9 $(cat /run/node.pid); sleep 0.5; cd /var/lib; rm -rf data /etc/hosts
       echo "${hosts}" > /etc/hosts; echo "multi on" > /etc/host.conf
       printf "n1 db1 9090\\nn2 db2 9090\\n" > nodes.txt; echo "n2 db2 9090" > one.txt; : > log
-      quorate replica ${flags} --data-dir data >> log 2>&1 < /dev/null & echo $! > /run/node.pid'`);
+      quorate replica ${flags} --insecure --data-dir data >> log 2>&1 < /dev/null & echo $! > /run/node.pid'`);
   }
 
   function untilLogged(machine: string, text: string): Promise<string> {

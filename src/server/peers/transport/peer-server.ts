@@ -10,6 +10,7 @@ import { Audit } from '../../api/auth/audit.ts';
 import { ClientListener } from '../../api/client-listener.ts';
 import { CallStreams } from '../../api/grpc/call-streams.ts';
 import { createServer } from '../../api/grpc/create-server.ts';
+import type { AddressCheck } from '../../api/listening-sockets.ts';
 import type { LinkSet } from '../link-set.ts';
 import { serveSocketLink } from './inbound-link.ts';
 import type { PeerIdentity } from './peer-identity.ts';
@@ -118,9 +119,9 @@ export class PeerServer {
    * @returns the bound port.
    * @throws QuorateError CONFIGURATION if the port cannot be bound.
    */
-  listen(host: string, port: number): Promise<number> {
+  listen(host: string, port: number, check?: AddressCheck): Promise<number> {
     const advice = 'give the node another peer port, the fourth column of its line in replicas.txt';
-    return this.#listener.listen(host, port, advice);
+    return this.#listener.listen(host, port, advice, check);
   }
 
   kill(): void {

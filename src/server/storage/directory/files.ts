@@ -12,6 +12,8 @@ export const ringFileName = 'ring';
 export const journalFileName = 'journal';
 export const changeLogFileName = 'change-log';
 export const leaseTimersFileName = 'lease-timers';
+/** An empty file that exists if the node last ran with users. A rebuild and a snapshot keep it. */
+export const hadUsersFileName = 'had-users';
 const creatingFileName = 'creating';
 /** The files that a rebuild moves aside together. */
 const ownFiles = [
@@ -25,7 +27,7 @@ const ownFiles = [
 export const partFileName = 'data.mdb.part';
 /** Entries that may exist in a directory that is considered empty. */
 const harmless =
-  /^(lock|quota-ballast|change-log|lease-timers|lost\+found|discarded-.*|creating\.new|\.DS_Store)$/;
+  /^(lock|quota-ballast|change-log|lease-timers|had-users|lost\+found|discarded-.*|creating\.new|\.DS_Store)$/;
 
 /** Whether the directory contains any of a node's files, intact or not. */
 export function hasOwnFiles(files: FileAccess, directory: string): boolean {
