@@ -27,7 +27,7 @@ import {
   describeStorageArgs,
   rootDefault,
 } from '../framework/data-flags.ts';
-import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
+import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { preset, toggle } from '../framework/flags.ts';
 import {
   forwardedArgs,
@@ -86,7 +86,7 @@ type ClusterArgs = ValuesOf<typeof clusterFlags>;
 
 async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   requireServerPlatform();
-  if (args.secure && nodeFlags.insecure.read(args.insecure)) throw insecureConflict('--secure');
+  if (args.secure && nodeFlags.insecure.read(args.insecure)) throw usageError(insecureConflict);
   const layout = chooseLayout(args);
   const listed = readReplicas(layout.path);
   const replicas = args.inMemory ? listed : nodesOnDisk(args.dataDir ?? rootDefault, listed);

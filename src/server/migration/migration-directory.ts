@@ -116,7 +116,7 @@ export class MigrationDirectory {
    * {@link endStaging} only once every directory of the cluster is installed.
    */
   install(report: string): void {
-    const { mode } = statSync(this.sourceFile);
+    const mode = statSync(this.sourceFile).mode & 0o700;
     makeFolder(this.#originalsPath);
     this.#giveToOwner(this.#originalsPath);
     const reportPath = join(this.#originalsPath, reportFileName);

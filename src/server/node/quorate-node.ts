@@ -7,6 +7,7 @@ import type { NodeEngineService } from '../handlers/engine-service.ts';
 import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import type { PeerServer } from '../peers/transport/peer-server.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { makeDataPrivate } from '../storage/directory/private-files.ts';
 import { ClusterEntry } from './cluster-entry.ts';
 import type { Engine } from './engine.ts';
 import type { AddressPublisher } from './joining/address-publisher.ts';
@@ -64,7 +65,10 @@ export class QuorateNode {
     const { dataDirectory, usersFile } = options;
     await checkAccess({ clock, logger }, options);
     const resources = await openNodeResources(components, options);
-    if (dataDirectory !== undefined) recordUsers(logger, dataDirectory, usersFile !== undefined);
+    if (dataDirectory !== undefined) {
+      recordUsers(logger, dataDirectory, usersFile !== undefined);
+      makeDataPrivate(logger, dataDirectory);
+    }
     return new QuorateNode(resources, options, (message) => components.onOutdated?.(message));
   }
 

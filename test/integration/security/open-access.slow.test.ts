@@ -18,6 +18,7 @@ import { CliProcess, runCli, temporaryFolder, until } from '../../support/proces
 const port = 9090;
 const insecure = { QUORATE_INSECURE: 'true' };
 const refusal = /has no users.* set QUORATE_INSECURE=true \(or pass --insecure\).* --users/;
+const conflict = /--insecure conflicts with --users and --secure.* unset QUORATE_INSECURE/;
 const running: CliProcess[] = [];
 let folder: ReturnType<typeof temporaryFolder>;
 
@@ -133,7 +134,7 @@ function describeAdvice(): void {
     const tls = 'replica n0 --certificate=certificates/nodes/n0.pem';
     await assertRefused(launch(tls));
     const secured = `${tls} --users=users.txt`;
-    await assertRefused(launch(secured, insecure), /--users conflicts.* unset QUORATE_INSECURE/);
+    await assertRefused(launch(secured, insecure), conflict);
     assert.equal(existsSync(at('.quorate')), false);
     await start(secured);
     await assertServes(networkHost, port, at('certificates/users/ops.pem'));
@@ -142,7 +143,7 @@ function describeAdvice(): void {
   it('is refused in quorate cluster, which serves with --insecure or --secure', async () => {
     const cluster = 'cluster --no-zookeeper';
     await assertRefused(launch(cluster));
-    await assertRefused(launch(`${cluster} --secure`, insecure), /--secure conflicts/);
+    await assertRefused(launch(`${cluster} --secure`, insecure), conflict);
     assert.equal(existsSync(at('.quorate')), false);
     const open = await start(`${cluster} --insecure`);
     await assertServes(networkHost);

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { formatHostPort } from '../../../model/node-address.ts';
+import { formatHostPort, isLoopback } from '../../../model/node-address.ts';
 import type { Timer } from '../../../runtime/clock.ts';
 import { parseCertificateTime } from '../../../runtime/format-time.ts';
 import { expiryWarning } from '../../../tls/expiry.ts';
@@ -89,8 +89,6 @@ export class Warnings {
 
 /** Warns about unauthenticated access, unless the node listens only on loopback. */
 function openAccessWarning({ host, port }: WarningSettings['address']): string | undefined {
-  const isLocal =
-    host === 'localhost' || host === '::1' || (isIP(host) === 4 && /^127\./.test(host));
-  if (isLocal) return undefined;
+  if (host === 'localhost' || (isIP(host) !== 0 && isLoopback(host))) return undefined;
   return `anyone who can reach ${formatHostPort({ host, port })} can read and write everything: see docs/security.md`;
 }

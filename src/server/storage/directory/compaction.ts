@@ -194,7 +194,7 @@ function replace(from: string, to: string): void {
 
 /** The operator may run the command as root while the node runs as a service user. */
 function setOwner(path: string, { uid, gid, mode }: Stats): void {
-  chmodSync(path, mode);
+  chmodSync(path, mode & 0o700);
   chownSync(path, uid, gid);
 }
 

@@ -13,7 +13,7 @@ export const journalFileName = 'journal';
 export const changeLogFileName = 'change-log';
 export const leaseTimersFileName = 'lease-timers';
 /** An empty file that exists if the node last ran with users. A rebuild and a snapshot keep it. */
-export const hadUsersFileName = 'had-users';
+export const hadUsersName = 'had-users';
 const creatingFileName = 'creating';
 /** The files that a rebuild moves aside together. */
 const ownFiles = [

@@ -64,7 +64,7 @@ export class LmdbTables implements Tables {
     const ballast = new Ballast({ clock, files, appendFiller }, path);
     this.#ballast = ballast;
     this.#newReserve = () => new DiskReserve({ clock, files, ballast }, path, () => this.#usage());
-    this.#root = lmdb.open({ path, ...options, maxDbs: tableNames.length });
+    this.#root = lmdb.open({ path, ...options, ...ownerOnly, maxDbs: tableNames.length });
     const opened = (encoders: object) =>
       new Map(tableNames.map((name) => [name, this.#root.openDB({ name, ...encoders })] as const));
     this.#tables = opened(encodings);
@@ -387,6 +387,7 @@ const zeroCopyEncodings = {
  * readers see unflushed data.
  */
 const options = { ...encodings, noSubdir: true, overlappingSync: false, eventTurnBatching: false };
+const ownerOnly = { permissionsMode: 0o600 };
 
 const probeKey = encodeText('probe');
 const probeBytes = 256 * 1024;

@@ -59,7 +59,7 @@ export function appendFiller(path: string): void {
 /** Like `mkdir -p`, but durable. Node's `recursive` option obscures the cause of a failure. */
 export function makeFolder(path: string): void {
   try {
-    fs.mkdirSync(path);
+    fs.mkdirSync(path, 0o700);
     if (!systemFileAccess.isDenied(dirname(path))) systemFileAccess.flushFolder(dirname(path));
   } catch (error: unknown) {
     const { code } = error as NodeJS.ErrnoException;

@@ -1,0 +1,18 @@
+import { chmodSync, statSync } from 'node:fs';
+
+/**
+ * Removes the permissions of a file's group and of other users. On macOS, all users share a group.
+ * @returns false if every user can still read the file, as when another user owns it.
+ */
+export function makePrivate(path: string): boolean {
+  let mode = 0;
+  try {
+    const stats = statSync(path);
+    // A symbolic link may lead to a device that others use.
+    if (stats.isFile() || stats.isDirectory()) mode = stats.mode;
+    if ((mode & 0o077) !== 0) chmodSync(path, mode & 0o7700);
+    return true;
+  } catch {
+    return (mode & 0o004) === 0;
+  }
+}
