@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { checkout, outputOf } from '../support/cli/installation.ts';
 import { temporaryFolder } from '../support/processes.ts';
-import { chart, podSpecOf, render, secureValues } from './chart.ts';
+import { chart, openValues, podSpecOf, render, secureValues } from './chart.ts';
 import { ControlPlane, kubernetesVersion } from './control-plane.ts';
 
 const plane = new ControlPlane('store');
@@ -52,10 +52,19 @@ describe(`kube-apiserver ${await kubernetesVersion()} with the restricted policy
   });
   after(() => plane.stop());
 
-  it('installs the defaults and admits the pod', async () => {
-    await outputOf(checkout, ['helm', 'lint', '--strict', chart]);
-    assert.match(await install([]), /STATUS: deployed/);
-    assert.equal(await createPods([]), 1);
+  it('asks for users or insecure=true, then installs and admits the pod', async () => {
+    await assert.rejects(install([]), /set insecure=true .* or set tls.secretName and users/);
+    await outputOf(checkout, ['helm', 'lint', '--strict', chart, '--set=insecure=true']);
+    assert.match(await install(openValues), /STATUS: deployed/);
+    assert.equal(await createPods(openValues), 1);
+  });
+
+  it('refuses to keep insecure=true beside users, or to drop users without it', async () => {
+    const set = (...values: readonly string[]) =>
+      install(values, '--reset-then-reuse-values', '--dry-run=server');
+    await assert.rejects(set(...secureValues), /conflicts with insecure=true: set insecure=false/);
+    assert.doesNotMatch(await set(...secureValues, 'insecure=false'), /QUORATE_INSECURE/);
+    await assert.rejects(set('tls.secretName=nodes,insecure=false'), /without users/);
   });
 
   it('upgrades to every feature and admits all three kinds of pod', async () => {
@@ -75,11 +84,15 @@ describe(`kube-apiserver ${await kubernetesVersion()} with the restricted policy
   it('renders a numeric image tag from a values file', async () => {
     const file = join(temporaryFolder().path, 'values.yaml');
     writeFileSync(file, 'image: { tag: 20261225 }');
-    assert.match(await install([], '--dry-run=server', '-f', file), /image: "quorate:20261225"/);
+    assert.match(
+      await install(openValues, '--dry-run=server', '-f', file),
+      /image: "quorate:20261225"/,
+    );
   });
 
   it('prefers separate machines by a rule that needs no zone labels', async () => {
-    const pod = (await render([])).find(({ kind }) => kind === 'StatefulSet')?.spec?.template;
+    const pod = (await render(openValues)).find(({ kind }) => kind === 'StatefulSet')?.spec
+      ?.template;
     const podAffinityTerm = {
       topologyKey: 'kubernetes.io/hostname',
       labelSelector: { matchLabels: pod?.metadata.labels },
@@ -91,9 +104,18 @@ describe(`kube-apiserver ${await kubernetesVersion()} with the restricted policy
     });
   });
 
+  it('requires an even spread over the machines that accept pods', async () => {
+    const pod = podSpecOf((await render(openValues)).find(({ kind }) => kind === 'StatefulSet'));
+    const { whenUnsatisfiable, nodeTaintsPolicy, maxSkew } =
+      pod?.topologySpreadConstraints?.find(
+        (each) => each['topologyKey'] === 'kubernetes.io/hostname',
+      ) ?? {};
+    assert.deepEqual([whenUnsatisfiable, nodeTaintsPolicy, maxSkew], ['DoNotSchedule', 'Honor', 1]);
+  });
+
   it('renders each readiness probe', async () => {
     const pathWith = async (value: string) => {
-      const set = (await render([value])).find(({ kind }) => kind === 'StatefulSet');
+      const set = (await render([...openValues, value])).find(({ kind }) => kind === 'StatefulSet');
       return podSpecOf(set)?.containers[0].readinessProbe.httpGet.path;
     };
     assert.equal(
@@ -117,7 +139,8 @@ describe(`kube-apiserver ${await kubernetesVersion()} with the restricted policy
       const name = `quorate-${isServerSide}`;
       await plane.helm('install', name, released, `--server-side=${isServerSide}`);
       const flags = ['--reuse-values', '--set=updateStrategy=OnDelete'];
-      await plane.helm('upgrade', name, chart, ...flags);
+      await assert.rejects(plane.helm('upgrade', name, chart, ...flags), /set insecure=true/);
+      await plane.helm('upgrade', name, chart, ...flags, '--set=insecure=true');
       const set = await plane.kubectl('get', 'statefulset', name, '-o=yaml');
       for (const text of ['type: OnDelete', 'minReadySeconds: 35', '&relative=true'])
         assert.ok(set.includes(text), set);
@@ -126,7 +149,10 @@ describe(`kube-apiserver ${await kubernetesVersion()} with the restricted policy
   }
 
   it('rejects a pod that runs as root', async () => {
-    await assert.rejects(createPods(['podSecurityContext.runAsUser=0']), /violates PodSecurity/);
+    await assert.rejects(
+      createPods([...openValues, 'podSecurityContext.runAsUser=0']),
+      /violates PodSecurity/,
+    );
   });
 
   for (const [value, message] of Object.entries({
@@ -138,6 +164,7 @@ describe(`kube-apiserver ${await kubernetesVersion()} with the restricted policy
     'rebuild.quorate-0=a,rebuild.quorate-1=a': /one pod at a time/,
     'backup.enabled=true': /backup.claimName is required/,
   })) {
-    it(`rejects an upgrade to ${value}`, () => assert.rejects(install([value]), message));
+    it(`rejects an upgrade to ${value}`, () =>
+      assert.rejects(install([...openValues, value]), message));
   }
 });

@@ -3,6 +3,7 @@ import { parseAllDocuments } from 'yaml';
 import { checkout, outputOf } from '../support/cli/installation.ts';
 
 export const chart = 'deploy/helm/quorate';
+export const openValues = ['insecure=true'];
 export const secureValues = [
   'tls.secretName=nodes',
   'users.secretName=accounts',
@@ -24,6 +25,7 @@ interface Container
 
 export interface PodSpec {
   readonly affinity?: unknown;
+  readonly topologySpreadConstraints?: Record<string, unknown>[];
   readonly containers: [Container];
   readonly volumes: {
     name: string;

@@ -33,9 +33,13 @@ function start({ command, environment: env, volumes }: Service): Sandbox {
   return sandbox;
 }
 
-function startAlone(source: string, command = CMD): Sandbox {
+function startAlone(
+  source: string,
+  command = CMD,
+  environment: Service['environment'] = { QUORATE_INSECURE: 'true' },
+): Sandbox {
   const volumes = [{ type: 'volume', source, target: '/var/lib/quorate' }];
-  return start({ command, environment: {}, volumes });
+  return start({ command, environment, volumes });
 }
 
 const untilHealthy = (node: Sandbox) =>
@@ -47,7 +51,13 @@ describe('the image and the compose file', () => {
     for (const sandbox of started) sandbox.kill();
   });
 
-  it('runs one node by default, stops on SIGTERM and keeps its data', async () => {
+  it('refuses to run without users until it is told to', async () => {
+    const node = startAlone('single', CMD, {});
+    await node.expectExit(2);
+    assert.match(node.log, /set QUORATE_INSECURE=true/);
+  });
+
+  it('runs one node, stops on SIGTERM and keeps its data', async () => {
     const first = startAlone('single');
     await untilHealthy(first);
     assert.match(

@@ -68,7 +68,7 @@ describe(`the StatefulSet controller ${await kubernetesVersion()}`, () => {
 
   it('repairs a failed first install once the stuck pods are deleted', async () => {
     // Without this pause between pods, only readiness protects the quorum, as on Kubernetes 1.33.
-    await plane.install(['minReadySeconds=0']);
+    await plane.install(['insecure=true,minReadySeconds=0']);
     const config = await plane.kubectl('get', 'configmap', 'quorate', '-o=json');
     writeConfigMap('quorate', JSON.parse(config).data);
     await untilPods({ ready: 0, updated: 3 });

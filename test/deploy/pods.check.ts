@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { QuorateClient } from '../../src/client/index.ts';
 import { outputOf } from '../support/cli/installation.ts';
-import { secureValues } from './chart.ts';
+import { openValues, secureValues } from './chart.ts';
 import { domain, Release } from './release.ts';
 import { createNetwork, hostsFile, image, scratch, volume } from './sandbox.ts';
 
@@ -59,8 +59,8 @@ async function storedKeys(ordinal: number): Promise<readonly string[]> {
   return keys.filter((key) => entries.includes(`"${key}"`));
 }
 
-describe("the chart's pods with default values", () => {
-  const plain = new Release([]);
+describe("the chart's pods without users", () => {
+  const plain = new Release(openValues);
   before(async () => {
     createNetwork();
     await outputOf(scratch, ['mount', '--bind', hostsFile, '/etc/hosts']);
