@@ -44,6 +44,17 @@ export const restoreScenarioMutants: readonly ScenarioMutant[] = [
     isRare: true,
   },
   {
+    name: 'restores a snapshot with a corrupt ring file under the first ring',
+    edits: [
+      {
+        file: 'src/server/storage/directory/snapshot.js',
+        find: 'ringFormat, ringPath)?.state',
+        replace: 'ringFormat, ringPath)?.state ?? noStoredRing',
+      },
+    ],
+    test: ['test/server/storage/directory/snapshot.test.js', 'not restored with the first ring'],
+  },
+  {
     name: 'serves from an empty directory after a restore',
     edits: [
       {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
@@ -36,6 +36,23 @@ describe('a snapshot', () => {
     assert.match(String((results[1] as PromiseRejectedResult).reason), /is not empty/);
     assert.deepEqual(readdirSync(target).sort(), ['data.mdb', 'ring', 'state']);
   });
+
+  for (const damage of [truncateSync, rmSync]) {
+    it(`is not restored with the first ring after ${damage.name} of its ring file`, async () => {
+      const options = { clusterName: 'quorate', node: 'replica0', rebuild: false };
+      const opened = await DataDirectory.open(components, join(folder, 'source'), options);
+      const path = join(folder, damage.name);
+      await opened.writeSnapshot(path, () => ({ state: initialNodeState, ring: undefined }));
+      await opened.close();
+      damage(join(path, 'ring'));
+      await assert.rejects(
+        DataDirectory.open(components, path, { ...options, restore: true }).then((restored) =>
+          restored.close(),
+        ),
+        /file ring is missing or corrupt/,
+      );
+    });
+  }
 
   it('does not read the records on the main thread, which would block the node', async (context) => {
     const options = { clusterName: 'quorate', node: 'replica0', rebuild: false };
