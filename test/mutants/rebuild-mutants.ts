@@ -57,6 +57,16 @@ export const rebuildScenarioMutants: readonly ScenarioMutant[] = [
     test: [withStalePeers, 'does not bootstrap from old replicas'],
   },
   {
+    name: 'counts a rebuilding replica as a witness of the ring',
+    edits: [{ file: rebuild, find: '(replicas, isIntact)', replace: '(replicas, isSynced)' }],
+    test: [withStalePeers, 'takes no other rebuilding node as a witness'],
+  },
+  {
+    name: 'needs intact token owners to confirm the ring',
+    edits: [{ file: rebuild, find: '(acceptors, isSynced)', replace: '(acceptors, isIntact)' }],
+    test: [withStalePeers, 'most token owners are wiped'],
+  },
+  {
     name: 'rebuilds a disk from one other replica',
     edits: [
       {

@@ -44,6 +44,22 @@ async function rebuildBeside(cluster: SimulatedCluster, node: string, stale: rea
   await cluster.time.advance(40_000);
 }
 
+/** A cluster that has declared replica1 lost, and then deleted a key that replica1 still holds. */
+async function withFormerReplica(nodes: number, replicationFactor = 3): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start({ ...options, nodes, replicationFactor });
+  await cluster.put('replica0', key, 'deleted', 'ALL');
+  partition(cluster, ['replica1']);
+  await cluster.time.advance(5_000);
+  const owners = cluster.ring.owners.map((owner) => (owner === 'replica1' ? 'replica2' : owner));
+  const change = { id: '', command: '', isPaused: false, without: ['replica1'], owners };
+  const { ringChanges } = cluster.engine('replica2').parts;
+  await cluster.time.settle(
+    ringChanges.decide((ring) => (ring.change ? undefined : beginChange(ring, change))),
+  );
+  await deleteAndCollect(cluster, 'replica2');
+  return cluster;
+}
+
 async function assertStaysDeleted(cluster: SimulatedCluster, node: string): Promise<void> {
   cluster.network.heal();
   const { rebuild } = cluster.engine(node).parts;
@@ -54,23 +70,47 @@ async function assertStaysDeleted(cluster: SimulatedCluster, node: string): Prom
 
 describe('a rebuilding node with an unconfirmed ring', () => {
   it('copies no deleted key from a replica that was declared lost', async () => {
-    const cluster = await SimulatedCluster.start({ ...options, nodes: 5 });
-    await cluster.put('replica0', key, 'deleted', 'ALL');
-    partition(cluster, ['replica1']);
-    await cluster.time.advance(5_000);
-    const owners = cluster.ring.owners.map((owner) => (owner === 'replica1' ? 'replica2' : owner));
-    const change = { id: '', command: '', isPaused: false, without: ['replica1'], owners };
-    const { ringChanges } = cluster.engine('replica2').parts;
-    await cluster.time.settle(
-      ringChanges.decide((ring) => (ring.change ? undefined : beginChange(ring, change))),
-    );
-    await deleteAndCollect(cluster, 'replica2');
+    const cluster = await withFormerReplica(5);
     await rebuildBeside(cluster, 'replica0', ['replica1']);
     // Repair streams independently of the rebuild.
     const { streamer } = cluster.engine('replica0').parts;
     await cluster.time.settle(streamer.copyFrom('replica1', TokenSet.of([key])));
     await assertStaysDeleted(cluster, 'replica0');
   });
+
+  it('takes no other rebuilding node as a witness of the ring', async () => {
+    const cluster = await withFormerReplica(6, 5);
+    const wiped = ['replica0', 'replica2', 'replica3', 'replica4'];
+    for (const node of wiped) {
+      cluster.kill(node);
+      cluster.wipe(node);
+    }
+    cluster.network.heal();
+    partition(cluster, ['replica5']);
+    for (const node of wiped) void cluster.boot(node);
+    await cluster.time.advance(40_000);
+    assert.equal(cluster.held('replica1', key), 'deleted');
+    assert.ok(cluster.engine('replica0').parts.links.isLive('replica1'));
+    assert.equal(cluster.held('replica0', key), undefined);
+  });
+
+  for (const replicationFactor of [1, 2]) {
+    it(`finishes beside another although most token owners are wiped, at factor ${replicationFactor}`, async () => {
+      const zones = replicationFactor === 2 && { zones: ['a', 'a', 'b'] };
+      const settings = { ...options, nodes: 3, replicationFactor, ...zones };
+      const cluster = await SimulatedCluster.start(settings);
+      await cluster.put('replica0', key, 'kept', 'ALL');
+      const wiped = ['replica0', 'replica1'];
+      for (const node of wiped) {
+        cluster.kill(node);
+        cluster.wipe(node);
+      }
+      await cluster.time.settle(Promise.all(wiped.map((node) => cluster.boot(node))));
+      const isOver = (node: string) => cluster.engine(node).parts.rebuild?.status().isOver === true;
+      await cluster.time.until(() => wiped.every(isOver), 60_000, 100);
+      assert.equal(cluster.held('replica0', key), replicationFactor === 2 ? 'kept' : undefined);
+    });
+  }
 
   it('does not bootstrap from old replicas that missed the end of a ring change', async () => {
     const cluster = await SimulatedCluster.start({ ...options, nodes: 7, replicationFactor: 4 });
