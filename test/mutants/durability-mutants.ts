@@ -139,6 +139,28 @@ export const durabilityScenarioMutants: readonly ScenarioMutant[] = [
     isRare: true,
   },
   {
+    name: 'relies on a journal frame that the previous process has not flushed',
+    edits: [
+      {
+        file: 'src/server/storage/directory/open-directory.js',
+        find: 'await found.tables.flushRecovered();',
+        replace: '',
+      },
+    ],
+    test: ['test/server/storage/directory/open-directory.test.js', 'process has recovered it'],
+  },
+  {
+    name: "leaves a commit of LMDB in the drive's cache on macOS",
+    edits: [
+      {
+        file: 'src/server/storage/tables/lmdb-tables.js',
+        find: 'await this.#fileToFlush?.flush();',
+        replace: '',
+      },
+    ],
+    test: ['test/server/storage/tables/lmdb-tables.test.js', 'flushes the drive after a commit'],
+  },
+  {
     name: 'relies on a state file that the previous process has not flushed',
     edits: [
       {

@@ -37,6 +37,10 @@ export class PowerCutJournalFile implements JournalFile {
     this.#writing = undefined;
   }
 
+  flush(): Promise<void> {
+    return Promise.resolve();
+  }
+
   close(): Promise<void> {
     return Promise.resolve();
   }

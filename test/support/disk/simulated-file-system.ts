@@ -51,6 +51,8 @@ export class SimulatedFileSystem {
   readonly counts: Record<Operation, number> = { tables: 0, state: 0, blocking: 0 };
   sizeBytes: number;
   spaceLevel: SpaceLevel = 'ample';
+  /** False as on macOS, where a killed process can leave a journal frame unflushed. */
+  isWriteThroughDurable = true;
   /** Added to every flush. */
   slownessMs = 0;
   /** The throughput of the journal and the database together. Other files are too small to matter. */
@@ -148,7 +150,7 @@ class Mount implements FileSystem, DatabaseDevice {
   readonly #seenFiles: object[] = [];
   /** When the disk will have transferred the data of all flushes so far. */
   #idleAtMs = 0;
-  readonly isWriteThroughDurable = true;
+  readonly isWriteThroughDurable: boolean;
   /** Just enough for the largest frames, so that short runs fill the journal and wrap around. */
   readonly journalBytes = 512 * 1024;
 
@@ -156,6 +158,7 @@ class Mount implements FileSystem, DatabaseDevice {
     this.#system = system;
     this.#clock = clock;
     this.volume = system.volume;
+    this.isWriteThroughDurable = system.isWriteThroughDurable;
   }
 
   get isExhausted(): boolean {

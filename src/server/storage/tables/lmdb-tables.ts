@@ -10,10 +10,15 @@ import type { Clock } from '../../../runtime/clock.ts';
 import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
 import { Ballast } from './ballast.ts';
 import { DiskReserve, type PageUsage } from './disk-reserve.ts';
+import type { OpenFile } from './file-access.ts';
 import { GroupCommit } from './group-commit.ts';
 import { lmdb } from './lmdb-library.ts';
 import { StorageError } from './storage-error.ts';
-import { appendFiller, systemFileAccess as files } from './system-file-access.ts';
+import {
+  appendFiller,
+  systemFileAccess as files,
+  flushFolder as fsyncPath,
+} from './system-file-access.ts';
 import {
   checkChanges,
   collectRange,
@@ -34,6 +39,8 @@ import {
  * flushes them before readers can see them. {@link GroupCommit} batches the writes.
  *
  * `noSync`, `mapAsync` and `useWritemap` stay off, because they could lose acknowledged writes.
+ * LMDB ends a commit with an O_DSYNC write of its root page. macOS leaves that write in the drive's
+ * cache, so there each commit is followed by an fsync, which libuv maps to F_FULLFSYNC.
  * LMDB has no checksums, so stored values carry their own.
  *
  * Even a delete needs new pages, so {@link keepReserve} holds back space in two ways. The reserve is space
@@ -46,7 +53,9 @@ export class LmdbTables implements Tables {
   /** The same tables with zero-copy decoders. Copying values would dominate a range scan. */
   readonly #zeroCopyTables: ReadonlyMap<TableName, Database<Uint8Array, Buffer>>;
   readonly #commits: GroupCommit;
-  readonly #directory: string;
+  readonly #path: string;
+  /** Set if commits need that extra fsync. */
+  readonly #fileToFlush: OpenFile | undefined;
   readonly #ballast: Ballast;
   readonly #newReserve: () => DiskReserve;
   #reserve: DiskReserve | undefined;
@@ -59,12 +68,13 @@ export class LmdbTables implements Tables {
    * @param path the data file. LMDB also creates `<path>-lock`.
    */
   constructor(components: { readonly clock: Clock }, path: string) {
-    this.#directory = dirname(path);
+    this.#path = path;
     const { clock } = components;
     const ballast = new Ballast({ clock, files, appendFiller }, path);
     this.#ballast = ballast;
     this.#newReserve = () => new DiskReserve({ clock, files, ballast }, path, () => this.#usage());
     this.#root = lmdb.open({ path, ...options, ...ownerOnly, maxDbs: tableNames.length });
+    this.#fileToFlush = files.isWriteThroughDurable ? undefined : files.open(path, false);
     const opened = (encoders: object) =>
       new Map(tableNames.map((name) => [name, this.#root.openDB({ name, ...encoders })] as const));
     this.#tables = opened(encodings);
@@ -218,6 +228,7 @@ export class LmdbTables implements Tables {
     await this.#commits.close();
     this.#reserve?.stop();
     await this.#root.close();
+    await this.#fileToFlush?.close();
   }
 
   async #commit(changes: readonly TableChange[]): Promise<void> {
@@ -226,6 +237,7 @@ export class LmdbTables implements Tables {
     } catch (thrown: unknown) {
       throw this.#classifyError(await causeOf(thrown));
     }
+    await this.#fileToFlush?.flush();
     this.#reserve?.check();
   }
 
@@ -235,6 +247,7 @@ export class LmdbTables implements Tables {
     } catch (thrown: unknown) {
       throw this.#classifyError(thrown);
     }
+    if (this.#fileToFlush !== undefined) fsyncPath(this.#path);
   }
 
   /**
@@ -296,7 +309,8 @@ export class LmdbTables implements Tables {
    */
   #classifyError(cause: unknown): unknown {
     if (!isOutOfSpace(cause) && codeOf(cause) !== constants.errno.EIO) return cause;
-    const isFull = isOutOfSpace(cause) || files.space(this.#directory).freeBytes < spaceBytesMin;
+    const isFull =
+      isOutOfSpace(cause) || files.space(dirname(this.#path)).freeBytes < spaceBytesMin;
     const isAtQuota = this.#releaseBallast();
     return isFull || isAtQuota ? new StorageError('NO_SPACE', { cause }) : cause;
   }
@@ -331,7 +345,7 @@ export class LmdbTables implements Tables {
   }
 
   #spaceBytes(): number {
-    return (this.#ballast.quota ?? files.space(this.#directory)).freeBytes;
+    return (this.#ballast.quota ?? files.space(dirname(this.#path))).freeBytes;
   }
 }
 

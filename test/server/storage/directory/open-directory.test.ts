@@ -48,6 +48,20 @@ describe('a ring that a killed process has not flushed', () => {
   });
 });
 
+describe('a journal frame that a killed process has not flushed, as on macOS', () => {
+  it('survives a power loss once the next process has recovered it', async () => {
+    const { time, disk, open } = setUp();
+    disk.fileSystem.isWriteThroughDurable = false;
+    const key = Buffer.from('key');
+    void (await open()).tables.write([{ table: 'data', key, value: Uint8Array.of(7) }]);
+    await time.advance(1);
+    for (const crash of ['cached', 'lost'] as const) {
+      disk.fileSystem.crash(crash);
+      assert.deepEqual((await open()).tables.get('data', key), Uint8Array.of(7));
+    }
+  });
+});
+
 describe('an I/O error that LMDB reports by its number', () => {
   it('is blamed on the disk', () => {
     const cause = Object.assign(new Error('Input/output error'), { code: constants.errno.EIO });
