@@ -19,14 +19,23 @@ describe('the checker of one-time jobs', () => {
     assert.deepEqual(brokenJobsIn('runOnce', [{ ...skipped, outcome: 'uncertain' }, skipped]), []);
   });
 
-  it('accepts a skipped claim after another caller has waited for longer than its lease', () => {
-    const later = { ...skipped, startMs: 4_100, endMs: 4_110 };
-    assert.deepEqual(brokenJobsIn('claim', [{ ...skipped, endMs: 4_000 }, later]), []);
-    const muchLater = { ...skipped, startMs: 60_000, endMs: 60_010 };
-    assert.match(
-      brokenJobsIn('claim', [{ ...skipped, endMs: 4_000 }, muchLater]).join(),
-      /none had/,
-    );
+  for (const recipe of ['claim', 'tryLock'] as const) {
+    it(`accepts a skipped ${recipe} only while another caller's lease may last`, () => {
+      const failed = { ...skipped, outcome: 'uncertain' } as const;
+      const problemsAt = (startMs: number) =>
+        brokenJobsIn(recipe, [failed, { ...skipped, startMs, endMs: startMs + 10 }], () => 2_000);
+      assert.deepEqual(problemsAt(2_000), []);
+      assert.match(problemsAt(2_001).join(), /none had/);
+    });
+
+    it(`reports a ${recipe} that is skipped because of its own late lease`, () => {
+      assert.match(brokenJobsIn(recipe, [{ ...skipped, endMs: 4_000 }]).join(), /none had/);
+    });
+  }
+
+  it('accepts a lock that runs one job after another', () => {
+    const locked = { ...ran, returned: undefined };
+    assert.deepEqual(brokenJobsIn('tryLock', [locked, { ...locked, produced: '2' }]), []);
   });
 
   it('accepts a second run only of a claim', () => {

@@ -1,6 +1,4 @@
-/** Checks the calls of `runOnce` or `claim` for one name. No caller's job throws. */
-import { leaseMsMin } from '../../src/locks/grant.ts';
-import { expiryGraceMs } from './expiry.ts';
+/** Checks the calls of `runOnce`, `claim` or `tryLock` for one name. No caller's job throws. */
 import type { Call } from './history.ts';
 
 export interface JobCall extends Pick<Call, 'client' | 'startMs' | 'outcome'> {
@@ -9,19 +7,25 @@ export interface JobCall extends Pick<Call, 'client' | 'startMs' | 'outcome'> {
   readonly produced: string | undefined;
   /** When this caller's job started. */
   readonly ranAtMs?: number | undefined;
-  /** The result that the call returned; `undefined` if it said that another caller had the job. */
+  /** The stored result that the call returned; `undefined` if another caller had the job, and for a lock. */
   readonly returned: string | undefined;
 }
 
-/** A crash restarts a lease's timer, so a hidden lease can last several times its duration. */
-const hiddenLeaseMsMax = 5 * leaseMsMin;
+export type JobRecipe = 'runOnce' | 'claim' | 'tryLock';
 
-/** @returns one message per violation. */
-export function brokenJobsIn(recipe: 'runOnce' | 'claim', calls: readonly JobCall[]): string[] {
+/**
+ * @param endOfLease the time by which a lease has ended that a finished call has left behind.
+ * @returns one message per violation.
+ */
+export function brokenJobsIn(
+  recipe: JobRecipe,
+  calls: readonly JobCall[],
+  endOfLease: (call: JobCall) => number = () => Infinity,
+): string[] {
   const runs = calls.filter(({ produced }) => produced !== undefined);
   const completed = calls.filter(({ returned }) => returned !== undefined);
   const problems = calls.flatMap((call) => {
-    const problem = problemOf(recipe, call, calls, completed);
+    const problem = problemOf(recipe, call, { calls, completed, endOfLease });
     return problem === undefined ? [] : `${call.client} from ${call.startMs} ms on ${problem}`;
   });
   // A claim whose lease is lost may run again.
@@ -32,11 +36,16 @@ export function brokenJobsIn(recipe: 'runOnce' | 'claim', calls: readonly JobCal
   return problems;
 }
 
+interface JobHistory {
+  readonly calls: readonly JobCall[];
+  readonly completed: readonly JobCall[];
+  readonly endOfLease: (call: JobCall) => number;
+}
+
 function problemOf(
-  recipe: 'runOnce' | 'claim',
+  recipe: JobRecipe,
   call: JobCall,
-  calls: readonly JobCall[],
-  completed: readonly JobCall[],
+  { calls, completed, endOfLease }: JobHistory,
 ): string | undefined {
   const { outcome, produced, ranAtMs = 0, returned, endMs } = call;
   if (produced !== undefined && outcome === 'failed') {
@@ -48,18 +57,13 @@ function problemOf(
     const isProduced = calls.some((other) => other.produced === returned);
     return isProduced ? undefined : 'received a result that no job produced';
   }
-  // A lease that is stored after its expiry time hides its holder. It blocks every caller, including its own.
-  const mayHaveHiddenLease = (each: JobCall) =>
-    recipe === 'claim' &&
-    each.outcome === 'ok' &&
-    each.endMs - each.startMs >= leaseMsMin - expiryGraceMs;
-  if (mayHaveHiddenLease(call)) return undefined;
-  const mayOwn = (other: JobCall) =>
-    other.produced !== undefined ||
-    other.outcome === 'uncertain' ||
-    (mayHaveHiddenLease(other) && call.startMs <= other.endMs + hiddenLeaseMsMax) ||
-    // A claim that is granted too late is released without running the job.
-    (recipe === 'claim' && other.endMs >= call.startMs);
+  if (recipe === 'tryLock' && produced !== undefined) return undefined;
+  const mayOwn = (other: JobCall) => {
+    const mayHaveWritten = other.produced !== undefined || other.outcome === 'uncertain';
+    if (recipe === 'runOnce') return mayHaveWritten;
+    // A lease that is granted too late is released without running the job.
+    return call.startMs <= (mayHaveWritten ? endOfLease(other) : other.endMs);
+  };
   const hasOwner = calls.some((other) => other !== call && other.startMs <= endMs && mayOwn(other));
   return hasOwner ? undefined : 'was told that another caller had the job, but none had';
 }

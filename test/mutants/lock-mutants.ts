@@ -3,6 +3,7 @@ import type { Mutant, ScenarioMutant } from './mutant.ts';
 import { brief } from './profiles.ts';
 
 const sharedLocks = 'test/scenarios/locks/shared-locks.slow.test.js';
+const abandonedLeases = 'test/scenarios/locks/abandoned-leases.slow.test.js';
 const firstTtl = 'test/scenarios/locks/lock-first-ttl.slow.test.js';
 const lockPauses = 'test/scenarios/locks/lock-pauses.slow.test.js';
 const locking: Partial<Profile> = { lockers: 3, clients: 2, durationMs: 6_000 };
@@ -55,6 +56,39 @@ export const lockScenarioMutants: readonly ScenarioMutant[] = [
       'if the step comes while it is being written',
     ],
     isRare: true,
+  },
+  {
+    name: 'times an abandoned lease from its commit',
+    edits: [
+      {
+        file: 'src/server/replica/key-acceptor.js',
+        find: 'leases.noteAccepted(key, record);',
+        replace: '',
+      },
+    ],
+    test: [abandonedLeases, 'does not make tryLock skip its job'],
+  },
+  {
+    name: 'reports a lock as held before its late timers have been repaired',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/takeover.js',
+        find: 'waitedMs < leaseRepairMs',
+        replace: 'false',
+      },
+    ],
+    test: [abandonedLeases, 'responds 20 ms later'],
+  },
+  {
+    name: 'times a lease from the accept of an earlier proposal',
+    edits: [
+      {
+        file: 'src/server/replica/lease-timers.js',
+        find: 'accepted?.id === idOf(record) ?',
+        replace: 'accepted ?',
+      },
+    ],
+    test: ['test/server/replica/lease-timers.test.js', 'with another request'],
   },
   {
     name: 'forgets the timers of leases when it restarts',

@@ -1,11 +1,11 @@
 import { encodeText } from '../../src/base/bytes.ts';
 import type { HeldLock } from '../../src/client/recipes/lease.ts';
-import { brokenJobsIn, type JobCall } from '../checkers/one-time-jobs.ts';
+import { brokenJobsIn, type JobCall, type JobRecipe } from '../checkers/one-time-jobs.ts';
 import { Holders } from './holders.ts';
 import type { Caller, Operation, TypedWorkload, WorkloadContext } from './typed-operation.ts';
 
 interface Job {
-  readonly recipe: 'runOnce' | 'claim';
+  readonly recipe: JobRecipe;
   readonly name: string;
   readonly calls: JobCall[];
   readonly holders: Holders;
@@ -13,6 +13,8 @@ interface Job {
 
 /** The shortest lease, so that long work depends on renewals. */
 const ttlMs = 2_000;
+/** Allows for clock drift, and for a write that is still in flight when its call ends. */
+const leaseMsMax = ttlMs + 2_000;
 /** A registration outlasts the run, so that its key is absent only if it was deleted. */
 const registrationTtlMs = 3_600_000;
 /** Longer than a lease that a failed call has left behind. */
@@ -29,6 +31,8 @@ export class TypedRecipes implements TypedWorkload {
   readonly #deniedKeys: string[] = [];
   #lastId = 0;
   #lockCalls = 0;
+  /** When the cluster had recovered. Until then, a fault can delay a lease or restart its timers. */
+  #recoveredAtMs = Infinity;
 
   constructor(context: WorkloadContext) {
     this.#context = context;
@@ -38,24 +42,30 @@ export class TypedRecipes implements TypedWorkload {
 
   readonly operations: Readonly<Record<string, Operation>> = {
     lock: (caller) => this.#lock(caller),
+    tryLock: (caller) => this.#tryLock(caller, this.#pickJob('tryLock')),
     lead: (caller) => this.#lead(caller),
     runOnce: (caller) => this.#runOnce(caller, this.#pickJob('runOnce')),
     claim: (caller) => this.#claim(caller, this.#pickJob('claim')),
     register: (caller) => this.#register(caller),
   };
 
-  /** Repeats every job, which must not run again if it was complete. */
+  /** Repeats every job once all leases have ended. It must run, unless it was complete. */
   finalReads(): readonly Operation[] {
-    return this.#jobs.map(
-      (job) => (caller) =>
-        job.recipe === 'claim' ? this.#claim(caller, job) : this.#runOnce(caller, job),
-    );
+    const { time } = this.#context;
+    this.#recoveredAtMs = time.nowMs;
+    const leasesEnded = time.sleep(leaseMsMax + 1);
+    return this.#jobs.map((job) => async (caller) => {
+      await leasesEnded;
+      if (job.recipe === 'runOnce') return this.#runOnce(caller, job);
+      return job.recipe === 'claim' ? this.#claim(caller, job) : this.#tryLock(caller, job);
+    });
   }
 
   problems(): readonly string[] {
     const { stored } = this.#context;
+    const endOfLease = ({ endMs }: JobCall) => Math.max(endMs, this.#recoveredAtMs) + leaseMsMax;
     const jobs = this.#jobs.flatMap((job) =>
-      [...brokenJobsIn(job.recipe, job.calls), ...this.#checkStoredJob(job)].map(
+      [...brokenJobsIn(job.recipe, job.calls, endOfLease), ...this.#checkStoredJob(job)].map(
         (problem) => `${job.recipe} ${job.name}: ${problem}`,
       ),
     );
@@ -91,6 +101,17 @@ export class TypedRecipes implements TypedWorkload {
       const action = hasRun ? 'ran' : 'skipped';
       this.#problems.push(`${method} ${action} its work, but reported ${error ?? 'the opposite'}`);
     }
+  }
+
+  /** Unlike the shared lock, a job has so few callers that a skip needs a specific holder. */
+  async #tryLock(caller: Caller, { name, calls, holders }: Job): Promise<void> {
+    const run = this.#newRun();
+    const work = (lock: HeldLock) => {
+      run.start();
+      return holders.hold(caller.name, lock, this.#workMs());
+    };
+    const observed = await caller.observe('tryLock', caller.client.tryLock(name, { ttlMs }, work));
+    calls.push({ ...observed, ...run.record, returned: undefined });
   }
 
   #lead({ name, client, options, observe }: Caller): Promise<unknown> {

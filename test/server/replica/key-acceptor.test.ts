@@ -41,7 +41,7 @@ describe('KeyAcceptor', () => {
       dirty: { mark: () => assert.fail('no write is dropped') },
       handleLock: () => assert.fail('no test sends a lock call'),
       handleSample: () => assert.fail('no test samples traffic'),
-      leases: { isRunning: () => undefined, note: () => {} },
+      leases: { isRunning: () => undefined, note: () => {}, noteAccepted: () => {} },
       bootstrap: noBootstrap,
       ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),
       hybridClock: new HybridClock(),

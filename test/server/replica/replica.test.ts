@@ -156,7 +156,7 @@ describe('Replica', () => {
       dirty: { mark: () => assert.fail('no write is dropped') },
       handleLock: () => assert.fail('no test sends a lock call'),
       handleSample: () => assert.fail('no test samples traffic'),
-      leases: { isRunning: () => undefined, note: () => {} },
+      leases: { isRunning: () => undefined, note: () => {}, noteAccepted: () => {} },
       bootstrap: noBootstrap,
       ...context,
       logger: { ...silentLogger, warn: (event) => warnings.push(event) },

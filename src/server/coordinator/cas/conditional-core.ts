@@ -86,6 +86,8 @@ export class ConditionalCore {
   /** The last base whose large value a promise omitted. It may be the request's own record. */
   #abridged: VersionedValue | undefined;
   #forcesPromise: boolean;
+  /** The time that was left when an expired lease first blocked the request. */
+  #blockedLeftMs: number | undefined;
 
   constructor(request: IdentifiedRequest, clocks: WriteClocks) {
     this.#request = request;
@@ -313,8 +315,10 @@ export class ConditionalCore {
    * absent, and never its expired value.
    */
   #awaitLease(lease: Base, current: ReadResult): Phase {
-    const hasTime = this.#clocks.leftMs > this.#request.timeoutMs / 2;
-    if (hasTime && endsSoon(lease, this.#clocks.realtimeMs))
+    const { leftMs, realtimeMs } = this.#clocks;
+    this.#blockedLeftMs ??= leftMs;
+    const hasTime = leftMs > this.#request.timeoutMs / 2;
+    if (hasTime && endsSoon(lease, realtimeMs, this.#blockedLeftMs - leftMs))
       return { kind: 'backoff', cause: 'lease' };
     return { kind: 'done', result: { isApplied: false, current } };
   }

@@ -22,6 +22,8 @@ import type { Base } from './prepare-core.ts';
 export const leasePollMs = 25;
 /** With correct clocks, rounding and latency make a timer outlast its expiry time by less than this. */
 const leaseLagMsMax = 2_000;
+/** The time that LeaseRepair needs to end a timer that has just started late, as for a completed proposal. */
+const leaseRepairMs = 500;
 
 /**
  * The write time of a request's record: normally `clock`. Replicas need a lease's duration to time
@@ -69,6 +71,8 @@ export function isBlockedByLease(
 }
 
 /** Whether the timer of an expired lease will probably end soon, so that a takeover should wait. */
-export function endsSoon({ record }: Base, realtimeMs: number): boolean {
-  return realtimeMs < (record?.value?.expireTimeMs ?? 0) + leaseLagMsMax;
+export function endsSoon({ record }: Base, realtimeMs: number, waitedMs: number): boolean {
+  return (
+    waitedMs < leaseRepairMs || realtimeMs < (record?.value?.expireTimeMs ?? 0) + leaseLagMsMax
+  );
 }
