@@ -252,10 +252,11 @@ export function writeReplicas(
   ports: readonly number[],
   file = 'replicas.txt',
   peerPorts: readonly (number | undefined)[] = [],
+  nodeHost: string = host,
 ): string {
   const path = join(folder, file);
   const lines = ports.map(
-    (port, index) => `replica${index} ${host} ${port} ${peerPorts[index] ?? ''}\n`,
+    (port, index) => `replica${index} ${nodeHost} ${port} ${peerPorts[index] ?? ''}\n`,
   );
   writeFileSync(path, lines.join(''));
   return path;
@@ -283,6 +284,8 @@ export async function startNode(options: StartNodeOptions): Promise<CliProcess> 
 export interface StartClusterOptions {
   /** How many nodes; 4 by default. */
   readonly nodes?: number;
+  /** The host of all nodes; loopback by default. Others need `describeInPrivateNetwork`. */
+  readonly host?: string | undefined;
   readonly mode?: RepairMode;
   /** Whether the nodes keep their data on disk; not by default. */
   readonly isDurable?: boolean;
@@ -320,6 +323,7 @@ export class ProcessCluster {
   /** `replica0`... in the order of the file. */
   readonly names: readonly string[];
   readonly #options: StartClusterOptions;
+  readonly #host: string;
   readonly #ports: Map<string, number>;
   readonly #nodes = new Map<string, CliProcess>();
   readonly #clients: NodeClient[] = [];
@@ -329,25 +333,26 @@ export class ProcessCluster {
 
   constructor(options: StartClusterOptions, ports: readonly number[]) {
     this.#options = options;
+    this.#host = options.host ?? host;
     this.#ports = new Map(ports.map((port, index) => [`replica${index}`, port]));
     this.names = [...this.#ports.keys()];
-    this.replicasFile = writeReplicas(this.folder.path, ports);
+    this.replicasFile = writeReplicas(this.folder.path, ports, undefined, [], this.#host);
   }
 
   /** Turns mutual TLS on or off for the nodes and clients that start from now on. */
   setTls(isOn: boolean): void {
-    this.#certificates = isOn ? new ClusterCertificates(this.folder.path) : undefined;
+    this.#certificates = isOn ? new ClusterCertificates(this.folder.path, this.#host) : undefined;
     this.credentials = this.#certificates ? { certificate: this.#certificates.client() } : {};
   }
 
   /** Where a node is, as `host:port`. */
   address(name: string): string {
-    return `${host}:${this.#port(name)}`;
+    return `${this.#host}:${this.#port(name)}`;
   }
 
   /** Where other nodes reach it, as `host:port`. */
   peerAddress(name: string): string {
-    return `${host}:${this.#port(name) + peerPortOffset}`;
+    return `${this.#host}:${this.#port(name) + peerPortOffset}`;
   }
 
   /** The process of a node that was started. */
@@ -491,7 +496,7 @@ export class ProcessCluster {
     if (peerPort === undefined) return this.replicasFile;
     const peerPorts = this.names.map((other) => peerPort(name, other));
     const ports = this.names.map((other) => this.#port(other));
-    return writeReplicas(this.folder.path, ports, `${name}.replicas.txt`, peerPorts);
+    return writeReplicas(this.folder.path, ports, `${name}.replicas.txt`, peerPorts, this.#host);
   }
 
   #port(name: string): number {

@@ -1,12 +1,12 @@
 /**
  * Real processes of an earlier release and of this build in one cluster. See release-build.ts.
  * The slow suite upgrades from the latest release. The long suite runs both cases from 1.0.0 too,
- * each with and without TLS.
+ * each with and without TLS. An upgrade on a network address runs in a network namespace.
  */
 import assert from 'node:assert/strict';
-import { cpSync, mkdtempSync } from 'node:fs';
+import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, it, type TestContext } from 'node:test';
+import { after, afterEach, before, describe, it, type TestContext } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
 import { QuorateClient } from '../../src/client/index.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
@@ -15,10 +15,20 @@ import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { programVersion } from '../../src/server/process/program-version.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
 import { skipUnlessLong } from '../support/long-suite.ts';
+import {
+  describeInPrivateNetwork,
+  isInPrivateNetwork,
+  networkHost,
+} from '../support/network/private-network.ts';
 import { freePorts, runCli, until } from '../support/processes.ts';
 import { serverFlags } from '../support/security/cluster-certificates.ts';
 import { describeLapsedCertificates } from '../support/security/lapsed-certificates.ts';
-import { releaseClient, skipWithoutRelease } from './release-build.ts';
+import {
+  latestRelease,
+  releaseClient,
+  releaseProgram,
+  skipWithoutRelease,
+} from './release-build.ts';
 import { RoundRobinCaller } from './round-robin-caller.ts';
 import { type Release, releases, UpgradeCluster } from './upgrade-cluster.ts';
 import { UpgradeTraffic } from './upgrade-traffic.ts';
@@ -29,18 +39,88 @@ const [agedCounter = '', ...crashCounters] = Array.from(
   (_, index) => `aged/${index}`,
 ).filter((key) => hashPartitioner.tokenOf(encodeText(key)) === 0);
 
-for (const release of releases) {
+type Step = readonly [node: string, build: 'old' | 'new'];
+
+const loopbackReleases = isInPrivateNetwork ? [] : releases;
+
+for (const release of loopbackReleases) {
   for (const isUpgradeSecure of [true, false]) describeUpgrade(release, isUpgradeSecure);
 }
 
 // These cases are in this file so that the release is built only once.
-for (const release of releases) {
+for (const release of loopbackReleases) {
   const { commit, version } = release;
   const skip = (release !== releases.at(-1) && skipUnlessLong) || skipWithoutRelease(commit);
   describe(`release ${commit}`, { skip }, () => {
     const load = () => import(releaseClient(commit).href);
     describeLapsedCertificates({ version, load, failsRefusedWrites: version === '1.0.0' });
   });
+}
+
+describeInPrivateNetwork(
+  `a rolling upgrade from ${latestRelease} and a full rollback, on a network address`,
+  {
+    url: import.meta.url,
+    skip: skipWithoutRelease(latestRelease),
+    prepare: () => releaseProgram(latestRelease),
+  },
+  describeNetworkUpgrade,
+);
+
+/** Follows the upgrade steps of the changelog. */
+function describeNetworkUpgrade(): void {
+  const release = releases.at(-1) ?? assert.fail();
+  const ports = [9090, 9091, 9092];
+  const steps = (['new', 'old'] as const).flatMap((build) =>
+    ports.map((_, index): Step => [`replica${index}`, build]),
+  );
+  let cluster: UpgradeCluster;
+  afterEach(() => cluster.stop());
+
+  it('needs QUORATE_INSECURE without users, which the old release ignores', async (t) => {
+    const env: Record<string, string> = {};
+    cluster = new UpgradeCluster(release, ports, { host: networkHost, env });
+    await cluster.start();
+    await cluster.stopNode('replica0');
+    await assert.rejects(cluster.restartAs('replica0', 'new'), /set QUORATE_INSECURE=true/);
+    await cluster.restartAs('replica0', 'old');
+    await cluster.untilMet();
+    env['QUORATE_INSECURE'] = 'true';
+    await upgradeUnderTraffic(cluster, t, steps);
+    await assert.rejects(cluster.restart('replica0', '--insecure'), /insecure/);
+  });
+
+  it('needs nothing new with users, and the old release restores the new snapshots', async (t) => {
+    const args: string[] = [];
+    cluster = new UpgradeCluster(release, ports, { host: networkHost, args });
+    const users = join(cluster.folder.path, 'users.txt');
+    writeFileSync(users, 'user tester admin\n');
+    args.push(`--users=${users}`);
+    cluster.setTls(true);
+    await cluster.start();
+    await upgradeUnderTraffic(cluster, t, steps);
+    await restoreOnOldRelease(cluster);
+  });
+}
+
+async function restoreOnOldRelease(cluster: UpgradeCluster): Promise<void> {
+  const { names, credentials } = cluster;
+  await cluster.clientOf('replica0').increment('restored', 1n);
+  await cluster.stopNodes();
+  await Promise.all(names.map((node) => cluster.restartAs(node, 'new')));
+  const snapshotOf = (node: string) => `${cluster.directory(node)}.snapshot`;
+  for (const node of names) {
+    const target = serverFlags(cluster.address(node), credentials);
+    assert.equal((await runCli(['snapshot', snapshotOf(node), ...target])).code, 0);
+  }
+  await cluster.stopNodes();
+  for (const node of names) {
+    rmSync(cluster.directory(node), { recursive: true });
+    renameSync(snapshotOf(node), cluster.directory(node));
+  }
+  await Promise.all(names.map((node) => cluster.restartAs(node, 'old', '--restore')));
+  await cluster.untilMet();
+  assert.equal((await cluster.clientOf('replica1').increment('restored', 1n)).value, 2n);
 }
 
 /** The cases share a cluster, because aging its keys is slow. Exactly one of them uses TLS. */
@@ -59,7 +139,14 @@ function describeUpgrade(release: Release, isUpgradeSecure: boolean): void {
     it('serves old and new clients throughout, with one rollback', async (t) => {
       await cluster.stopNodes();
       cluster.setTls(isUpgradeSecure);
-      await upgradeUnderTraffic(cluster, t);
+      await cluster.start();
+      await upgradeUnderTraffic(cluster, t, [
+        ['replica0', 'new'],
+        ['replica1', 'new'],
+        ['replica1', 'old'],
+        ['replica1', 'new'],
+        ['replica2', 'new'],
+      ]);
     });
 
     it(`keeps acknowledged writes when nodes roll back with proposals below the GC threshold, ${label(!isUpgradeSecure)}`, async (t) => {
@@ -70,8 +157,11 @@ function describeUpgrade(release: Release, isUpgradeSecure: boolean): void {
   });
 }
 
-async function upgradeUnderTraffic(cluster: UpgradeCluster, t: TestContext): Promise<void> {
-  await cluster.start();
+async function upgradeUnderTraffic(
+  cluster: UpgradeCluster,
+  t: TestContext,
+  steps: readonly Step[],
+): Promise<void> {
   const old: { QuorateClient: typeof QuorateClient } = await import(
     releaseClient(cluster.release.commit).href
   );
@@ -89,13 +179,6 @@ async function upgradeUnderTraffic(cluster: UpgradeCluster, t: TestContext): Pro
     await Promise.all(clients.map((client) => client.close()));
   });
   await traffic.progress();
-  const steps = [
-    ['replica0', 'new'],
-    ['replica1', 'new'],
-    ['replica1', 'old'],
-    ['replica1', 'new'],
-    ['replica2', 'new'],
-  ] as const;
   for (const [index, [node, release]] of steps.entries()) {
     traffic.phase = `step ${index + 1}: ${node} to ${release}`;
     assert.equal((await cluster.stopNode(node)).code, 0);
@@ -105,9 +188,10 @@ async function upgradeUnderTraffic(cluster: UpgradeCluster, t: TestContext): Pro
     await assertVersions(cluster);
     await traffic.progress();
   }
-  traffic.phase = 'upgraded';
+  traffic.phase = 'after the last step';
   await traffic.progress();
   await traffic.verify();
+  await traffic.stop();
   t.diagnostic(
     `rounds ${JSON.stringify([...traffic.attempts])}, ${traffic.failures.length} failed`,
   );

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
-import { ProcessCluster } from '../support/processes.ts';
+import { ProcessCluster, type StartClusterOptions } from '../support/processes.ts';
 import { latestRelease, releaseProgram } from './release-build.ts';
 
 export interface Release {
@@ -22,11 +22,11 @@ export class UpgradeCluster extends ProcessCluster {
   readonly release: Release;
   readonly #upgraded: Set<string>;
 
-  constructor(release: Release, ports: readonly number[]) {
+  constructor(release: Release, ports: readonly number[], options: StartClusterOptions = {}) {
     const oldProgram = releaseProgram(release.commit);
     const upgraded = new Set<string>();
     const programOf = (node: string) => (upgraded.has(node) ? undefined : oldProgram);
-    super({ isDurable: true, programOf }, ports);
+    super({ ...options, isDurable: true, programOf }, ports);
     this.release = release;
     this.#upgraded = upgraded;
   }
@@ -35,10 +35,10 @@ export class UpgradeCluster extends ProcessCluster {
     return this.#upgraded.has(node);
   }
 
-  restartAs(node: string, build: 'old' | 'new'): Promise<void> {
+  restartAs(node: string, build: 'old' | 'new', ...flags: readonly string[]): Promise<void> {
     if (build === 'new') this.#upgraded.add(node);
     else this.#upgraded.delete(node);
-    return this.restart(node);
+    return this.restart(node, ...flags);
   }
 
   /** Stops all nodes gracefully and keeps their data. */

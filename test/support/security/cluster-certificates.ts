@@ -7,14 +7,16 @@ import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
 /** Issues certificates for a cluster of local processes on first use, and returns their paths. */
 export class ClusterCertificates {
   readonly #folder: CertificateFolder;
+  readonly #host: string;
 
-  constructor(directory: string) {
+  constructor(directory: string, host = '127.0.0.1') {
+    this.#host = host;
     const components = { clock: new SystemClock(), random: new SystemRandom() };
     this.#folder = new CertificateFolder(components, join(directory, 'certificates'), 'quorate');
   }
 
   node(name: string): string {
-    this.#folder.complete([{ name, host: '127.0.0.1', port: 0 }], []);
+    this.#folder.complete([{ name, host: this.#host, port: 0 }], []);
     return this.#folder.pathOf('node', name);
   }
 
