@@ -74,6 +74,7 @@ export interface ZookeeperConnection {
   children(path: string, watch: boolean): Promise<readonly string[]>;
   set(path: string, data: Uint8Array, version?: number): Promise<Stat>;
   delete(path: string, version?: number): Promise<void>;
+  isWorldWritable(path: string): Promise<boolean>;
   /** Applies all operations or none. */
   multi(operations: readonly ZnodeOperation[]): Promise<void>;
   /** Asks the server to end the session; `onEnd` follows if it does. */

@@ -106,6 +106,7 @@ declare module 'node-zookeeper-client' {
       watcher: ClientWatcher | undefined,
       callback: ClientCallback<[string[], ClientStat]>,
     ): void;
+    getACL(path: string, callback: ClientCallback<[ACL[] | undefined, ClientStat]>): void;
     transaction(): ClientTransaction;
   }
 
@@ -129,6 +130,8 @@ declare module 'node-zookeeper-client' {
   export const Permission: Readonly<Record<'READ' | 'ALL', number>>;
 
   export class ACL {
+    readonly permission: number;
+    readonly id: ClientId;
     constructor(permission: number, id: ClientId);
   }
 

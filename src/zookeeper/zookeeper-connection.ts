@@ -7,6 +7,7 @@ import {
   type ClientSocket,
   type ClientStat,
   createClient,
+  Permission,
 } from 'node-zookeeper-client';
 import { asBuffer } from '../base/bytes.ts';
 import { systemResolver } from '../runtime/host-resolver.ts';
@@ -162,6 +163,14 @@ class ClientConnection implements ZookeeperConnection {
       (done) => this.#client.remove(path, version, done),
       () => path,
     );
+  }
+
+  async isWorldWritable(path: string): Promise<boolean> {
+    const [acls = []] = await this.#call<[ACL[] | undefined, ClientStat]>(
+      (done) => this.#client.getACL(path, done),
+      () => path,
+    );
+    return acls.some(({ id, permission }) => id.scheme === 'world' && permission > Permission.READ);
   }
 
   async multi(operations: readonly ZnodeOperation[]): Promise<void> {

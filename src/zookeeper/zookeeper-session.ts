@@ -49,9 +49,9 @@ const unknown: readonly string[] = ['CONNECTION_LOST', 'TIMEOUT'];
 export class ZookeeperSession {
   /** The root on each server, as `host:port/root`. */
   readonly addresses: readonly string[];
+  readonly root: string;
   readonly #components: KeeperComponents;
   readonly #keeper: SessionKeeper;
-  readonly #root: string;
   readonly #listeners = new Set<(change: SessionChange) => void>();
   readonly #watches = new WatchTable();
   #callsOpen = 0;
@@ -59,7 +59,7 @@ export class ZookeeperSession {
   constructor(components: KeeperComponents, options: SessionOptions) {
     assert(/^(\/[^/]+)*$/.test(options.root), 'a root is empty or begins with a slash');
     this.#components = components;
-    this.#root = options.root;
+    this.root = options.root;
     this.addresses = options.servers.map((server) => formatHostPort(server) + options.root);
     this.#keeper = new SessionKeeper(components, options, {
       onState: (change) => {
@@ -166,7 +166,7 @@ export class ZookeeperSession {
       if (name === undefined) throw new ZookeeperError(failure?.code ?? 'NO_NODE', prefix, false);
       created = `${absolute.slice(0, slash)}/${name}`;
     }
-    return created.slice(this.#root.length);
+    return created.slice(this.root.length);
   }
 
   /** With `onChange`, also watches the znode, or waits for it to appear. */
@@ -200,6 +200,10 @@ export class ZookeeperSession {
         connection.children(absolute, onChange !== undefined),
       ),
     );
+  }
+
+  isWorldWritable(path: string): Promise<boolean> {
+    return this.#call((connection) => connection.isWorldWritable(this.#absolute(path)));
   }
 
   /** @throws ZookeeperError NO_NODE, or BAD_VERSION if it has another version. */
@@ -300,7 +304,7 @@ export class ZookeeperSession {
 
   #absolute(path: string): string {
     assert(path.startsWith('/'), 'a path begins with a slash');
-    return path === '/' ? this.#root || '/' : `${this.#root}${path}`;
+    return path === '/' ? this.root || '/' : `${this.root}${path}`;
   }
 }
 

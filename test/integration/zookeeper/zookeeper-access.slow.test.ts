@@ -1,11 +1,12 @@
 /** ACLs on a real ZooKeeper: other clients can read the cluster's znodes but not modify them. */
 
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { after, before, describe, it } from 'node:test';
 import { CliProcess, freePorts, startNode, until } from '../../support/processes.ts';
-import { skipWithoutZookeeper } from '../../support/zookeeper/zookeeper.ts';
+import { skipWithoutZookeeper, zookeeperInstallation } from '../../support/zookeeper/zookeeper.ts';
 import { createSession, ZookeeperCluster } from '../../support/zookeeper/zookeeper-cluster.ts';
 import { codeOf } from '../../zookeeper/zookeeper-fixture.ts';
 
@@ -70,6 +71,10 @@ describe('znodes of a cluster with ZooKeeper credentials', { skip }, () => {
     assert.equal(await codeOf(session.set(path, bytes)), 'NO_AUTH');
     assert.equal(await codeOf(session.delete(path)), 'NO_AUTH');
     await session.stop();
+  });
+
+  it('draw no warning', async () => {
+    assert.deepEqual((await cluster.seenBy('replica0')).warnings, []);
   });
 
   it('are writable with the same credentials', async () => {
@@ -150,4 +155,38 @@ describe('znodes of a cluster with ZooKeeper credentials', { skip }, () => {
     assert.match(refused.stderr, /ZooKeeper as user:password/);
     assert.doesNotMatch(refused.stderr, /only-a-secret/);
   });
+});
+
+it('reports a root that predates the password, until the printed commands close it', {
+  skip,
+}, async (context) => {
+  const cluster = await ZookeeperCluster.start({ nodes: 2 });
+  const stranger = createSession(cluster.zookeeper, {});
+  context.after(() => stranger.stop().then(() => cluster.stop()));
+  const warnings = async () => (await cluster.seenBy('replica0')).warnings;
+  const restart = async (name: string) => {
+    await cluster.nodes.restart(name, `--zookeeper-auth=${auth}`);
+    await cluster.untilWhole();
+  };
+  assert.deepEqual(await warnings(), []);
+  for (const name of cluster.names) await restart(name);
+  const [warning = '', ...others] = await warnings();
+  assert.match(warning, /without the password can change \/quorate/);
+  assert.deepEqual(others, []);
+
+  const commands = [...warning.matchAll(/"(.*?)"/g)].map(([, command]) => `${command}\n`);
+  const { java, classPath } = zookeeperInstallation() ?? assert.fail();
+  const zkCli = ['-cp', classPath, 'org.apache.zookeeper.ZooKeeperMain'];
+  const { status, stderr } = spawnSync(java, [...zkCli, '-server', cluster.zookeeper.address], {
+    input: commands.join('').replace('USER:PASSWORD', auth),
+    encoding: 'utf8',
+  });
+  assert.equal(status, 0, stderr);
+  await until('the warning has ended', async () => (await warnings()).length === 0, 60_000);
+  stranger.start();
+  await until('connected', () => stranger.state === 'connected');
+  assert.equal(await codeOf(stranger.createEphemeral('/members/x', bytes)), 'NO_AUTH');
+  assert.equal(await codeOf(stranger.set('/ring', bytes)), 'NO_AUTH');
+  await restart('replica1');
+  await cluster.client('replica1').increment('count', 1n);
 });
