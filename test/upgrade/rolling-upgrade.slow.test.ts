@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, afterEach, before, describe, it, type TestContext } from 'node:test';
+import { after, before, describe, it, type TestContext } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
 import { QuorateClient } from '../../src/client/index.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
@@ -61,6 +61,7 @@ describeInPrivateNetwork(
   `a rolling upgrade from ${latestRelease} and a full rollback, on a network address`,
   {
     url: import.meta.url,
+    concurrency: 2,
     skip: skipWithoutRelease(latestRelease),
     prepare: () => releaseProgram(latestRelease),
   },
@@ -70,16 +71,14 @@ describeInPrivateNetwork(
 /** Follows the upgrade steps of the changelog. */
 function describeNetworkUpgrade(): void {
   const release = releases.at(-1) ?? assert.fail();
-  const ports = [9090, 9091, 9092];
   const steps = (['new', 'old'] as const).flatMap((build) =>
-    ports.map((_, index): Step => [`replica${index}`, build]),
+    [0, 1, 2].map((index): Step => [`replica${index}`, build]),
   );
-  let cluster: UpgradeCluster;
-  afterEach(() => cluster.stop());
 
   it('needs QUORATE_INSECURE without users, which the old release ignores', async (t) => {
     const env: Record<string, string> = {};
-    cluster = new UpgradeCluster(release, ports, { host: networkHost, env });
+    const cluster = new UpgradeCluster(release, [9090, 9091, 9092], { host: networkHost, env });
+    t.after(() => cluster.stop());
     await cluster.start();
     await cluster.stopNode('replica0');
     await assert.rejects(cluster.restartAs('replica0', 'new'), /set QUORATE_INSECURE=true/);
@@ -92,7 +91,8 @@ function describeNetworkUpgrade(): void {
 
   it('needs nothing new with users, and the old release restores the new snapshots', async (t) => {
     const args: string[] = [];
-    cluster = new UpgradeCluster(release, ports, { host: networkHost, args });
+    const cluster = new UpgradeCluster(release, [9093, 9094, 9095], { host: networkHost, args });
+    t.after(() => cluster.stop());
     const users = join(cluster.folder.path, 'users.txt');
     writeFileSync(users, 'user tester admin\n');
     args.push(`--users=${users}`);
@@ -120,7 +120,8 @@ async function restoreOnOldRelease(cluster: UpgradeCluster): Promise<void> {
   }
   await Promise.all(names.map((node) => cluster.restartAs(node, 'old', '--restore')));
   await cluster.untilMet();
-  assert.equal((await cluster.clientOf('replica1').increment('restored', 1n)).value, 2n);
+  const { value } = await cluster.clientOf('replica1').increment('restored', 1n);
+  assert.deepEqual(value, { kind: 'text', text: '2' });
 }
 
 /** The cases share a cluster, because aging its keys is slow. Exactly one of them uses TLS. */
