@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, it, type TestContext } from 'node:test';
+import { after, afterEach, before, describe, it, type TestContext } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
 import { QuorateClient } from '../../src/client/index.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
@@ -61,7 +61,6 @@ describeInPrivateNetwork(
   `a rolling upgrade from ${latestRelease} and a full rollback, on a network address`,
   {
     url: import.meta.url,
-    concurrency: 2,
     skip: skipWithoutRelease(latestRelease),
     prepare: () => releaseProgram(latestRelease),
   },
@@ -71,14 +70,16 @@ describeInPrivateNetwork(
 /** Follows the upgrade steps of the changelog. */
 function describeNetworkUpgrade(): void {
   const release = releases.at(-1) ?? assert.fail();
+  const ports = [9090, 9091, 9092];
   const steps = (['new', 'old'] as const).flatMap((build) =>
-    [0, 1, 2].map((index): Step => [`replica${index}`, build]),
+    ports.map((_, index): Step => [`replica${index}`, build]),
   );
+  let cluster: UpgradeCluster;
+  afterEach(() => cluster.stop());
 
   it('needs QUORATE_INSECURE without users, which the old release ignores', async (t) => {
     const env: Record<string, string> = {};
-    const cluster = new UpgradeCluster(release, [9090, 9091, 9092], { host: networkHost, env });
-    t.after(() => cluster.stop());
+    cluster = new UpgradeCluster(release, ports, { host: networkHost, env });
     await cluster.start();
     await cluster.stopNode('replica0');
     await assert.rejects(cluster.restartAs('replica0', 'new'), /set QUORATE_INSECURE=true/);
@@ -89,10 +90,11 @@ function describeNetworkUpgrade(): void {
     await assert.rejects(cluster.restart('replica0', '--insecure'), /insecure/);
   });
 
-  it('needs nothing new with users, and the old release restores the new snapshots', async (t) => {
+  it('needs nothing new with users, and the old release restores the new snapshots', {
+    skip: skipUnlessLong,
+  }, async (t) => {
     const args: string[] = [];
-    const cluster = new UpgradeCluster(release, [9093, 9094, 9095], { host: networkHost, args });
-    t.after(() => cluster.stop());
+    cluster = new UpgradeCluster(release, ports, { host: networkHost, args });
     const users = join(cluster.folder.path, 'users.txt');
     writeFileSync(users, 'user tester admin\n');
     args.push(`--users=${users}`);

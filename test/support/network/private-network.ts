@@ -32,17 +32,16 @@ interface SuiteOptions {
   /** The `import.meta.url` of the test file, which may have only one such suite. */
   readonly url: string;
   readonly skip?: string | false;
-  readonly concurrency?: number;
   /** Runs first, outside the namespace. */
   readonly prepare?: () => void;
 }
 
 export function describeInPrivateNetwork(
   name: string,
-  { url, skip: ownSkip = false, concurrency = 1, prepare }: SuiteOptions,
+  { url, skip: ownSkip = false, prepare }: SuiteOptions,
   define: () => void,
 ): void {
-  if (isInPrivateNetwork) return void describe(name, { concurrency }, define);
+  if (isInPrivateNetwork) return void describe(name, define);
   const skip =
     ownSkip ||
     skipWithoutLinux ||
