@@ -173,6 +173,7 @@ it('reports a root that predates the password, until the printed commands close 
   const [warning = '', ...others] = await warnings();
   assert.match(warning, /without the password can change \/quorate/);
   assert.deepEqual(others, []);
+  assert.ok(cluster.nodes.node('replica0').stderr.includes('without the password can change'));
 
   const commands = [...warning.matchAll(/"(.*?)"/g)].map(([, command]) => `${command}\n`);
   const { java, classPath } = zookeeperInstallation() ?? assert.fail();
