@@ -11,6 +11,7 @@
  *              aged: no call fails in 30 days with default settings
  *              procedures: imports, backups, restores, rebuilds and ring changes under load and faults
  *              startup: late first starts, boots without the data volume, clones, and wiped clusters
+ *              restarts: no intact node is refused after crashes, compaction, rebuilds and restores
  *              incidents: outages and mistakes, after which an operator follows the printed advice
  *              all: every mode, with the minimum numbers of seeds in test/simulation/sweep.ts
  *   --from N   the first seed; derived from QUORATE_TEST_SEED if that is set, and otherwise 0

@@ -1,7 +1,52 @@
 /** Mutants that trust an unverified peer, message or disk. */
 import type { Mutant, ScenarioMutant } from './mutant.ts';
 
+const oldCopies = 'test/scenarios/storage/old-copies.slow.test.js';
+
 export const identityScenarioMutants: readonly ScenarioMutant[] = [
+  {
+    name: 'forgets the journal frames of its peers when it restarts',
+    edits: [{ file: 'src/server/peers/link-set.js', find: 'seenFrames.save(node);', replace: '' }],
+    test: [oldCopies, 'although that peer has restarted'],
+  },
+  {
+    name: 'accepts a replaced directory once the refusing peer is down',
+    edits: [
+      {
+        file: 'src/server/peers/identity/handshake.js',
+        find: " || fault === 'replaced'",
+        replace: '',
+      },
+    ],
+    test: [oldCopies, 'a peer that missed the rebuild'],
+  },
+  {
+    name: 'resumes a rebuild in a refused directory',
+    edits: [
+      {
+        file: 'src/server/storage/directory/open-directory.js',
+        find: ' && !isRefused',
+        replace: '',
+      },
+    ],
+    test: [oldCopies, 'holds an unfinished rebuild'],
+  },
+  {
+    name: 'keeps refusing old copies whose loss the operator has accepted',
+    edits: [
+      {
+        file: 'src/server/node/superseded-directory.js',
+        find: '[distantMark(marks.at(-1) ?? 0n, random.uint64())]',
+        replace: 'marks',
+      },
+    ],
+    test: [oldCopies, 'brings back two of three'],
+  },
+  {
+    name: 'lets a clone that never served outdate its original',
+    edits: [{ file: 'src/server/node/engine.js', find: 'this.#markTimer && ', replace: '' }],
+    test: [oldCopies, 'a clone that never served'],
+  },
   {
     name: 'accepts a future version from one unverified message',
     edits: [
@@ -102,6 +147,54 @@ export const identityScenarioMutants: readonly ScenarioMutant[] = [
 ];
 
 export const identityMutants: readonly Mutant[] = [
+  {
+    name: 'accepts a disk image from after the last data mark',
+    mode: 'incidents',
+    edits: [
+      {
+        file: 'src/server/peers/identity/seen-frames.js',
+        find: 'frame < seen.frame',
+        replace: 'false',
+      },
+    ],
+    profile: { nodes: 3, replicationFactor: 3, incident: 'old disk' },
+  },
+  {
+    name: 'accepts a refused copy once the refusing peer is unreachable',
+    mode: 'incidents',
+    edits: [
+      {
+        file: 'src/server/node/engine.js',
+        find: 'isSuperseded && disk.ownData.supersede()',
+        replace: 'false',
+      },
+    ],
+    profile: { nodes: 3, replicationFactor: 3, incident: 'old disk' },
+  },
+  {
+    name: 'compares the journal of a rebuilt directory with that of its predecessor',
+    mode: 'restarts',
+    edits: [
+      {
+        file: 'src/server/peers/identity/seen-frames.js',
+        find: ' || !marks.includes(seen.mark)',
+        replace: '',
+      },
+    ],
+    profile: {},
+  },
+  {
+    name: 'reports a journal frame before it is durable',
+    mode: 'restarts',
+    edits: [
+      {
+        file: 'src/server/storage/tables/journaled-tables.js',
+        find: 'await this.#journal.append(changes);',
+        replace: 'this.#appliedFrame++; await this.#journal.append(changes);',
+      },
+    ],
+    profile: {},
+  },
   {
     name: 'votes after a peer has refused its data',
     mode: 'incidents',

@@ -48,6 +48,14 @@ export class AdvisedOperator {
     });
   }
 
+  /** The refusals of nodes that have never lost their data. */
+  get falseRefusals(): readonly string[] {
+    const damaged = [...this.lostDisks, ...this.#rebuilding];
+    return this.#cluster.refusals.filter(
+      (refusal) => !damaged.some((node) => refusal.startsWith(`${node}: `)),
+    );
+  }
+
   note(event: string): void {
     this.log.push(`at ${Math.round(this.#cluster.time.nowMs)} ms ${event}`);
   }

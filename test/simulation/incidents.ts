@@ -65,7 +65,7 @@ export async function runIncidentSeed(options: RunOptions): Promise<RunOutcome> 
   await time.settle(load);
   if (problems.length === 0) problems.push(...(await idleProblems(cluster)));
   const { calls } = recorder;
-  problems.unshift(...problemsOf(calls), ...cluster.audit.problems());
+  problems.unshift(...problemsOf(calls), ...operator.falseRefusals, ...cluster.audit.problems());
   if (problems.length > 0) problems.push(`${incident}:\n    ${operator.log.join('\n    ')}`);
   return { problems, calls, operations: calls.length, hash: trace.hash, faults: [] };
 }

@@ -3,6 +3,7 @@ import { runDenseSeed } from './dense.ts';
 import { runIncidentSeed } from './incidents.ts';
 import { runLivenessSeed } from './liveness.ts';
 import { runProceduresSeed } from './procedures.ts';
+import { runRestartsSeed } from './restarts.ts';
 import { runSeed } from './run-seed.ts';
 import { runStartupSeed } from './startup.ts';
 import { runTypedSeed } from './typed.ts';
@@ -16,6 +17,7 @@ export const modes = {
   aged: runAgedSeed,
   procedures: runProceduresSeed,
   startup: runStartupSeed,
+  restarts: runRestartsSeed,
   incidents: runIncidentSeed,
 } as const;
 

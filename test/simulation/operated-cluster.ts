@@ -43,6 +43,8 @@ export class OperatedCluster extends SimulatedCluster {
   readonly machines = new MachineAddresses(this.names);
   /** The nodes that start with `--host` and `--join`, to announce a new address. */
   readonly announcing = new Set<string>();
+  /** The nodes whose next start passes `--accept-lost-records`. */
+  readonly acceptingLoss = new Set<string>();
   /** The error with which a refused node exits. */
   readonly exitMessages = new Map<string, string>();
   readonly #options: SimulatedClusterOptions;
@@ -145,6 +147,11 @@ export class OperatedCluster extends SimulatedCluster {
     this.#resourcesOf(node).disk.ownData.mark(this.random.uint64());
   }
 
+  /** Records a refusal in the directory of a node that has not stopped yet. */
+  supersede(node: string): void {
+    this.#resourcesOf(node).disk.ownData.supersede();
+  }
+
   protected override onRefused(node: string, message: string): void {
     this.exitMessages.set(node, message);
     super.onRefused(node, message);
@@ -173,6 +180,7 @@ export class OperatedCluster extends SimulatedCluster {
           { ...context, files, onDiskFailure, joinCluster, replicasFile },
           {
             ...{ node, mode, hintLimits, replicationFactor, ...flags },
+            acceptsLoss: this.acceptingLoss.delete(node),
             clusterName: simulatedClusterName,
             dataDirectory: dataPath,
             partitioner: partitioner?.name,
@@ -184,6 +192,8 @@ export class OperatedCluster extends SimulatedCluster {
       })
       .catch((error: unknown) => {
         if (isTold || /add --join/.test(String(error))) this.#toldToJoin.add(node);
+        if (/old copy/.test(String(error)))
+          this.onRefused(machine, QuorateError.from(error).message);
         throw error;
       });
     this.#resources.set(machine, resources);

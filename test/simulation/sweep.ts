@@ -17,6 +17,7 @@ export const allModes: readonly SweepPart[] = [
   { mode: 'liveness', seedsMin: 20 },
   { mode: 'procedures', seedsMin: 20 },
   { mode: 'startup', seedsMin: 30 },
+  { mode: 'restarts', seedsMin: 10 },
   { mode: 'incidents', seedsMin: 110 },
   { mode: 'safety', hasZones: true, seedsMin: 5 },
   { mode: 'liveness', hasZones: true, seedsMin: 5 },

@@ -239,6 +239,8 @@ export class SimulatedCluster {
       { ...engineOptionsOf(this.#options, node), incarnation },
     );
     if (this.#options.isAudited) this.audit.observe(engine, host, disk.ownData.origin.id);
+    if (opened.entryOf === undefined)
+      engine.parts.links.onDataRefused(({ message }) => this.onRefused(machine, message));
     this.onEngine(engine, host);
     this.#running.set(machine, { host, engine, zookeeper, diskQueue: disk.diskQueue });
     this.network.attach(machine, { host, accept: (channel) => engine.parts.links.accept(channel) });

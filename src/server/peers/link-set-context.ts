@@ -4,6 +4,7 @@ import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { FrameDialer } from './codecs/frames.ts';
 import type { ClusterJoiningContext } from './identity/cluster-joining.ts';
 import type { PeerDataStore } from './identity/data-history.ts';
+import type { SeenFrames } from './identity/seen-frames.ts';
 import type { HelloContext } from './own-hello.ts';
 import type { PeerLinkContext } from './peer-link.ts';
 
@@ -19,5 +20,6 @@ export interface LinkSetContext
   /** Called with each heartbeat of a live peer. */
   readonly onHeartbeatStats?: (heartbeatStats: HeartbeatStats) => void;
   readonly peerData: PeerDataStore;
+  readonly seenFrames: SeenFrames;
   readonly dialerOf: (node: string) => FrameDialer;
 }

@@ -18,7 +18,7 @@ import {
 import { findCorruptRow, metaRows } from '../../../src/server/storage/tables/meta-rows.ts';
 import type { Tables } from '../../../src/server/storage/tables/tables.ts';
 import type { SeededRandom } from '../simulated-time.ts';
-import type { SimulatedFile } from './simulated-file.ts';
+import { pageBytes, type SimulatedFile } from './simulated-file.ts';
 import { type FlushMs, SimulatedFileSystem } from './simulated-file-system.ts';
 
 export const simulatedClusterName = 'simulated';
@@ -153,6 +153,14 @@ export class SimulatedDisk {
   copyTables(): FolderCopy {
     const names: readonly string[] = [dataFileName, journalFileName];
     return new Map([...this.copyFolder(dataPath)].filter(([name]) => names.includes(name)));
+  }
+
+  /** Drops the free pages of a stopped node's database, as `quorate compact` does. */
+  compact(): void {
+    const file = this.#fileSystem.volume.find(join(dataPath, dataFileName));
+    if (file?.database === undefined) return;
+    file.size = Math.ceil(file.database.usedBytes / pageBytes) * pageBytes;
+    file.database.allocatedBytes = file.size;
   }
 
   /** Copies files into the data directory of a stopped node. */

@@ -212,7 +212,15 @@ export interface Hello {
     | number
     | undefined;
   /** Whether the node has a users file. */
-  hasUsers?: boolean | undefined;
+  hasUsers?:
+    | boolean
+    | undefined;
+  /** The number of the newest durable journal frame. Absent without a data directory, and up to version 1.0.2. */
+  lastFrame?:
+    | number
+    | undefined;
+  /** The value of last_frame when this process opened the data directory. */
+  openedFrame?: number | undefined;
 }
 
 /** The software that a node runs. */
@@ -263,7 +271,11 @@ export interface Refusal {
   /** Human-readable description that includes both mismatched values. */
   message: string;
   /** Set if an address caused the refusal. */
-  addressFault?: AddressFault | undefined;
+  addressFault?:
+    | AddressFault
+    | undefined;
+  /** Set if the refusing node has seen a newer copy or a successor of the caller's data directory. */
+  isSuperseded?: boolean | undefined;
 }
 
 /** The closed set of reasons. */
@@ -357,6 +369,8 @@ export interface NodeNews {
     | undefined;
   /** The members that the node cannot reach. */
   downPeers: string[];
+  /** See Hello.last_frame. Absent until the node has begun to serve clients. */
+  lastFrame?: number | undefined;
 }
 
 /** A node's warnings, and the settings that its peers compare with their own. */
@@ -1844,6 +1858,8 @@ function createBaseHello(): Hello {
     isRestored: false,
     snapshotTimeMs: undefined,
     hasUsers: undefined,
+    lastFrame: undefined,
+    openedFrame: undefined,
   };
 }
 
@@ -1927,6 +1943,12 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.hasUsers !== undefined) {
       writer.uint32(168).bool(message.hasUsers);
+    }
+    if (message.lastFrame !== undefined) {
+      writer.uint32(177).double(message.lastFrame);
+    }
+    if (message.openedFrame !== undefined) {
+      writer.uint32(185).double(message.openedFrame);
     }
     return writer;
   },
@@ -2114,6 +2136,22 @@ export const Hello: MessageFns<Hello> = {
             message.hasUsers = reader.bool();
             continue;
           }
+          case 22: {
+            if (tag !== 177) {
+              break;
+            }
+
+            message.lastFrame = reader.double();
+            continue;
+          }
+          case 23: {
+            if (tag !== 185) {
+              break;
+            }
+
+            message.openedFrame = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2159,6 +2197,8 @@ export const Hello: MessageFns<Hello> = {
     message.isRestored = object.isRestored ?? false;
     message.snapshotTimeMs = object.snapshotTimeMs ?? undefined;
     message.hasUsers = object.hasUsers ?? undefined;
+    message.lastFrame = object.lastFrame ?? undefined;
+    message.openedFrame = object.openedFrame ?? undefined;
     return message;
   },
 };
@@ -2493,7 +2533,7 @@ export const ReplicaStanding: MessageFns<ReplicaStanding> = {
 };
 
 function createBaseRefusal(): Refusal {
-  return { reason: 0, message: "", addressFault: undefined };
+  return { reason: 0, message: "", addressFault: undefined, isSuperseded: undefined };
 }
 
 export const Refusal: MessageFns<Refusal> = {
@@ -2506,6 +2546,9 @@ export const Refusal: MessageFns<Refusal> = {
     }
     if (message.addressFault !== undefined) {
       writer.uint32(24).int32(message.addressFault);
+    }
+    if (message.isSuperseded !== undefined) {
+      writer.uint32(32).bool(message.isSuperseded);
     }
     return writer;
   },
@@ -2547,6 +2590,14 @@ export const Refusal: MessageFns<Refusal> = {
             message.addressFault = reader.int32() as any;
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.isSuperseded = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2567,6 +2618,7 @@ export const Refusal: MessageFns<Refusal> = {
     message.reason = object.reason ?? 0;
     message.message = object.message ?? "";
     message.addressFault = object.addressFault ?? undefined;
+    message.isSuperseded = object.isSuperseded ?? undefined;
     return message;
   },
 };
@@ -2747,6 +2799,7 @@ function createBaseNodeNews(): NodeNews {
     health: undefined,
     operatorReport: undefined,
     downPeers: [],
+    lastFrame: undefined,
   };
 }
 
@@ -2781,6 +2834,9 @@ export const NodeNews: MessageFns<NodeNews> = {
     }
     for (const v of message.downPeers) {
       writer.uint32(162).string(v!);
+    }
+    if (message.lastFrame !== undefined) {
+      writer.uint32(169).double(message.lastFrame);
     }
     return writer;
   },
@@ -2862,6 +2918,14 @@ export const NodeNews: MessageFns<NodeNews> = {
             message.downPeers.push(reader.string());
             continue;
           }
+          case 21: {
+            if (tag !== 169) {
+              break;
+            }
+
+            message.lastFrame = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2893,6 +2957,7 @@ export const NodeNews: MessageFns<NodeNews> = {
       ? OperatorReport.fromPartial(object.operatorReport)
       : undefined;
     message.downPeers = object.downPeers?.map((e) => e) || [];
+    message.lastFrame = object.lastFrame ?? undefined;
     return message;
   },
 };

@@ -23,7 +23,7 @@ export interface NodeState {
 export interface Provenance {
   /** Random cluster id, 32 hexadecimal digits; empty until the node has joined a cluster. */
   readonly clusterId: string;
-  /** The data ids that this data replaced through rebuilds, oldest first. */
+  /** The data IDs that may never return, oldest first: those that rebuilds replaced, or this data's own. */
   readonly replaced: readonly string[];
   /** Recent 64-bit history markers, oldest first. A stale copy is missing the latest ones. */
   readonly marks: readonly bigint[];

@@ -1,0 +1,32 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import { allTokens } from '../../model/token-set.ts';
+import { distantMark } from '../peers/identity/data-history.ts';
+import { oldCopyAdvice } from '../peers/identity/founding-advice.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { OpenDirectory } from './disk.ts';
+
+/**
+ * Refuses a directory that a peer has refused as outdated, unless the operator accepts the loss. See rule 8 in
+ * `peers/identity/data-history.ts`.
+ *
+ * @throws QuorateError CONFIGURATION
+ */
+export async function checkSuperseded(
+  { logger, node, random }: Omit<NodeContext, 'ring'>,
+  { dataId, stateFile }: OpenDirectory,
+  acceptsLoss = false,
+): Promise<void> {
+  const state = stateFile.read();
+  const { clusterId, marks, replaced } = state.provenance;
+  if (!replaced.includes(dataId)) return;
+  const message = `${node} has an old copy of its data directory, which a peer has refused: ${oldCopyAdvice}`;
+  if (!acceptsLoss) throw new QuorateError('CONFIGURATION', { node }, message);
+  logger.warn('accepting an old copy of the data directory: acknowledged writes may be lost');
+  const provenance = {
+    clusterId,
+    replaced: replaced.filter((id) => id !== dataId),
+    marks: [distantMark(marks.at(-1) ?? 0n, random.uint64())],
+  };
+  // As in a snapshot, an unclean stop with writes on all tokens makes the replicas repair each other.
+  await stateFile.write({ ...state, provenance, isClean: false, writing: allTokens });
+}
