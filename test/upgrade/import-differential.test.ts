@@ -33,7 +33,7 @@ const ambiguities: readonly (readonly [cause: RegExp, sign: RegExp])[] = [
   [/may have escapes|has escapes/, /\\/],
   [/its format is ambiguous/, /^.*(=|[,;|].* {2}| {2}.*[,;|])/],
   [/may not be meant for Java/, /=['"]/],
-  [/key may extend/, /\S {2}\S.* {2}/],
+  [/lacks expiry times and kinds/, /^\S.{23,} {2}/],
   [/may be one record/, /^\{.*\}\n$/],
   [/may be encoded in base64/, /"flags":0/],
 ];

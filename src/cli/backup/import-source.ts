@@ -165,7 +165,7 @@ export class ImportSource {
       const mapLegacy = await legacyMapperFor(input, options);
       return (context) => readJsonLines(input.chunks(), mapLegacy, context);
     }
-    if (format === 'list') return () => readListOutput(input.chunks(), isDetected);
+    if (format === 'list') return () => readListOutput(input.chunks());
     if (format === 'env' || format === 'properties') {
       const bytes = await input.readAll(envMebibytesMax);
       return () => [(format === 'env' ? readEnv : readProperties)(bytes, isDetected)];

@@ -90,6 +90,9 @@ function readValue(fields: Fields): PlainValue | undefined | string {
   return bytes === undefined ? 'its value is not base64' : { kind, bytes };
 }
 
+/** Removing `text` is no remedy, because only `text` has every digit of a long number. */
+export const textDiffers = 'its value and text differ (make the same edit in both)';
+
 /** `text` is what gets stored, so an edit of `value` alone would be lost. */
 function readJson(json: unknown, text: unknown): PlainValue | string {
   try {
@@ -97,7 +100,7 @@ function readJson(json: unknown, text: unknown): PlainValue | string {
     if (typeof text !== 'string') return { kind: 'json', json, text: canonical };
     if (text.length > valueBytesMax) return `its text exceeds the limit of ${valueBytesMax} bytes`;
     if (JSON.stringify(JSON.parse(text)) === canonical) return { kind: 'json', json, text };
-    return 'its value and text differ (remove text after editing value)';
+    return textDiffers;
   } catch {
     return 'its JSON is invalid or nested too deeply';
   }

@@ -36,7 +36,8 @@ const unambiguous: readonly (readonly [name: string, text: string, values: Value
   ['in', 'key,value\na,1\nb,"id;name;value"\n', { a: '1', b: 'id;name;value' }],
   ['in', 'key,value\na,x;y\nb,x;z\n', { a: 'x;y', b: 'x;z' }],
   ['in.tsv', 'a\t1\nb\tid,name,value\nc\tx,y,z\n', { a: '1', b: 'id,name,value', c: 'x,y,z' }],
-  ['in', 'key,value\na, 1\nb,2\nc,3\n', { a: ' 1', b: '2', c: '3' }],
+  ['in', 'key, value\na, 1\nb,2\n', { a: '1', b: '2' }],
+  ['in', 'key,value,note,\na,1,\nb,2,x,\n', { a: '1', b: '2' }],
   ['in', 'key,value\na,"Dear Ann,\nThanks, Bob"\n', { a: 'Dear Ann,\nThanks, Bob' }],
   ['in', 'key,value\na,"C:\\"\nb,"\\""x\\"""\n', { a: 'C:\\', b: '\\"x\\"' }],
   ['in', 'key,value\na,{"t":"x\\"y"}\nb,5" disk\n', { a: '{"t":"x\\"y"}', b: '5" disk' }],
@@ -44,7 +45,7 @@ const unambiguous: readonly (readonly [name: string, text: string, values: Value
   ['in.tsv', 'Doe, Jane\t42\n', { 'Doe, Jane': '42' }],
   ['in.tsv', 'key\tvalue\tnote\na\t30\t"s, not ms"\n', { a: '30' }],
   ['in', 'key\tvalue\na\t"all:\n\tmake"\n', { a: 'all:\n\tmake' }],
-  ['in', 'key\tvalue\na\t"x"\nb\t5" disk\n', { a: '"x"', b: '5" disk' }],
+  ['in', 'key\tvalue\na\tC:\\Users\nb\t5" disk\n', { a: 'C:\\Users', b: '5" disk' }],
   ['in', `${longKey}=1  # note\n`, { [longKey]: '1' }],
   ['in.env', "B=`a\\`b`\nC='$\x7bD}'\n", { B: 'a\\`b', C: '$\x7bD}' }],
   ['in', 'key,value\na,1\nb,sku|id|name|value\n', { a: '1', b: 'sku|id|name|value' }],
@@ -119,6 +120,18 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
     'key\tvalue\tnote\na\t"1\n2"\tx\nb\t27" disk\ty\n',
     [tsv, { a: '1\n2', b: '27" disk' }],
   ],
+  ['in', 'key\tvalue\na\t"x"\nb\t5" disk\n', [unquoted, { a: '"x"', b: '5" disk' }]],
+  ['in.tsv', '"a"\t"{\\"b\\":1}"\n"c"\t"2"\n'],
+  ['in.tsv', "a\tx\\ny\nb\tit\\'s\n", [{ format: 'escaped' }, { a: 'x\ny', b: "it's" }]],
+  ['in.tsv', 'a\tx\\ny\nb\t\\q\n', [unquoted, { a: 'x\\ny', b: '\\q' }]],
+  ['in', 'key,value\na, 1\nb,2\n', [csv, { a: ' 1', b: '2' }]],
+  ['in', 'key,value, note\na, 1,x\n', [csv, { a: ' 1' }]],
+  ['in', 'key,value,ttl_seconds\na,1,\nb,1,50,\n', [csv, { a: '1', b: '1' }]],
+  ['in', 'key|value|saved\na|Welcome\nback|today\n', [unquoted, { a: 'Welcome', back: 'today' }]],
+  ['in', `${'a'.padEnd(26)}1\n`, [{ format: 'list' }, { a: '1' }]],
+  ['in', '[{"key":"a","flags":0,"ttl_seconds":60,"value":"1234"}]', [json, { a: '1234' }]],
+  ['in', '[{"key":"a","flags":0,"value":"1234","ttl_seconds":60}]', [json, { a: '1234' }]],
+  ['in', etcd(',"value":"MQ==","exptime":60'), [drop, { a: '1' }]],
   ['in', 'auth0|17,admin\n', [{ delimiter: ',' }, { 'auth0|17': 'admin' }]],
   [
     'in',
@@ -246,6 +259,13 @@ describe('an import', () => {
     const { entries, code, messages } = await read('in', 'a,1\nb,2\nname,value\nc,3\n', options);
     assert.deepEqual([entries.length, code], [0, 4]);
     assert.match(messages, /remove the rows above the header/);
+  });
+
+  it('rejects a repeated header and the rule of a table', async () => {
+    for (const text of ['key,value\na,1\nValue,Key\n', 'key|value\n---|---\na|1\n']) {
+      const { values, code } = await read('in', text);
+      assert.deepEqual([values, code], [{ a: '1' }, 4], text);
+    }
   });
 
   it('says which lines it skips, and that a file has no header', async () => {

@@ -15,6 +15,8 @@ type Pairs = readonly (readonly [key: string, value: string])[];
 
 interface Writer {
   readonly print: (pairs: Pairs) => string | Promise<string>;
+  /** The options without which the output is always refused. */
+  readonly given?: Partial<SourceOptions>;
   /** The options with which the output must always round-trip; absent if the output is lossy. */
   readonly options?: Partial<SourceOptions>;
   /** Text that the tool cannot write in a way that any reader could recognize. */
@@ -73,7 +75,7 @@ const writers: Readonly<Record<string, Writer>> = {
   },
   'quorate list -o json': { print: list('json'), options: {} },
   'quorate list -o raw': { print: list('raw') },
-  'quorate list': { print: list('table') },
+  'quorate list': { print: list('table'), given: { format: 'list' } },
   'a JSON object': {
     print: (pairs) => sequence([Object.fromEntries(pairs)], 0),
     options: { format: 'json' },
@@ -131,7 +133,7 @@ const folder = temporaryFolder();
 after(() => folder.remove());
 
 describe('an import round-trips or refuses its input', () => {
-  for (const [name, { print, options, unwritable }] of Object.entries(writers)) {
+  for (const [name, { print, given, options, unwritable }] of Object.entries(writers)) {
     it(name, async () => {
       const pair = fc.tuple(keys, values).filter((each) => !unwritable?.test(each.join('\0')));
       const tables = fc.uniqueArray(pair, { minLength: 1, maxLength: 3, selector: ([key]) => key });
@@ -140,7 +142,7 @@ describe('an import round-trips or refuses its input', () => {
         const text = await print(pairs);
         const expected = Object.fromEntries(pairs);
         const path = join(folder.path, 'input');
-        const detected = await readImport(path, text);
+        const detected = await readImport(path, text, given);
         const isAccepted = detected.code === 0;
         if (isAccepted) accepted++;
         // A refusal may keep other rows, but none of them may be altered.

@@ -37,7 +37,6 @@ describe('import formats', () => {
     "jq '.[]' of pairs": indented(Object.entries(expected)),
     "jq -c '.[]' of pairs": lines(Object.entries(expected)),
     'list -o json': lines(pairs.map((pair) => ({ ...pair, found: true, kind: 'text' }))),
-    'a list table': pairs.map(({ key, value }) => `${key.padEnd(24)}  ${value}\n`).join(''),
     '.env': `# settings\nzip=1\nexport city='${expected.city}'\n\nzip = 007 # note\n`,
     Consul: JSON.stringify(
       pairs.map(({ key, value }) => ({
@@ -59,6 +58,11 @@ describe('import formats', () => {
       }
     });
   }
+
+  it('rejects a list table whose rows end in carriage returns', async () => {
+    const { messages } = await read(`${'a'.padEnd(24)}  1\r`.repeat(2), { format: 'list' });
+    assert.match(messages, /line 1 .* several rows/);
+  });
 
   it('reads UTF-16 without a byte order mark only if it is named', async () => {
     for (const key of ['city', 'город']) {
@@ -216,7 +220,7 @@ describe('import formats', () => {
     for (const [text, value] of [
       ['key\tvalue\na\t"x\ny"\n', 'x\ny'],
       ['"key"\t"value"\n"a"\t"x"\n', 'x'],
-      ['key\tvalue\na\t"x" or "y""\n', '"x" or "y""'],
+      ['key\tvalue\na\tx or "y""\n', 'x or "y""'],
       ['key\tvalue\na\tC:\\Users\\tom\n', 'C:\\Users\\tom'],
       ['a\tx, y\n', 'x, y'],
     ] as const) {
@@ -230,7 +234,6 @@ describe('import formats', () => {
     ['key,value\na,1\nb,"open\nc,3\n', /line 3: a quote is not closed/],
     [Buffer.from('key,value\na,\xfc\n', 'latin1'), /line 2 .* not UTF-8/],
     ['key,value,ttl\na,1,soon\n', /line 2: its TTL is invalid/],
-    [`${'a'.padEnd(24)}  1\r`.repeat(2), /line 1 .* several rows/],
     [`${'key'.padEnd(20)}  token  version  expires  value\n`, /use entries -o json/],
     ['Option,Value\na,1\n', /"Option,Value" may be a header/],
     ['config_key,value\na,1\n', /may be a header/],

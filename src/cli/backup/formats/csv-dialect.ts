@@ -15,7 +15,17 @@ import { alteredValue } from './list-output.ts';
 export type CsvDialect = 'quoted' | 'unquoted' | 'escaped';
 
 const escapes: ReadonlyMap<string, string> = new Map(
-  Object.entries({ '\\': '\\', t: '\t', n: '\n', r: '\r', b: '\b', f: '\f', v: '\v', 0: '\0' }),
+  Object.entries({
+    '\\': '\\',
+    "'": "'",
+    t: '\t',
+    n: '\n',
+    r: '\r',
+    b: '\b',
+    f: '\f',
+    v: '\v',
+    0: '\0',
+  }),
 );
 
 /** How databases write NULL in the escaped dialect. */
@@ -81,7 +91,7 @@ async function isQuoted(input: ImportInput, layout: CsvLayout, plain: Survey): P
   const { fits, mergedLine } = await survey(input, layout, strict);
   if (fits && (!plain.fits || (plain.hasDoubledQuote && !mergedLine))) return true;
   if (fits && !plain.hasQuotedPair && !mergedLine) return false;
-  if (!fits && plain.fits) {
+  if (!fits && plain.fits && !plain.hasQuotedPair) {
     // A writer may quote only the cells that span lines, and leave other quotes as they are.
     const relaxed = await survey(input, layout, {});
     if (!relaxed.fits || !relaxed.hasLineBreak) return false;
@@ -137,13 +147,8 @@ class Survey {
   mergedLine: number | undefined;
   /** A key or value that `quorate list` may have altered. */
   listLine: number | undefined;
-  #backslashLine: number | undefined;
-  #hasValidEscapes = true;
-
-  /** A key or value with a backslash, if all backslashes are valid escapes. */
-  get escapeLine(): number | undefined {
-    return this.#hasValidEscapes ? this.#backslashLine : undefined;
-  }
+  /** A key or value that may have escapes. */
+  escapeLine: number | undefined;
 
   add(row: Row, layout: CsvLayout): void {
     const { line, cells } = row;
@@ -160,9 +165,14 @@ class Survey {
     if (cells.some(hasStrayQuote)) this.strayLine ??= line;
     if (mayHideRows(row, layout)) this.mergedLine ??= line;
     if (alteredValue.test(pair.join('\t'))) this.listLine ??= line;
-    if (pair.some((cell) => cell.includes('\\'))) this.#backslashLine ??= line;
-    this.#hasValidEscapes &&= cells.every((cell = '') => unescapeCell(cell) !== undefined);
+    if (pair.some(mayHaveEscape)) this.escapeLine ??= line;
   }
+}
+
+/** Whether a cell has backslashes, and each is valid. MySQL puts one before a line break. */
+function mayHaveEscape(cell: string): boolean {
+  if (!cell.includes('\\')) return false;
+  return (unescapeCell(cell) ?? unescapeCell(`${cell}n`)) !== undefined;
 }
 
 function startsWithQuote(cell = ''): boolean {

@@ -53,7 +53,7 @@ export async function* rowsOf(
     delimiter,
     encoding: null,
     // A header such as "key, value" shows that spaces after the delimiter are padding.
-    ltrim: delimiter !== '\t' && header?.some((name) => name.startsWith(' ')) === true,
+    ltrim: delimiter !== '\t' && header?.slice(1).every((name) => /^( |$)/.test(name)) === true,
     ignore_last_delimiters: columnsMax,
     maxRecordSize: recordBytesMax,
   };

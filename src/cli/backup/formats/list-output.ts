@@ -5,14 +5,7 @@
 import { decodeText } from '../../../base/bytes.ts';
 import type { ImportedEntry } from '../../../client/transport/responses.ts';
 import { type Chunked, mapChunks } from './chunked.ts';
-import {
-  type ImportItem,
-  itemOf,
-  newEntry,
-  notUtf8,
-  tooLong,
-  UnreadableInput,
-} from './import-item.ts';
+import { type ImportItem, itemOf, newEntry, notUtf8, tooLong } from './import-item.ts';
 import { isBlank, linesOf } from './lines.ts';
 
 /** A table row: a key padded to 24 characters, two spaces, and the value. */
@@ -22,19 +15,16 @@ export const tableRow = /^(\S.{23,}?) {2}(.*)$/s;
 export const alteredValue =
   /\\[ntr]|\\x[0-9a-f]{2}|(^|\t)hex:[0-9a-f]*(\t|$)|… \(\d+ characters\)$/m;
 
-export function readListOutput(
-  chunks: AsyncIterable<Buffer>,
-  isDetected: boolean,
-): Chunked<ImportItem> {
+export function readListOutput(chunks: AsyncIterable<Buffer>): Chunked<ImportItem> {
   return mapChunks(linesOf(chunks), function* (lines) {
     for (const { bytes, number } of lines) {
       if (isBlank(bytes)) continue;
-      yield itemOf(number, bytes === undefined ? tooLong : readRow(bytes, number, isDetected));
+      yield itemOf(number, bytes === undefined ? tooLong : readRow(bytes));
     }
   });
 }
 
-function readRow(bytes: Buffer, line: number, isDetected: boolean): ImportedEntry | string {
+function readRow(bytes: Buffer): ImportedEntry | string {
   const row = decodeText(bytes)?.replace(/\r$/, '');
   if (row === undefined) return notUtf8;
   const raw = /^([^\t]+)\t([^\t]*)$/.exec(row);
@@ -43,12 +33,6 @@ function readRow(bytes: Buffer, line: number, isDetected: boolean): ImportedEntr
   if (row.includes('\r')) return 'it has several rows (end lines with a line feed)';
   if (padded === undefined || text === undefined) return 'it is not a key and a value';
   const key = raw === null ? padded.trimEnd() : padded;
-  // Only padding tells the separator from spaces in a long key or its value.
-  if (isDetected && raw === null && key === padded && /^ | {2}/.test(text)) {
-    throw new UnreadableInput(
-      `line ${line}: the key may extend past the first two spaces; use list -o json, or --format list to end it there`,
-    );
-  }
   if (raw === null && text === '(absent)') return 'it may be an absent key (use -o json)';
   if (!alteredValue.test(`${key}\t${text}`)) return newEntry(key, { kind: 'text', text });
   return 'list may have escaped or shortened it (use list -o json, or --format unquoted to import it literally)';
