@@ -48,6 +48,9 @@ function quotingDoubt(quoted: string, following: string): string | undefined {
     return `${quoteInput(following)} follows a closing quote: use the other kind of quotes, or write \\" inside double quotes`;
   }
   if (quoted.startsWith("'")) return undefined;
+  const [foreign] = foreignEscape.exec(quoted.replaceAll('\\\\', '')) ?? [];
+  if (foreign !== undefined)
+    return `${foreign} is an escape in JSON or a shell, but not here: type the character itself, or use single quotes to keep the backslash`;
   const sequences = new Set<string>();
   for (const [sequence] of quoted.matchAll(/\\./gs)) sequences.add(sequence);
   const used = [...sequences];
@@ -58,6 +61,7 @@ function quotingDoubt(quoted: string, following: string): string | undefined {
   return `${changed} is an escape inside double quotes, but this text seems to contain literal backslashes: use single quotes, or double each backslash`;
 }
 
+const foreignEscape = /\\(?:u[\da-fA-F]{4}|x[\da-fA-F]{2}|[/$])/;
 const windowsPath = /(?:^"[a-z]|\b[A-Z]):\\[ntr]\w/;
 
 const escapes: Readonly<Record<string, string>> = {

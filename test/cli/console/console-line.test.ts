@@ -466,6 +466,8 @@ describe('input that may not mean what it seems to', () => {
       'delete a — not b',
       'delete a (keep b too)',
       'delete a < b',
+      'delete my\\ key',
+      'delete a |grep b',
       'delete a 2> b',
       'delete a // see b',
       'put k --from-file=k.json',

@@ -35,10 +35,20 @@ describe('the words of a console line', () => {
       '"a\nb\\n"',
       '"\\\\host\\share"',
       "'it's'",
+      '"Z\\u00fcrich"',
+      '"http:\\/\\/db"',
+      '"pa\\$word"',
     ]) {
       assert.throws(() => splitWords(line), /is an escape|follows a closing quote/, line);
     }
-    for (const line of ['"a\\tb"', '"a:\\n b"', '"C:\\\\temp"', '"\\d+"', "'C:\\temp'"]) {
+    for (const line of [
+      '"a\\tb"',
+      '"a:\\n b"',
+      '"C:\\\\temp"',
+      '"\\d+"',
+      '"\\\\u00fc"',
+      "'C:\\temp'",
+    ]) {
       assert.equal(splitWords(line).length, 1);
     }
   });
