@@ -26,6 +26,8 @@ const titles: readonly RegExp[] = [
   /^peer(port)?$/,
 ];
 
+/** A lower number may be a year or a count. */
+const lowPortEnd = 2_100;
 const remarksTitle = /^(remarks?|comments?|notes?|description)$/i;
 const emptyCellPattern = /[,;][\s"]*([,;]|$)/;
 const hostPortPattern = /^(\[[^\]]*\]|[^:]+):([^:]+)$/;
@@ -60,7 +62,9 @@ export function replicaRows(file: string, path: string): readonly ReplicaRow[] {
 }
 
 function mayBeNode({ cells }: ReplicaRow): boolean {
-  return cells.some((cell, at) => (at > 1 && /^\d+$/.test(cell)) || /(\.\d+){3}/.test(cell));
+  const mayBePort = (cell: string, at: number) =>
+    (at > 1 && /^\d+$/.test(cell)) || (cells.length > 2 && Number.parseInt(cell, 10) >= lowPortEnd);
+  return cells.some((cell, at) => mayBePort(cell, at) || /(\.\d+){3}/.test(cell));
 }
 
 /**
@@ -68,7 +72,7 @@ function mayBeNode({ cells }: ReplicaRow): boolean {
  * rows have neither that host nor such a low port.
  */
 function findTitle(rows: readonly ReplicaRow[], header?: Header): ReplicaRow | undefined {
-  const hasLowPort = ({ cells }: ReplicaRow) => Number(cells[2]) < 2_100;
+  const hasLowPort = ({ cells }: ReplicaRow) => Number(cells[2]) < lowPortEnd;
   // Below a header, a row that is split into cells is a node.
   const isPhrase = ({ text }: ReplicaRow) =>
     /^[^\s,;]+ +(?!localhost )\w+ +\d+[\s,;]*$/.test(header ? text : cellsOf(text).join(' '));

@@ -91,7 +91,7 @@ function parseRow({ text: line, cells, source: place, zone }: ReplicaRow): NodeA
   const port = readPort(portText, place);
   const peerPort = peerPortText === undefined ? undefined : readPort(peerPortText, place);
   const bare = parseHost(host);
-  if (bare === undefined) {
+  if (bare === undefined || /^\d{2,}$/.test(bare)) {
     throw invalidLine(
       place,
       `${quote(host)} is not a valid host; use a host name or IP address, followed by the port`,
