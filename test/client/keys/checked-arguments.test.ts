@@ -111,6 +111,15 @@ describe('invalid arguments', () => {
     });
   }
 
+  it('may be inherited', async () => {
+    const options = Object.create({ ttlMs: 60_000 });
+    const client = await cluster.connect();
+    await client.update('inherited:1', () => 1, options);
+    await client.putMany([['inherited:2', 1]], options);
+    for (const key of ['inherited:1', 'inherited:2'])
+      assert.ok((await client.getEntry(key)).expireTimeMs, key);
+  });
+
   it('are rejected by connect', async () => {
     const connect = (...args: unknown[]) => QuorateClient.connect(...(args as [string]));
     await assert.rejects(connect(), {

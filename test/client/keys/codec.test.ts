@@ -23,6 +23,24 @@ class User {
   readonly name = 'Ada';
 }
 
+describe('a custom codec', () => {
+  const unconverted: Codec<unknown> = {
+    encode: (json) => ({ kind: 'json', json }),
+    decode: (stored) => stored.kind === 'json' && stored.json,
+  };
+
+  it('may return a class instance, but no object whose content would be lost', () => {
+    assert.deepEqual(throughWire(unconverted, [new User()]), [{ name: 'Ada' }]);
+    for (const part of [new Date(0), new Set('a'), new URL('http://a'), Buffer.of(1)])
+      assert.throws(() => throughWire(unconverted, { part }), /which the codec must convert/);
+  });
+
+  it('may not return text without its json', () => {
+    const value = { kind: 'json', json: undefined, text: '{"a":1}' } as const;
+    assert.throws(() => outgoingValue(value), /json and text differ/);
+  });
+});
+
 describe('a value without a codec', () => {
   it('keeps its kind in a round trip', () => {
     const values = [
