@@ -47,8 +47,8 @@ const unknown: readonly string[] = ['CONNECTION_LOST', 'TIMEOUT'];
  * watch again on every event, on every `connected`, and periodically.
  */
 export class ZookeeperSession {
-  /** The root on each server, as `host:port/root`. */
-  readonly addresses: readonly string[];
+  /** The shell command with which an operator deletes the root. */
+  readonly deleteCommand: string;
   readonly root: string;
   readonly #components: KeeperComponents;
   readonly #keeper: SessionKeeper;
@@ -60,7 +60,8 @@ export class ZookeeperSession {
     assert(/^(\/[^/]+)*$/.test(options.root), 'a root is empty or begins with a slash');
     this.#components = components;
     this.root = options.root;
-    this.addresses = options.servers.map((server) => formatHostPort(server) + options.root);
+    const [server] = options.servers.map(formatHostPort);
+    this.deleteCommand = `zkCli.sh -server ${server} deleteall ${options.root}`;
     this.#keeper = new SessionKeeper(components, options, {
       onState: (change) => {
         for (const listener of [...this.#listeners]) listener(change);

@@ -15,7 +15,11 @@ import {
   until,
   writeReplicas,
 } from '../../support/processes.ts';
-import { skipWithoutZookeeper, startZookeeper } from '../../support/zookeeper/zookeeper.ts';
+import {
+  deleteRoot,
+  skipWithoutZookeeper,
+  startZookeeper,
+} from '../../support/zookeeper/zookeeper.ts';
 
 describe('a restored cluster', () => {
   const folder = temporaryFolder();
@@ -163,13 +167,14 @@ describe('a restore with one snapshot missing', { concurrency: true }, () => {
     }
   }
 
-  async function checkRestore(cluster: ProcessCluster): Promise<void> {
+  async function checkRestore(cluster: ProcessCluster, root?: string): Promise<void> {
     const { names } = cluster;
     await writeJobsAndSnapshot(cluster);
     // A forced release gives later tokens the current time, which no snapshot knows.
     await served(cluster, 'replica0', (client) => client.delete('lock'));
     const highest = await fencingToken(cluster, 'replica0');
     await Promise.all(names.map((name) => cluster.kill(name)));
+    if (root !== undefined) await deleteRoot(root);
     for (const name of names) {
       const directory = cluster.directory(name);
       rmSync(directory, { recursive: true });
@@ -211,7 +216,7 @@ describe('a restore with one snapshot missing', { concurrency: true }, () => {
     try {
       const args = ['--zookeeper', `${zookeeper?.address}/restore`];
       cluster = await startCluster({ nodes: 3, isDurable: true, args });
-      await checkRestore(cluster);
+      await checkRestore(cluster, args[1]);
     } finally {
       await cluster?.stop();
       await zookeeper?.stop();

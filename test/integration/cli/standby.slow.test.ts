@@ -8,7 +8,11 @@ import { QuorateClient } from '../../../src/client/index.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 import { runLine } from '../../support/cli/run-line.ts';
 import { startCluster } from '../../support/processes.ts';
-import { skipWithoutZookeeper, startZookeeper } from '../../support/zookeeper/zookeeper.ts';
+import {
+  deleteRoot,
+  skipWithoutZookeeper,
+  startZookeeper,
+} from '../../support/zookeeper/zookeeper.ts';
 
 const locks = ['imported', 'absent', 'own'];
 const tokenOf = (client: QuorateClient, name: string) => client.lock(name, ({ token }) => token);
@@ -48,6 +52,8 @@ async function checkPromotion(t: TestContext, args: readonly string[]): Promise<
 
   for (const name of names) await run(`snapshot ${path(name)} -s ${standby.address(name)}`);
   await Promise.all(names.map((name) => standby.stopNode(name)));
+  const [, root] = args;
+  if (root !== undefined) await deleteRoot(root);
   for (const name of names) {
     rmSync(standby.directory(name), { recursive: true });
     renameSync(path(name), standby.directory(name));

@@ -1,6 +1,11 @@
 /** Starts the system's ZooKeeper for tests through `src/cli/cluster/local-zookeeper.ts`. */
 import { findZookeeper, LocalZookeeper } from '../../../src/cli/cluster/local-zookeeper.ts';
+import { parseZookeeper } from '../../../src/model/zookeeper-address.ts';
+import { silentLogger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import { SystemRandom } from '../../../src/runtime/system-random.ts';
+import { clientConnections } from '../../../src/zookeeper/zookeeper-connection.ts';
+import { ZookeeperSession } from '../../../src/zookeeper/zookeeper-session.ts';
 import { skipWithoutTool } from '../requirements.ts';
 
 export function skipWithoutZookeeper(): string | false {
@@ -21,6 +26,25 @@ export async function startZookeeper(sessionMsMax?: number): Promise<LocalZookee
   );
   await zookeeper.start();
   return zookeeper;
+}
+
+/** Deletes a root, as `zkCli.sh deleteall` does. */
+export async function deleteRoot(address: string): Promise<void> {
+  const components = { clock: new SystemClock(), random: new SystemRandom(), logger: silentLogger };
+  const { servers, root } = parseZookeeper(address);
+  const session = new ZookeeperSession(
+    { ...components, connect: clientConnections() },
+    { servers, root: '', sessionTimeoutMs: 6_000 },
+  );
+  const deleteAll = async (path: string): Promise<void> => {
+    for (const name of (await session.children(path)) ?? []) await deleteAll(`${path}/${name}`);
+    await session.delete(path);
+  };
+  await new Promise<void>((resolve) => {
+    session.onState(({ state }) => state === 'connected' && resolve());
+    session.start();
+  });
+  await deleteAll(root).finally(() => session.stop());
 }
 
 export { findZookeeper as zookeeperInstallation };
