@@ -1,9 +1,6 @@
 import { chmodSync, statSync } from 'node:fs';
 
-/**
- * Removes the permissions of a file's group and of other users. On macOS, all users share a group.
- * @returns false if every user can still read the file, as when another user owns it.
- */
+/** Restricts a file to its owner. @returns false if that failed, and every user can read it. */
 export function makePrivate(path: string): boolean {
   let mode = 0;
   try {

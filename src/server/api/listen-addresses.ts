@@ -47,13 +47,14 @@ export async function listenAddresses(
   return [];
 }
 
-/** An IP address as the kernel spells it; `undefined` if this machine cannot bind it. */
-export function bindableAddress(ip: string): Promise<string | undefined> {
+/** Binds a port briefly. @returns the IP address as the kernel spells it, or the error's code. */
+export function probeBind(ip: string, port: number): Promise<{ address?: string; code?: string }> {
   return new Promise((resolve) => {
-    const probe = createServer().on('error', () => resolve(undefined));
-    probe.listen({ host: ip, port: 0, exclusive: true }, () => {
-      resolve((probe.address() as AddressInfo).address);
-      probe.close();
+    const probe = createServer((socket) => socket.destroy());
+    probe.on('error', ({ code = '' }: NodeJS.ErrnoException) => resolve({ code }));
+    probe.listen({ host: ip, port, exclusive: true }, () => {
+      const { address } = probe.address() as AddressInfo;
+      probe.close(() => resolve({ address }));
     });
   });
 }

@@ -14,6 +14,7 @@ import {
   bindAll,
   isAddressUnavailable,
   listenAddresses,
+  probeBind,
   unavailableAdvice,
 } from './listen-addresses.ts';
 
@@ -64,7 +65,7 @@ export class ListeningSockets {
     try {
       let bound = port;
       await bindAll(ips, async (ip) => {
-        if (cluster.isWorker && !exclusive && (await isInUse(ip, port)))
+        if (cluster.isWorker && !exclusive && (await probeBind(ip, port)).code === 'EADDRINUSE')
           this.#components.logger.info(sharedPortNotice, { address });
         const info = await this.#listenOn(ip, bound, exclusive);
         check?.(info.address);
@@ -123,14 +124,4 @@ export class ListeningSockets {
       });
     });
   }
-}
-
-/** Binds the port briefly. It may be one that only the primary is permitted to bind. */
-function isInUse(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const probe = createServer();
-    probe.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'EADDRINUSE'));
-    const close = () => probe.close(() => resolve(false)).closeAllConnections();
-    probe.listen({ host, port, exclusive: true }, close);
-  });
 }

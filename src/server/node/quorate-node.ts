@@ -7,7 +7,6 @@ import type { NodeEngineService } from '../handlers/engine-service.ts';
 import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import type { PeerServer } from '../peers/transport/peer-server.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import { makeDataPrivate } from '../storage/directory/private-files.ts';
 import { ClusterEntry } from './cluster-entry.ts';
 import type { Engine } from './engine.ts';
 import type { AddressPublisher } from './joining/address-publisher.ts';
@@ -18,7 +17,8 @@ import {
 } from './node-options.ts';
 import { createNodeParts } from './node-parts.ts';
 import { type NodeResources, openNodeResources } from './node-resources.ts';
-import { checkAccess, checkAddress, recordUsers } from './open-access.ts';
+import { checkAccess, checkAddress } from './open-access.ts';
+import { protectDirectory } from './protect-directory.ts';
 import type { AddressWarnings } from './warnings/address-warnings.ts';
 import type { Warnings } from './warnings/warnings.ts';
 
@@ -62,13 +62,10 @@ export class QuorateNode {
     options: QuorateNodeOptions,
   ): Promise<QuorateNode> {
     const { logger, clock = new SystemClock() } = components;
-    const { dataDirectory, usersFile } = options;
+    const { dataDirectory: directory, usersFile } = options;
     await checkAccess({ clock, logger }, options);
     const resources = await openNodeResources(components, options);
-    if (dataDirectory !== undefined) {
-      recordUsers(logger, dataDirectory, usersFile !== undefined);
-      makeDataPrivate(logger, dataDirectory);
-    }
+    if (directory !== undefined) protectDirectory(logger, directory, usersFile !== undefined);
     return new QuorateNode(resources, options, (message) => components.onOutdated?.(message));
   }
 
