@@ -190,7 +190,12 @@ export const identityMutants: readonly Mutant[] = [
       {
         file: 'src/server/storage/tables/journaled-tables.js',
         find: 'await this.#journal.append(changes);',
-        replace: 'this.#appliedFrame++; await this.#journal.append(changes);',
+        replace: 'this.pending = 1; await this.#journal.append(changes); this.pending = 0;',
+      },
+      {
+        file: 'src/server/storage/directory/data-directory.js',
+        find: 'last: this.tables.lastFrame',
+        replace: 'last: this.tables.lastFrame + (this.tables.pending ?? 0)',
       },
     ],
     profile: {},

@@ -146,7 +146,7 @@ class RestartsRun {
     if (step === 'fill')
       fileSystem.spaceLevel = this.#choices.pick(['nearly-full', 'reserve-only', 'exhausted']);
     else fileSystem.stall();
-    await time.advance(heartbeatMs);
+    await time.advance(2 * heartbeatMs);
     // The next process recovers a frame that is only cached, reports it, and then loses power.
     const isRecovered = step === 'tear' && anyFate === 'cached';
     restart(isRecovered ? 'cached' : 'torn');
