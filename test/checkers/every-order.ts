@@ -19,8 +19,8 @@ function canContinue(left: readonly Call[], held: Call | undefined): boolean {
   if (certain.length === 0) return true;
   return left.some((next) => {
     const comesLater = certain.some(({ endMs = 0 }) => endMs < next.startMs);
-    if (comesLater || (next.kind === 'get' && !isRight(next, held))) return false;
     const untilMs = Math.min(...certain.map(({ endMs = 0 }) => endMs));
+    if (comesLater || (next.kind === 'get' && !isRight(next, held, untilMs))) return false;
     if (next.replaced !== undefined && !isReplaced(next.replaced, held, untilMs)) return false;
     const holds = next.kind === 'get' ? held : next.kind === 'put' ? next : undefined;
     return canContinue(
@@ -44,8 +44,8 @@ function isReplaced(
   return held === undefined || untilMs > (held.expireTimeMs ?? Number.POSITIVE_INFINITY) - 500;
 }
 
-function isRight({ text, startMs, endMs = 0 }: Call, held: Call | undefined): boolean {
+function isRight({ text, startMs }: Call, held: Call | undefined, untilMs: number): boolean {
   const expireTimeMs = held?.expireTimeMs ?? Number.POSITIVE_INFINITY;
-  if (text === undefined) return held === undefined || endMs > expireTimeMs - 500;
+  if (text === undefined) return held === undefined || untilMs > expireTimeMs - 500;
   return held?.text === text && startMs < expireTimeMs + 500;
 }

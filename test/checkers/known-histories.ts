@@ -409,6 +409,15 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
+    name: 'a slow read that misses a key that was renewed in time',
+    lines: `
+      w 0-10 put 1 v1 expires=1000
+      w 100-110 put 2 v2 expires=9000
+      r 20-2000 get nothing v1`,
+    isLinearizable: false,
+    problems: ['not linearizable'],
+  },
+  {
     name: 'one version with two values',
     lines: `
       w 0-10 put 1 v1
