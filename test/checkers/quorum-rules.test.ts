@@ -4,6 +4,7 @@ import { versionAt } from '../model/samples.ts';
 import { QuorumRules } from './quorum-rules.ts';
 
 const [older, newer] = [versionAt(1), versionAt(2)];
+const isMajority = (has: (node: string) => boolean) => ['a', 'b', 'c'].filter(has).length >= 2;
 
 describe('the quorum rules', () => {
   it('let a replica serve an older record only from another copy', () => {
@@ -18,9 +19,9 @@ describe('the quorum rules', () => {
     const rules = new QuorumRules();
     rules.addAcknowledgement('a', 'a', newer);
     rules.beginReply('b', 'b')('proposal', newer);
-    assert.match(rules.problemOf(newer, 2) ?? '', /only 1 replicas hold it/);
+    assert.match(rules.problemOf(newer, isMajority) ?? '', /only 1 replicas hold it/);
     rules.beginReply('b', 'b')('record', newer);
-    assert.equal(rules.problemOf(newer, 2), undefined);
+    assert.equal(rules.problemOf(newer, isMajority), undefined);
   });
 
   it('count as evidence only the reads and votes that follow the arrival of a request', () => {
@@ -30,9 +31,9 @@ describe('the quorum rules', () => {
     early('proposal', older);
     rules.beginReply('b', 'b')('proposal', older);
     for (const node of ['a', 'b']) rules.addAcknowledgement(node, node, older);
-    assert.match(rules.problemOf(older, 2, evidence) ?? '', /only 1 replicas have shown/);
+    assert.match(rules.problemOf(older, isMajority, evidence) ?? '', /only 1 replicas have shown/);
     rules.beginReply('a', 'a')('record', older);
-    assert.equal(rules.problemOf(older, 2, evidence), undefined);
+    assert.equal(rules.problemOf(older, isMajority, evidence), undefined);
   });
 
   it('do not count a promise whose replica has acknowledged a newer version', () => {
@@ -40,6 +41,6 @@ describe('the quorum rules', () => {
     rules.addAcknowledgement('a', 'a', newer);
     const evidence = rules.open();
     for (const node of ['a', 'b']) rules.beginReply(node, node)('record', older);
-    assert.match(rules.problemOf(older, 2, evidence) ?? '', /only 1 replicas have shown/);
+    assert.match(rules.problemOf(older, isMajority, evidence) ?? '', /only 1 replicas have shown/);
   });
 });

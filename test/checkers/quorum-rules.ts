@@ -6,6 +6,8 @@
  * 2. A majority holds the version that a call reports, or a newer one, by the time of the response.
  * 3. Before a get or a failed condition reports a version, a majority has shown after the request's arrival
  *    that it has acknowledged nothing newer. Only reads and votes show that; acknowledgements do not.
+ *
+ * While a token moves, both its old and its new replicas need such a majority.
  */
 import {
   compareVersions,
@@ -14,6 +16,7 @@ import {
   newerVersion,
   type Version,
 } from '../../src/model/version.ts';
+import type { IsQuorum } from './paxos-rules.ts';
 
 /** By node, the oldest version that the node has shown to be its newest since a call arrived. */
 export type Evidence = Map<string, Version | undefined>;
@@ -77,13 +80,17 @@ export class QuorumRules {
    * @param evidence given if the call reports the version as the key's current one.
    * @returns the violation of rule 2 or 3, if any.
    */
-  problemOf(version: Version | undefined, majority: number, evidence?: Evidence) {
-    const holders = [...this.#held.values()].filter((held) => compareVersions(held, version) >= 0);
-    if (version !== undefined && holders.length < majority)
+  problemOf(version: Version | undefined, isQuorum: IsQuorum, evidence?: Evidence) {
+    const holders = [...this.#held.keys()].filter(
+      (node) => compareVersions(this.#held.get(node), version) >= 0,
+    );
+    if (version !== undefined && !isQuorum((node) => holders.includes(node)))
       return `${describe(version)} is reported while only ${holders.length} replicas hold it`;
     if (evidence === undefined) return undefined;
-    const current = [...evidence.values()].filter((each) => compareVersions(each, version) <= 0);
-    if (current.length >= majority) return undefined;
+    const current = [...evidence.keys()].filter(
+      (node) => compareVersions(evidence.get(node), version) <= 0,
+    );
+    if (isQuorum((node) => current.includes(node))) return undefined;
     return `${describe(version)} is reported as current, which only ${current.length} replicas have shown since the request arrived`;
   }
 

@@ -3,6 +3,7 @@ import { describeCall } from './call-lines.ts';
 import { expiriesOf } from './expiry.ts';
 import type { Call } from './history.ts';
 import { inventionsIn, isThreshold } from './values.ts';
+import { isExposedToLoss, type WeakLevelOptions } from './weak-levels.ts';
 
 /** One replica's copy of a key after all calls and repairs have finished. */
 export interface HeldCopy {
@@ -14,14 +15,9 @@ export interface HeldCopy {
   readonly expireTimeMs?: number;
 }
 
-export interface SurvivalOptions {
+export interface SurvivalOptions extends WeakLevelOptions {
   /** When the replicas were inspected, on the history's clock. */
   readonly atMs: number;
-  /**
-   * Whether a disk was lost. Writes that only that replica acknowledged or served may then be
-   * missing.
-   */
-  readonly isDiskLost?: boolean;
 }
 
 /**
@@ -38,7 +34,7 @@ export interface SurvivalOptions {
 export function lossesIn(
   calls: readonly Call[],
   held: readonly HeldCopy[],
-  { atMs, isDiskLost = false }: SurvivalOptions,
+  { atMs, ...loss }: SurvivalOptions,
 ): string[] {
   const expiries = expiriesOf(calls);
   const copies = held.map((copy) => asGet(copy, atMs, expiries));
@@ -49,8 +45,11 @@ export function lossesIn(
   );
   const [first] = answers;
   if (first === undefined) return [];
-  const isSure = ({ kind, level }: Call) =>
-    isLinearizable(level) || !isDiskLost || (kind !== 'get' && level !== 'ONE');
+  // Only the lost replica may have had a write at ONE, or a value that a weak read found.
+  const isSure = (call: Call) =>
+    isLinearizable(call.level) ||
+    !isExposedToLoss(call, loss) ||
+    (call.kind !== 'get' && call.level !== 'ONE');
   const known = newestOf(calls.filter((call) => call.outcome === 'ok' && isSure(call)));
   return [
     ...answers

@@ -22,6 +22,16 @@ export interface Anomaly {
 export interface WeakLevelOptions {
   /** Whether a disk was lost. Writes acknowledged at ONE may then be missing. */
   readonly isDiskLost?: boolean;
+  /** When it was last lost, if that is known. The calls that start later are not affected. */
+  readonly lostAtMs?: number;
+}
+
+/** Whether a replica may have lost what it stored or served for a call. */
+export function isExposedToLoss(
+  { startMs }: Call,
+  { isDiskLost = false, lostAtMs = Number.POSITIVE_INFINITY }: WeakLevelOptions,
+): boolean {
+  return isDiskLost && startMs <= lostAtMs;
 }
 
 /** Compares each call of one key with the newest preceding call of every kind and level. */
@@ -49,13 +59,13 @@ export function anomaliesIn(calls: readonly Call[]): Anomaly[] {
  */
 export function isAdmitted(
   { name, earlier, later }: Anomaly,
-  { isDiskLost = false }: WeakLevelOptions = {},
+  options: WeakLevelOptions = {},
 ): boolean {
   const isStrong = isLinearizable(earlier.level);
   if (isStrong && isLinearizable(later.level)) return false;
   if (name !== 'staleRead') return true;
   if (earlier.level === 'ALL') return false;
-  return later.level !== 'ALL' || (isDiskLost && earlier.level === 'ONE');
+  return later.level !== 'ALL' || (isExposedToLoss(earlier, options) && earlier.level === 'ONE');
 }
 
 /** One message for each forbidden anomaly of one key that involves a weak level. */

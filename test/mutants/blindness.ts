@@ -4,7 +4,7 @@ import type { Edit } from './mutant.ts';
 export const blindness: readonly Edit[] = [
   {
     file: 'test/simulation/run-seed.js',
-    find: '...problemsOf(calls, { isDiskLost })',
+    find: '...problemsOf(calls, loss)',
     replace: '...[]',
   },
   {

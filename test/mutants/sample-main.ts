@@ -1,6 +1,8 @@
 /**
  * `node dist/test/mutants/sample-main.js [--seconds N] [NAME...]`: measures how many mutants an unsteered
  * sweep of all modes finds in N CPU-seconds each, 180 by default. Without names, it draws the mutants from `QUORATE_TEST_SEED`, as it does the seeds.
+ *
+ * `--file src/server/….js --find TEXT --replace TEXT` tries that edit of the compiled code instead.
  */
 import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';
@@ -9,20 +11,41 @@ import { allModes, type SweepSeed, sweep } from '../simulation/sweep.ts';
 import { firstSimulatorSeed, testSeed } from '../support/seed.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { scenarioMutants, simulatorMutants } from './all-mutants.ts';
+import type { Mutant } from './mutant.ts';
 import { runSeeds } from './run-mutant.ts';
 
 const sampleSize = 15;
 const { values, positionals } = parseArgs({
-  options: { seconds: { type: 'string', default: '180' } },
+  options: {
+    seconds: { type: 'string', default: '180' },
+    file: { type: 'string' },
+    find: { type: 'string' },
+    replace: { type: 'string' },
+  },
   allowPositionals: true,
 });
 const cpuSecondsMax = Number(values.seconds);
 assert.ok(cpuSecondsMax > 0, '--seconds must be a positive number');
 
+const { file, find, replace } = values;
+const given: Mutant[] = [];
+if ((file ?? find ?? replace) !== undefined) {
+  assert.ok(file && find && replace !== undefined, 'an edit needs --file, --find and --replace');
+  given.push({
+    name: `edit ${process.pid} of ${file}`,
+    edits: [{ file, find, replace }],
+    profile: {},
+  });
+}
+
 /** Leaving out the rare mutants would overstate the result. */
-const candidates = [...simulatorMutants, ...scenarioMutants.filter(({ isRare }) => isRare)];
+const candidates = [
+  ...given,
+  ...simulatorMutants,
+  ...scenarioMutants.filter(({ isRare }) => isRare),
+];
 const random = new SeededRandom(testSeed);
-const names = new Set(positionals);
+const names = new Set([...given.map(({ name }) => name), ...positionals]);
 const size = names.size || sampleSize;
 while (names.size < size) names.add(random.pick(candidates).name);
 

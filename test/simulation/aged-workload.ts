@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { encodeText } from '../../src/base/bytes.ts';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { shortValueBytesMax } from '../../src/model/versioned-value.ts';
+import { expiryGraceMs } from '../checkers/expiry.ts';
 import { type SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
 
 interface Session {
@@ -10,8 +11,6 @@ interface Session {
 }
 
 const minuteMs = 60_000;
-/** A session this close to its expiry may be reported either way. */
-const expiryMarginMs = 3_000;
 
 /** The data of a few services, with a model of what the cluster must hold. Steps throw on a mismatch. */
 export class AgedWorkload {
@@ -78,8 +77,8 @@ export class AgedWorkload {
   checkSessions(seen: ReadonlyMap<string, unknown>): void {
     const { nowMs } = this.#cluster.time;
     for (const [key, { value, expiresAtMs }] of this.#sessions) {
-      if (expiresAtMs < nowMs - expiryMarginMs) this.#sessions.delete(key);
-      else if (expiresAtMs > nowMs + expiryMarginMs)
+      if (expiresAtMs < nowMs - expiryGraceMs) this.#sessions.delete(key);
+      else if (expiresAtMs > nowMs + expiryGraceMs)
         assert.equal(seen.get(key), value, `${key} is live`);
     }
     for (const key of seen.keys()) assert.ok(this.#sessions.has(key), `${key} has ended`);

@@ -15,13 +15,17 @@ const actions = ['put', 'delete', 'add', 'replace', 'create', 'remove', 'get'] a
 type Action = (typeof actions)[number];
 
 /** Swarm testing: each seed omits some actions, and gives the others unequal weights. */
-export function mixOf(random: SeededRandom, { isLossy, largeValues }: Profile): readonly Action[] {
+export function mixOf(random: SeededRandom, profile: Profile): readonly Action[] {
+  const { expiring, gcAgeMs, isLossy, largeValues, renewedTtlMs } = profile;
+  if (renewedTtlMs !== undefined) return ['put', 'replace', 'get', 'get'];
   const draw = (counts: readonly number[]) =>
     actions.flatMap((action) => Array<Action>(random.pick(counts)).fill(action));
   if (!isLossy) return [...draw([0, 1, 1, 4]), 'put', random.pick(['add', 'replace'] as const)];
   // Only reads and failing conditions can show a stale replica. A large value is not a number.
   const mix = [...draw([0, 0, 1, 4]), 'get', 'get', 'replace', 'replace'] as const;
-  return mix.filter((action) => action !== 'add' || !largeValues);
+  // No checker follows a sum across puts as well as expiries or GC thresholds.
+  const mayAdd = !largeValues && expiring === 0 && gcAgeMs === undefined;
+  return mix.filter((action) => action !== 'add' || mayAdd);
 }
 
 /** The workload of the dense mode. */
@@ -107,12 +111,13 @@ export class DenseClients {
 
   /** Draws the size, the TTL and a weak level, as far as the profile has them. */
   #vary({ kind, condition }: Pick<WantedCall, 'kind' | 'condition'>): Partial<WantedCall> {
-    const { isMixed, largeValues = 0, expiring, ttlMsMax } = this.#profile;
+    const { isMixed, largeValues = 0, expiring, ttlMsMax, renewedTtlMs } = this.#profile;
     const chance = (share: number) => share > 0 && this.#random.fraction() < share;
     const isPlain = kind !== 'add' && condition === undefined;
     return {
       ...(isPlain && isMixed && chance(0.3) && { level: 'ONE' }),
-      ...(kind === 'put' && chance(expiring) && { ttlMs: 1 + this.#random.below(ttlMsMax) }),
+      ...(kind === 'put' &&
+        chance(expiring) && { ttlMs: renewedTtlMs ?? 1 + this.#random.below(ttlMsMax) }),
       isLarge: chance(largeValues),
     };
   }

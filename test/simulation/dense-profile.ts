@@ -7,7 +7,11 @@ import type { RunOptions } from './run-seed.ts';
 export function denseProfileOf({ seed, profile }: RunOptions, random: SeededRandom): Profile {
   const drawn = stallingProfileOf(seed, random);
   const isLossy = profile?.isLossy ?? (seed % 3 !== 0 && isUnsteered(profile));
-  if (isLossy) return { ...withLosses(drawn, new SeededRandom(seed * 2 + 77_001)), ...profile };
+  if (isLossy) {
+    const choices = new SeededRandom(seed * 2 + 77_001);
+    const lossy = withLosses(drawn, choices);
+    return { ...(isUnsteered(profile) ? withBackgroundWork(lossy, choices) : lossy), ...profile };
+  }
   return { ...(seed % 4 === 3 ? withBareQuorum(drawn) : drawn), ...profile };
 }
 
@@ -87,5 +91,31 @@ function withLosses(profile: Profile, random: SeededRandom): Profile {
     listers: chance(0.15) ? 1 : 0,
     watchers: chance(0.15) ? 2 : 0,
     lockers: chance(0.1) ? 3 : 0,
+  };
+}
+
+/** Adds the protocols that run beside the calls: GC rounds, hint replays, watches and renewals. */
+function withBackgroundWork(profile: Profile, random: SeededRandom): Profile {
+  const chance = (share: number) => random.fraction() < share;
+  const { faultKinds, mode, watchers } = profile;
+  const hasGc = chance(0.35);
+  const hasRing = faultKinds.includes('ring');
+  const hasWatchers = watchers > 0 || chance(0.15);
+  const isRenewed = chance(0.15);
+  const hasHints = mode !== 'NONE' || chance(0.25);
+  return {
+    ...profile,
+    ...(hasGc && { gcAgeMs: 700 }),
+    ...((hasGc || hasRing || hasWatchers) && { quietKeys: 24 }),
+    // One TTL is about as long as a read. The other exceeds the margin within which reads may disagree.
+    ...(isRenewed && { renewedTtlMs: random.pick([40, 700]), expiring: 1 }),
+    mode: hasHints && mode === 'NONE' ? 'HINTED-HANDOFF' : mode,
+    faultKinds: [
+      ...faultKinds,
+      // A pause makes a read slow, and a link that returns starts a replay of hints.
+      ...(isRenewed ? (['pause', 'pause'] as const) : []),
+      ...(hasHints ? (['reset', 'reset'] as const) : []),
+    ],
+    watchers: hasWatchers ? 2 : 0,
   };
 }

@@ -5,7 +5,7 @@
  *
  * A third of the seeds stall whole links and restart nodes (`triggered-faults.ts`). The others are **lossy**:
  * they fail and delay single messages (`message-faults.ts`), and may add TTLs, weak levels, lists, watches, locks,
- * ring changes and a rebuild.
+ * GC rounds, ring changes and a rebuild.
  */
 import { requestLifeMsMax } from '../../src/base/limits.ts';
 import { problemsOf } from '../checkers/check-history.ts';
@@ -27,7 +27,8 @@ import {
   planRules,
 } from './message-faults.ts';
 import type { Profile } from './profile.ts';
-import { quieten, type RunOptions, type RunOutcome } from './run-seed.ts';
+import { QuietKeys } from './quiet-keys.ts';
+import { gcOptionsOf, quieten, type RunOptions, type RunOutcome } from './run-seed.ts';
 import { Scarcity } from './scarcity.ts';
 import { TraceHash } from './trace-hash.ts';
 import { planTriggers, TriggeredFaults } from './triggered-faults.ts';
@@ -38,9 +39,16 @@ const successShareMin = 0.5;
 /** A race needs a particular combination of rules, so a lossy seed tries several with fewer calls each. */
 const lossyPhases = 6;
 const callsPerPhase = 60;
+const quietRestMs = 250;
 
 export function runDenseSeed(options: RunOptions): Promise<RunOutcome> {
   return new DenseRun(options).run();
+}
+
+/** A phase with quiet keys makes more calls. */
+function phasesOf({ isLossy, quietKeys }: Profile): number {
+  if (!isLossy) return 1;
+  return quietKeys === undefined ? lossyPhases : lossyPhases / 2;
 }
 
 class DenseRun {
@@ -56,6 +64,7 @@ class DenseRun {
   readonly #phases: readonly (readonly MessageRule[])[];
   readonly #rules: readonly Fault[];
   readonly #clients: DenseClients;
+  readonly #quiet: QuietKeys;
   readonly #trace = new TraceHash();
 
   constructor(options: RunOptions) {
@@ -72,12 +81,14 @@ class DenseRun {
       mode: profile.mode,
       isDurable: true,
       isAudited: true,
+      ...gcOptionsOf(profile),
       capacity: this.#scarcity.limits,
       flushMs: () => profile.flushMsMax * (0.3 + 0.7 * random.fraction()),
     });
     this.#clients = new DenseClients(cluster, random, profile, mixOf(choices, profile));
-    const phases = Array.from({ length: profile.isLossy ? lossyPhases : 1 }, () =>
-      profile.isLossy ? planRules(choices, profile.faultKinds) : [],
+    this.#quiet = new QuietKeys(cluster, seed, profile);
+    const phases = Array.from({ length: phasesOf(profile) }, () =>
+      profile.isLossy ? planRules(choices, profile) : [],
     );
     let index = triggers.length;
     this.#phases = phases.map((rules) => rules.filter(() => keptFaults?.includes(index++) ?? true));
@@ -94,19 +105,26 @@ class DenseRun {
     const { calls } = clients.recorder;
     await this.#start();
     const listers = new Listers(cluster, this.#seed, profile, calls);
-    const watchers = new Watchers(cluster, this.#seed, profile, calls);
+    const quiet = this.#quiet;
+    const watchers = new Watchers(cluster, this.#seed, profile, calls, quiet.recorder.calls);
     const lockers = new Lockers(cluster, this.#seed, { clients: profile.lockers, ttlMs: 2_000 });
-    await this.#runLoad(this.#phases);
+    await this.#runLoad(this.#phases, watchers);
     lockers.stop();
-    await this.#loadDuringRebuild();
+    await this.#loadDuringRebuild(watchers);
     const problems = await this.#recover();
     problems.push(...(await lockers.problems()));
     await time.settle(clients.readAll());
+    if (quiet.keys.length > 0) await time.settle(quiet.readAll(), 600_000);
     if (profile.watchers > 0) await time.advance(2_000);
-    problems.push(...listers.problems, ...(await watchers.problems([key])));
-    const { isDiskLost } = this.#messages;
-    if (problems.length === 0) problems.push(...clients.recorder.losses({ isDiskLost }));
-    problems.unshift(...cluster.audit.problems(), ...this.#historyProblems(calls, isDiskLost));
+    problems.push(...listers.problems, ...(await watchers.problems([key, ...quiet.keys])));
+    const { loss } = this.#faults;
+    if (problems.length === 0)
+      problems.push(...clients.recorder.losses(loss), ...quiet.recorder.losses(loss));
+    problems.unshift(
+      ...cluster.audit.problems(),
+      ...this.#historyProblems(calls),
+      ...quiet.problems(loss),
+    );
     for (const call of calls) this.#trace.add(`${call.endMs}${call.outcome}${call.version}`);
     const faults = [...this.#triggered.fired, ...this.#rules];
     return { problems, operations: calls.length, hash: this.#trace.hash, faults, calls };
@@ -123,7 +141,7 @@ class DenseRun {
     network.onArrival = (from, to) => this.#trace.add(`${time.nowMs}${from}${to}`);
   }
 
-  async #runLoad(phases: readonly (readonly MessageRule[])[]): Promise<void> {
+  async #runLoad(phases: readonly (readonly MessageRule[])[], watchers: Watchers): Promise<void> {
     const { time } = this.#cluster;
     const onCall = () => {
       this.#triggered.noteCall();
@@ -133,27 +151,31 @@ class DenseRun {
     const load = () => this.#clients.run(isLossy ? callsPerPhase : callsPerSeed, onCall);
     for (const rules of phases) {
       this.#messages.apply(rules);
-      await time.settle(this.#scarcity.during(this.#cluster, load), 600_000);
+      await time.settle(
+        this.#quiet.during(this.#scarcity.during(this.#cluster, load), quietRestMs),
+        600_000,
+      );
+      this.#messages.apply([]);
+      await watchers.catchUp();
     }
-    this.#messages.apply([]);
     await time.advance(isLossy ? 2 * faultMsMax : this.#triggered.stop());
   }
 
   /** A rebuild copies nothing until all earlier requests have ended, which takes longer than most loads. */
-  async #loadDuringRebuild(): Promise<void> {
+  async #loadDuringRebuild(watchers: Watchers): Promise<void> {
     const { time } = this.#cluster;
     const untilCopyMs =
       (this.#messages.rebuildStartMs ?? -Infinity) + requestLifeMsMax - time.nowMs;
     if (untilCopyMs <= 0) return;
     await time.advance(untilCopyMs);
-    await this.#runLoad(this.#phases.slice(-1));
+    await this.#runLoad(this.#phases.slice(-1), watchers);
   }
 
   /** Ends the faults. Every kind of call must then succeed. @returns any violations. */
   async #recover(): Promise<string[]> {
     const cluster = this.#cluster;
     const probe = () => cluster.time.settle(this.#clients.probe());
-    const settle = () => quieten(cluster, this.#faults, [key], this.#profile);
+    const settle = () => quieten(cluster, this.#faults, [key, ...this.#quiet.keys], this.#profile);
     // A node that is joining or rebuilding may refuse calls, so a lossy seed waits for it.
     if (this.#profile.isLossy) return [...(await settle()), ...(await probe())];
     this.#faults.end();
@@ -161,13 +183,15 @@ class DenseRun {
     return [...(await probe()), ...(await settle())];
   }
 
-  #historyProblems(calls: readonly Call[], isDiskLost: boolean): string[] {
-    const { expiring, isLossy } = this.#profile;
+  #historyProblems(calls: readonly Call[]): string[] {
+    const { expiring, gcAgeMs, isLossy } = this.#profile;
     // The register checkers need values that identify their writes, which sums do not.
     const hasIncrements = calls.some(({ kind }) => kind === 'add');
     const problems = [
-      ...(hasIncrements ? backwardsIn(calls) : problemsOf(calls, { isDiskLost })),
-      ...(expiring > 0 ? [] : mismatchesIn(calls, this.#cluster.audit.stored.of(key))),
+      ...(hasIncrements ? backwardsIn(calls) : problemsOf(calls, this.#faults.loss)),
+      ...(expiring > 0 || gcAgeMs !== undefined
+        ? []
+        : mismatchesIn(calls, this.#cluster.audit.stored.of(key))),
     ];
     const succeeded = calls.filter(({ outcome }) => outcome === 'ok').length;
     const mayFail = isLossy || this.#scarcity.isEnabled;

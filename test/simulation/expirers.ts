@@ -6,6 +6,7 @@ import { brokenTtlChangesIn, type TtlCall } from '../checkers/ttl-changes.ts';
 import { type SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
 import { realtimeStartMs, SeededRandom } from '../support/simulated-time.ts';
 import { CallRecorder } from '../support/workloads/call-recorder.ts';
+import { rethrowUnlessFailedRequest } from './backups.ts';
 import type { Profile } from './profile.ts';
 
 const key = encodeText('session');
@@ -110,6 +111,7 @@ export class Expirers {
         ...(value?.expireTimeMs && { expireTimeMs: value.expireTimeMs - realtimeStartMs }),
       };
     } catch (error: unknown) {
+      rethrowUnlessFailedRequest(error);
       return { outcome: QuorateError.from(error).mayHaveApplied ? 'uncertain' : 'failed' };
     }
   }

@@ -1,8 +1,9 @@
 import { evenOwners, type Ring } from '../../src/model/ring.ts';
 import { abortChange, areTokensSettled, isRollback } from '../../src/server/ring/ring-change.ts';
 import { planJoin } from '../../src/server/ring/ring-plan.ts';
+import type { WeakLevelOptions } from '../checkers/weak-levels.ts';
 import { type UnsyncedFate, unsyncedFates } from '../support/disk/simulated-file.ts';
-import type { SpaceLevel } from '../support/disk/simulated-file-system.ts';
+import type { FileKind, SpaceLevel } from '../support/disk/simulated-file-system.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { Profile } from './profile.ts';
@@ -98,6 +99,8 @@ export function describeFault({
 
 /** Injects faults into a cluster and reverts them when they end. */
 export class Faults {
+  /** Whether and when a fault has destroyed data so far. */
+  loss: WeakLevelOptions = {};
   readonly #cluster: SimulatedCluster;
   readonly #keys: readonly Uint8Array[];
   readonly #slow = new Map<string, number>();
@@ -182,6 +185,7 @@ export class Faults {
     const { network } = this.#cluster;
     const host = this.#cluster.host(node);
     const boot = () => this.boot(node);
+    if (isDiskFault(kind)) this.#noteLoss(kind);
     switch (kind) {
       case 'kill':
         this.#kill(node, fateOf(detail));
@@ -229,7 +233,7 @@ export class Faults {
       case 'low-space':
         return this.#fillDisk(node, detail < 0.3 ? 'nearly-full' : 'reserve-only');
       case 'stall':
-        return this.#stallDisk(node, detail < 0.5);
+        return this.#stallDisk(node, detail < 0.5, stalledFiles[Math.floor(detail * 1_000) % 4]);
       case 'damage':
         this.#damage(node, detail);
         return () => undefined;
@@ -243,6 +247,12 @@ export class Faults {
       default:
         return beginZookeeperFault(this.#cluster, fault);
     }
+  }
+
+  /** Damage may hit a record that is written at any later time. */
+  #noteLoss(kind: FaultKind): void {
+    const atMs = kind === 'damage' ? Number.POSITIVE_INFINITY : this.#cluster.time.nowMs;
+    this.loss = { isDiskLost: true, lostAtMs: Math.max(atMs, this.loss.lostAtMs ?? 0) };
   }
 
   /** Removes a node, adds one, or moves a third of the tokens, some to entirely new replicas. */
@@ -334,9 +344,9 @@ export class Faults {
   }
 
   /** A stall leaves a write in flight, so a power loss at its end is likely to tear the journal. */
-  #stallDisk(node: string, endsInPowerLoss: boolean): () => void {
+  #stallDisk(node: string, endsInPowerLoss: boolean, files: FileKind | undefined): () => void {
     const { fileSystem } = this.#cluster.disk(node);
-    fileSystem.stall();
+    fileSystem.stall(files);
     return () => {
       if (endsInPowerLoss && !this.#isOver && this.#cluster.isUp(node)) {
         this.#kill(node, 'torn');
@@ -366,6 +376,9 @@ export class Faults {
     disk.flipNextRecord(key);
   }
 }
+
+/** A stall of one kind of file lets the other overtake it, as a new ring does a write to the journal. */
+const stalledFiles = [undefined, 'tables', 'tables', 'state'] as const;
 
 function fateOf(detail: number): UnsyncedFate {
   return unsyncedFates[Math.floor(detail * unsyncedFates.length)] ?? 'lost';

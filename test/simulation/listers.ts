@@ -1,4 +1,5 @@
 import { compareBytes, encodeText, formatHex } from '../../src/base/bytes.ts';
+import { QuorateError } from '../../src/base/quorate-error.ts';
 import {
   everything,
   isWithin,
@@ -73,7 +74,12 @@ export class Listers {
         rest = rangeBehind(rest, last.key, isReverse);
       }
     };
-    const isWhole = await Promise.race([read().catch(() => false), this.#rest(listMsMax)]);
+    const onError = (error: unknown) => {
+      if (!QuorateError.from(error).retryable)
+        this.problems.push(`${client}: a list failed: ${error}`);
+      return false;
+    };
+    const isWhole = await Promise.race([read().catch(onError), this.#rest(listMsMax)]);
     const absent = this.#keys.filter((key) => {
       return isWhole === true && isWithin(key, range) && !found.has(formatHex(key));
     });

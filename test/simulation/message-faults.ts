@@ -15,15 +15,23 @@ import {
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import type { SeededRandom, SimulatedHost } from '../support/simulated-time.ts';
 import type { Fault, FaultKind, Faults } from './faults.ts';
+import type { Profile } from './profile.ts';
 
 type Operation = ReplicaRequest['operation'];
 type Mishap = 'lose-request' | 'lose-reply' | 'delay-request' | 'delay-reply';
 
 const writes: readonly Operation[] = ['prepare', 'accept', 'replicate', 'store'];
 const reads: readonly Operation[] = ['read-value', 'read-version', 'query-clock', 'read-slice'];
-/** The dense mode has no tombstone GC, imports or traffic samples. */
+const ringSteps: readonly Operation[] = [
+  'promise-ring',
+  'accept-ring',
+  'list-proposals',
+  'read-bootstrapped',
+];
+const gcSteps: readonly Operation[] = ['gc-open', 'gc-settle', 'gc-prepare', 'gc-commit'];
+/** The dense mode has no imports or traffic samples. */
 const allOperations = (Object.keys(peerOperations) as readonly Operation[]).filter(
-  (operation) => !/^gc-|-batch$|-sample$/.test(operation),
+  (operation) => !/-batch$|-sample$/.test(operation),
 );
 const mishaps: readonly Mishap[] = ['lose-request', 'lose-reply', 'delay-request', 'delay-reply'];
 
@@ -47,10 +55,12 @@ interface NodeFault {
   readonly countMax: number;
 }
 
-/** Draws the rules of one phase. @param faultKinds the faults of nodes that rules may have. */
-export function planRules(random: SeededRandom, faultKinds: readonly FaultKind[]): MessageRule[] {
+/** Draws the rules of one phase. Their faults of nodes are of the profile's kinds. */
+export function planRules(random: SeededRandom, profile: Profile): MessageRule[] {
+  const { faultKinds, gcAgeMs } = profile;
+  const sent = allOperations.filter((each) => gcAgeMs !== undefined || !each.startsWith('gc-'));
   // Messages other than writes and reads are rare, so each phase draws rules for only 30% of their kinds.
-  const operations = allOperations.filter(
+  const operations = sent.filter(
     (each) => writes.includes(each) || reads.includes(each) || random.fraction() < 0.3,
   );
   const drawSingle = (links: MessageRule['links'], share: number) =>
@@ -82,7 +92,33 @@ export function planRules(random: SeededRandom, faultKinds: readonly FaultKind[]
     const triggers = random.pick([[random.pick(writes)], [random.pick(operations)], writes]);
     return { operations: triggers, links: 'peers', chance: random.pick([0.05, 0.2, 0.5]), effect };
   });
-  return [...ofNodes, ...lossyLinks, ...single];
+  return [...ofNodes, ...lossyLinks, ...single, ...planStepRules(random, profile)];
+}
+
+/** Ring changes and GC rounds send too few messages for the other rules to hit a node between their steps. */
+function planStepRules(
+  random: SeededRandom,
+  { faultKinds, gcAgeMs, quietKeys }: Profile,
+): MessageRule[] {
+  if (quietKeys === undefined) return [];
+  const draw = (
+    operations: readonly Operation[],
+    kind: FaultKind,
+    countMax: number,
+  ): MessageRule => {
+    const after = random.pick(['request', 'reply'] as const);
+    const victim = random.pick(['coordinator', 'replica', 'replica'] as const);
+    return { operations, links: 'peers', chance: 0.4, effect: { kind, after, victim, countMax } };
+  };
+  const ofRing = [
+    draw(writes, 'ring', 1),
+    draw(['promise-ring', 'accept-ring'], 'stall', 8),
+    draw([random.pick(ringSteps)], random.pick(['kill', 'ring', 'cut'] as const), 2),
+  ];
+  const ofGc = [
+    draw([random.pick(gcSteps)], random.pick(['kill', 'kill', 'stall', 'cut'] as const), 2),
+  ];
+  return [...(faultKinds.includes('ring') ? ofRing : []), ...(gcAgeMs === undefined ? [] : ofGc)];
 }
 
 /** Describes a rule in the form in which a report lists faults. */
@@ -100,7 +136,6 @@ export function faultOf(
 
 /** Applies rules to the requests of every node that starts after its construction. */
 export class MessageFaults {
-  isDiskLost = false;
   /** When a node last started with an unfinished rebuild. */
   rebuildStartMs: number | undefined;
   readonly #cluster: SimulatedCluster;
@@ -109,6 +144,7 @@ export class MessageFaults {
   readonly #rules = new Map<Operation, readonly MessageRule[]>();
   readonly #counts = new Map<NodeFault, number>();
   #isActive = false;
+  #isDiskLost = false;
   #chosen: readonly string[] = [];
 
   constructor(cluster: SimulatedCluster, faults: Faults, random: SeededRandom) {
@@ -183,9 +219,9 @@ export class MessageFaults {
       if (typeof effect === 'string' || effect.after !== moment || !this.#isActive) continue;
       const { kind, victim, countMax } = effect;
       const count = this.#counts.get(effect) ?? 0;
-      if (count >= countMax || (kind === 'lose-disk' && this.isDiskLost)) continue;
+      if (count >= countMax || (kind === 'lose-disk' && this.#isDiskLost)) continue;
       this.#counts.set(effect, count + 1);
-      if (kind === 'lose-disk') this.isDiskLost = true;
+      if (kind === 'lose-disk') this.#isDiskLost = true;
       const [node, other] = victim === 'replica' ? [to, from] : [from, to];
       const [durationMs, detail] = [this.#drawMs(10), this.#random.fraction()];
       // A request needs a moment to leave its node and arrive.

@@ -14,17 +14,9 @@ import { TypedRegisters } from './typed-registers.ts';
 
 /** A call with a timeout must end within this margin after its deadline. */
 const lateMs = 100;
+const lockingMethods = ['lock', 'tryLock', 'lead', 'claim', 'runOnce'];
 /** Methods whose duration `timeoutMs` does not limit. */
-const unlimitedMethods = [
-  'putMany',
-  'deleteMany',
-  'lock',
-  'tryLock',
-  'lead',
-  'claim',
-  'runOnce',
-  'register',
-];
+const unlimitedMethods = ['putMany', 'deleteMany', 'register', 'list', 'watch', ...lockingMethods];
 /** Slow frames and flushes outlast the faults, so a call after them may need a retry. */
 const finalTriesMax = 3;
 /** Few enough for the smallest scaled limit on a client's calls. */
@@ -181,12 +173,19 @@ export class TypedClients {
     return calls;
   }
 
-  #check({ method, startMs, endMs, error }: Observed<unknown>, { timeoutMs = 0 }: CallOptions) {
+  #check(
+    { method, startMs, endMs, error }: Observed<unknown>,
+    { timeoutMs = 0, signal }: CallOptions,
+  ) {
     const call = `the typed client's ${method} from ${startMs} ms on`;
     if (endMs > startMs + timeoutMs + lateMs && !unlimitedMethods.includes(method)) {
       this.#problems.push(`${call} ended at ${endMs} ms, with a timeout of ${timeoutMs} ms`);
     }
-    if (error && !error.retryable && !['CANCELLED', 'LOCK_LOST'].includes(error.code)) {
+    // Without a signal, the recipes cancel their own wait for a lock.
+    const isAborted = signal?.aborted ?? ['lock', 'tryLock', 'lead'].includes(method);
+    const isCancelled = error?.code === 'CANCELLED' && isAborted;
+    const isLost = error?.code === 'LOCK_LOST' && lockingMethods.includes(method);
+    if (error && !error.retryable && !isCancelled && !isLost) {
       this.#problems.push(`${call} failed with ${error.code}: ${error.message}`);
     }
   }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { encodeText } from '../../src/base/bytes.ts';
 import { BulkWriteError } from '../../src/client/keys/bulk-write-error.ts';
 import type { KeyEntry, WriteOutcome } from '../../src/client/transport/responses.ts';
@@ -15,17 +16,21 @@ import type {
 /** The first bytes differ, so that the keys have different replicas under either partitioner. */
 const keys = ['a-register', 'R-register', '~-register'];
 
-/** Text that starts with its ID, or JSON that contains it. */
-type Value = string | { readonly id: string; readonly padding: string };
+/** Text that starts with its ID, or JSON that contains it. Only JSON text keeps a long integer exact. */
+type Value = string | { readonly id: string; readonly padding: string; readonly long?: bigint };
+type Entry = Pick<KeyEntry<unknown>, 'value' | 'version'>;
+const watchMsMax = 2_000;
+
 /** What a write stores, and what its condition expects. */
 type Write = Pick<Call, 'key' | 'kind' | 'text' | 'replaced'>;
 
-/** Gets, plain and conditional writes and bulk writes, checked as a linearizable history. */
+/** Gets, lists, watches, and plain, conditional and bulk writes, checked as a linearizable history. */
 export class TypedRegisters implements TypedWorkload {
   readonly #context: WorkloadContext;
   readonly #calls: Call[] = [];
   /** The value of each put, by its ID. */
   readonly #values = new Map<string, Value>();
+  readonly #altered: string[] = [];
   #lastId = 0;
 
   constructor(context: WorkloadContext) {
@@ -34,6 +39,24 @@ export class TypedRegisters implements TypedWorkload {
 
   readonly operations: Readonly<Record<string, Operation>> = {
     get: (caller) => this.#get(caller, this.#context.random.pick(keys)),
+    list: async (caller) => {
+      const key = this.#context.random.pick(keys);
+      const observed = await caller.observe(
+        'list',
+        firstOf(caller.client.list({ prefix: key }, caller.options)),
+      );
+      if (observed.result) this.#record(observed, this.#readOf(key, observed.result));
+    },
+    watch: async (caller) => {
+      const { random, time } = this.#context;
+      const key = random.pick(keys);
+      // A watch outlasts any outage, which may last until the workload has ended.
+      const end = new AbortController();
+      time.at(time.nowMs + watchMsMax, () => end.abort());
+      const changes = caller.client.watch({ key, includeCurrent: true }, { signal: end.signal });
+      const { result } = await caller.observe('watch', firstOf(changes));
+      if (result?.type === 'put') this.#readOf(key, result);
+    },
     put: async (caller) => {
       const { write, value } = this.#planPut();
       const call = caller.client.put(write.key, value, caller.options);
@@ -77,6 +100,7 @@ export class TypedRegisters implements TypedWorkload {
 
   problems(): readonly string[] {
     return [
+      ...this.#altered,
       ...problemsOf(this.#calls),
       ...this.#calls.flatMap((call) => (call.kind === 'put' ? this.#checkStoredPut(call) : [])),
       ...keys.flatMap((key) => this.#checkStoredDeletes(key)),
@@ -87,7 +111,7 @@ export class TypedRegisters implements TypedWorkload {
   #checkStoredPut(call: Call): string[] {
     const { key, text = '', outcome, replaced } = call;
     const value = this.#values.get(text);
-    const bytes = encodeText(typeof value === 'string' ? value : JSON.stringify(value));
+    const bytes = encodeText(typeof value === 'string' ? value : jsonOf(value));
     const { length } = this.#context.stored.versionsOf(encodeText(key), bytes);
     // A later write can overtake the commit of a conditional one.
     const min = outcome === 'ok' && replaced === undefined ? 1 : 0;
@@ -107,7 +131,7 @@ export class TypedRegisters implements TypedWorkload {
 
   async #get(caller: Caller, key: string): Promise<Call | undefined> {
     const observed = await caller.observe('get', caller.client.getEntry(key, caller.options));
-    return observed.result && this.#record(observed, readOf(key, observed.result));
+    return observed.result && this.#record(observed, this.#readOf(key, observed.result));
   }
 
   /** Reads a key, and then creates, replaces or deletes what it found. */
@@ -131,8 +155,12 @@ export class TypedRegisters implements TypedWorkload {
   #planPut(key = this.#context.random.pick(keys)): { write: Write; value: Value } {
     const { random, padding } = this.#context;
     const id = String(++this.#lastId);
+    // Odd, so that a double would round it.
+    const long = this.#lastId % 2 === 0 && { long: 2n ** 62n + BigInt(this.#lastId + 1) };
     const value =
-      random.fraction() < 0.3 ? `${id} ${padding('text')}` : { id, padding: padding('json') };
+      random.fraction() < 0.3
+        ? `${id} ${padding('text')}`
+        : { id, padding: padding('json'), ...long };
     this.#values.set(id, value);
     return { write: { key, kind: 'put', text: id }, value };
   }
@@ -151,7 +179,7 @@ export class TypedRegisters implements TypedWorkload {
     if (current === undefined) this.#record(observed, { ...write, version });
     else {
       // A failed condition is a get, and a write that must never take effect.
-      this.#record(observed, readOf(write.key, current));
+      this.#record(observed, this.#readOf(write.key, current));
       this.#record({ ...observed, outcome: 'failed' }, { ...write, version });
     }
   }
@@ -173,12 +201,26 @@ export class TypedRegisters implements TypedWorkload {
     this.#calls.push(call);
     return call;
   }
+
+  /** Also checks that the whole value is the one that was written. */
+  #readOf(key: string, entry: Entry): Write & Pick<Call, 'version'> {
+    const value = entry.value as Value | undefined;
+    const text = typeof value === 'string' ? value.split(' ', 1)[0] : value?.id;
+    if (value !== undefined && !isDeepStrictEqual(value, this.#values.get(text ?? '')))
+      this.#altered.push(`key ${key}: value ${text} is not read as it was written`);
+    return { key, kind: 'get', text, version: entry.version };
+  }
 }
 
-function readOf(key: string, entry: KeyEntry<unknown>): Write & Pick<Call, 'version'> {
-  const value = entry.value as Value | undefined;
-  const text = typeof value === 'string' ? value.split(' ', 1)[0] : value?.id;
-  return { key, kind: 'get', text, version: entry.version };
+async function firstOf<Item>(items: AsyncIterable<Item>): Promise<Item | undefined> {
+  for await (const item of items) return item;
+  return undefined;
+}
+
+function jsonOf(value: Exclude<Value, string> | undefined): string {
+  const { long, ...rest } = value ?? {};
+  const text = JSON.stringify(rest);
+  return long === undefined ? text : `${text.slice(0, -1)},"long":${long}}`;
 }
 
 /** What a bulk write's error says about the item at `index`. */

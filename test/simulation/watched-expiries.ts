@@ -3,6 +3,7 @@ import { rangeOfPrefix } from '../../src/model/key-range.ts';
 import { type SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { WatchingClient } from '../support/workloads/watching-client.ts';
+import { rethrowUnlessFailedRequest } from './backups.ts';
 import type { Profile } from './profile.ts';
 
 const prefix = 'expiring:';
@@ -40,7 +41,9 @@ export async function probeWatchedExpiries(
     const { coordinator } = cluster.engine(random.pick(healthy)).parts;
     const request = { key, level: 'QUORUM', timeoutMs: 2_000, isExplained: false } as const;
     // A slow network may fail the write, which does not affect the check.
-    coordinator.write({ ...request, ...ttl, value: textValue('x') }).catch(() => undefined);
+    coordinator
+      .write({ ...request, ...ttl, value: textValue('x') })
+      .catch(rethrowUnlessFailedRequest);
   };
 
   for (const key of expiring) put(key, { ttlMs: 1 + random.below(ttlMsMax) });

@@ -8,13 +8,24 @@ import { WatchingClient } from '../support/workloads/watching-client.ts';
 import { keysOf } from './clients.ts';
 import type { Profile } from './profile.ts';
 
-/** Clients that watch during the run. Their final state must match a QUORUM read. */
+/** A ring change may have to wait for a rebuild, which copies nothing for 30 s. */
+const catchUpMsMax = 120_000;
+
+/** Clients that watch during the run. They must catch up unaided, and end with what a QUORUM read returns. */
 export class Watchers {
   readonly #cluster: SimulatedCluster;
   readonly #watching: readonly { readonly client: WatchingClient; readonly range: KeyRange }[];
+  readonly #lagging: string[] = [];
 
-  constructor(cluster: SimulatedCluster, seed: number, profile: Profile, calls: readonly Call[]) {
+  /** @param histories the calls of the workloads, which grow during the run. */
+  constructor(
+    cluster: SimulatedCluster,
+    seed: number,
+    profile: Profile,
+    ...histories: (readonly Call[])[]
+  ) {
     const random = new SeededRandom(seed * 2 + 6);
+    const calls = () => histories.flat();
     this.#cluster = cluster;
     this.#watching = Array.from({ length: profile.watchers }, () => {
       const range = random.pick([
@@ -29,12 +40,28 @@ export class Watchers {
     });
   }
 
+  /**
+   * Advances time until every watcher has every acknowledged write and expiry. Call it when the faults and
+   * the load have ended, and before any read: its write-back would notify a watcher that has missed a change.
+   */
+  async catchUp(): Promise<void> {
+    if (this.#lagging.length > 0) return;
+    const missing = () =>
+      this.#watching.flatMap(({ client }, index) =>
+        client.missing().map((problem) => `watcher ${index}: ${problem}`),
+      );
+    if (missing().length === 0) return;
+    await this.#cluster.time
+      .until(() => missing().length === 0, catchUpMsMax, 100)
+      .catch(() => this.#lagging.push(...missing()));
+  }
+
   /** Reports incorrect and missing watch events. */
   async problems(keys: readonly Uint8Array[]): Promise<readonly string[]> {
     const { time } = this.#cluster;
     const [node = ''] = this.#cluster.names;
     const { coordinator, links, ring } = this.#cluster.engine(node).parts;
-    const problems: string[] = [];
+    const problems = [...this.#lagging];
     for (const [index, { client, range }] of this.#watching.entries()) {
       const complain = (problem: string) => problems.push(`watcher ${index}: ${problem}`);
       try {

@@ -238,7 +238,7 @@ export class SimulatedCluster {
       },
       { ...engineOptionsOf(this.#options, node), incarnation },
     );
-    if (this.#options.isAudited) this.audit.observe(engine, host, disk.ownData.origin.id);
+    if (this.#options.isAudited) this.audit.observe(engine, host, disk);
     if (opened.entryOf === undefined)
       engine.parts.links.onDataRefused(({ message }) => this.onRefused(machine, message));
     this.onEngine(engine, host);

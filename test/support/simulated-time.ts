@@ -192,6 +192,8 @@ export class SimulatedHost implements Clock {
   skewMs = 0;
   /** Clock drift, in milliseconds gained per millisecond. */
   drift = 0;
+  #setting = { offsetMs: 0, drift: 0 };
+  #clockSteps = 0;
   /** How often it was paused. */
   pauses = 0;
 
@@ -208,8 +210,19 @@ export class SimulatedHost implements Clock {
   }
 
   realtimeMs(): number {
-    const { nowMs } = this.#time;
-    return realtimeStartMs + nowMs + this.#time.wallOffsetMs + this.skewMs + this.drift * nowMs;
+    const { nowMs, wallOffsetMs } = this.#time;
+    const { drift } = this;
+    const offsetMs = wallOffsetMs + this.skewMs;
+    if (offsetMs !== this.#setting.offsetMs || drift !== this.#setting.drift) {
+      this.#setting = { offsetMs, drift };
+      this.#clockSteps++;
+    }
+    return realtimeStartMs + nowMs + wallOffsetMs + this.skewMs + drift * nowMs;
+  }
+
+  /** How often a reading of the wall clock has found it stepped. */
+  get clockSteps(): number {
+    return this.#clockSteps;
   }
 
   schedule(delayMs: number, callback: () => void): Timer {

@@ -292,16 +292,21 @@ describe('a ring change', () => {
   });
 
   it('streams writes that were not yet flushed when the token moved', async () => {
-    const cluster = await filled(40);
-    const write = cluster.startWrite(
-      'replica0',
-      8,
-      { kind: 'text', bytes: Buffer.from('value of 8') },
-      'QUORUM',
-      2_000,
-    );
-    await cluster.time.settle(Promise.all([write, cluster.changeRing('replica1', () => turned)]));
-    await checkSettled(cluster);
+    const cluster = await filled(1, { mode: 'NONE' });
+    const { time } = cluster;
+    const disks = cluster.replicasOf(Uint8Array.of(8)).map((node) => cluster.disk(node).fileSystem);
+    // The ring has a file of its own, so the change overtakes the write.
+    for (const disk of disks) disk.stall('tables');
+    const write = cluster.startWrite('replica3', 8, textValue('unflushed'), 'QUORUM', 5_000);
+    await time.advance(50);
+    await begin(cluster);
+    await time.advance(2_000);
+    assert.ok(cluster.ring.jointTokens.has(8), 'the new replicas wait for the flush');
+    for (const disk of disks) disk.resume();
+    await time.settle(write);
+    await time.until(() => !cluster.ring.jointTokens.has(8), 10_000, 10);
+    for (const node of cluster.replicasOf(Uint8Array.of(8)))
+      assert.equal(cluster.held(node, 8), 'unflushed');
   });
 });
 

@@ -46,7 +46,8 @@ export class SimulatedFileSystem {
   readonly #failingAt = new Map<Operation, number>();
   #volume = new SimulatedVolume();
   #isMounted = false;
-  #stalled: (() => void)[] | undefined;
+  readonly #stalledKinds = new Set<FileKind>();
+  readonly #stalled: (() => void)[] = [];
   /** How many operations have begun. */
   readonly counts: Record<Operation, number> = { tables: 0, state: 0, blocking: 0 };
   sizeBytes: number;
@@ -96,15 +97,14 @@ export class SimulatedFileSystem {
     this.#failingAt.set(operation, this.counts[operation] + nth);
   }
 
-  /** Holds back the completion of every flush until {@link resume}. */
-  stall(): void {
-    this.#stalled ??= [];
+  /** Holds back the completion of every flush, or those of one kind of file, until {@link resume}. */
+  stall(kind?: FileKind): void {
+    for (const each of kind ? [kind] : (['tables', 'state'] as const)) this.#stalledKinds.add(each);
   }
 
   resume(): void {
-    const stalled = this.#stalled ?? [];
-    this.#stalled = undefined;
-    for (const complete of stalled) complete();
+    this.#stalledKinds.clear();
+    for (const complete of this.#stalled.splice(0)) complete();
   }
 
   /** Ends a stall, frees the space and cancels the faults that have not fired yet. */
@@ -131,14 +131,14 @@ export class SimulatedFileSystem {
   /** Waits for one flush. A paused process learns of its completion only when it resumes. */
   async delay(clock: Clock, kind: FileKind): Promise<void> {
     await sleep(clock, this.#flushMs(kind));
-    await this.faultDelay(clock);
+    await this.faultDelay(clock, kind);
   }
 
   /** Waits for the part of a flush that is due to a stall or a slow disk. */
-  async faultDelay(clock: Clock): Promise<void> {
+  async faultDelay(clock: Clock, kind: FileKind): Promise<void> {
     if (this.slownessMs > 0) await sleep(clock, this.slownessMs);
-    if (this.#stalled === undefined) return;
-    await new Promise<void>((resolve) => this.#stalled?.push(() => clock.schedule(0, resolve)));
+    if (!this.#stalledKinds.has(kind)) return;
+    await new Promise<void>((resolve) => this.#stalled.push(() => clock.schedule(0, resolve)));
   }
 }
 
@@ -266,7 +266,7 @@ class Mount implements FileSystem, DatabaseDevice {
     const rewrite = (): Promise<void> => {
       const { checkError } = this.#system;
       if (checkError !== undefined) return Promise.reject(systemError(checkError, 'lock'));
-      return this.#system.faultDelay(this.#clock);
+      return this.#system.faultDelay(this.#clock, 'state');
     };
     return { release: () => undefined, rewrite };
   }

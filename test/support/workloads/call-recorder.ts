@@ -167,7 +167,7 @@ export class CallRecorder {
         ...expiryOf(expireTimeMs),
       };
     } catch (thrown: unknown) {
-      const { mayHaveApplied, details } = QuorateError.from(thrown);
+      const { mayHaveApplied, details } = failureOf(thrown);
       const { attempt } = details;
       return {
         outcome: mayHaveApplied ? 'uncertain' : 'failed',
@@ -196,10 +196,16 @@ export class CallRecorder {
       const { version } = await coordinator.write({ ...request, value, ttlMs });
       return { outcome: 'ok', version: formatVersion(version), text };
     } catch (error: unknown) {
-      const isUncertain = kind !== 'get' && QuorateError.from(error).mayHaveApplied;
+      const isUncertain = kind !== 'get' && failureOf(error).mayHaveApplied;
       return { outcome: isUncertain ? 'uncertain' : 'failed', version: '', text };
     }
   }
+}
+
+/** Faults explain a failed request, but not an exception of another type. */
+function failureOf(thrown: unknown): QuorateError {
+  if (thrown instanceof QuorateError) return thrown;
+  throw thrown;
 }
 
 function conditionOf(condition: WantedCall['condition']): Condition {

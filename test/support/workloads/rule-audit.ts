@@ -10,6 +10,7 @@ import { bytesToMapKey, formatHex } from '../../../src/base/bytes.ts';
 import { requestLifeMsMax } from '../../../src/base/limits.ts';
 import { isLinearizable } from '../../../src/model/consistency-level.ts';
 import type { ReadRequest } from '../../../src/model/request.ts';
+import type { Ring } from '../../../src/model/ring.ts';
 import { compareVersions, formatVersion, type Version } from '../../../src/model/version.ts';
 import type { Engine } from '../../../src/server/node/engine.ts';
 import type { KeyedProposal } from '../../../src/server/protocol/paxos-messages.ts';
@@ -20,7 +21,9 @@ import type {
 import { versionUnlessCorrupt } from '../../../src/server/replica/replica-reads.ts';
 import type { Doubt } from '../../../src/server/storage/records/proposals.ts';
 import { visibleVersion } from '../../../src/server/storage/records/visible-version.ts';
+import type { IsQuorum } from '../../checkers/paxos-rules.ts';
 import { QuorumRules } from '../../checkers/quorum-rules.ts';
+import { isQuorum } from '../audits/audited-cluster.ts';
 import type { SimulatedHost } from '../simulated-time.ts';
 
 /** What the audits of all nodes share. */
@@ -44,11 +47,22 @@ export class RuleAudit {
   readonly #engine: Engine;
   readonly #host: SimulatedHost;
   readonly #dataId: string;
+  readonly #rings: ReadonlyMap<number, Ring>;
   /** The innermost call into the replica or the hint store that is running. */
   #running: object | undefined;
 
-  /** @param dataId identifies the node's data directory. */
-  constructor(findings: RuleFindings, engine: Engine, host: SimulatedHost, dataId: string) {
+  /**
+   * @param dataId identifies the node's data directory.
+   * @param rings the cluster's rings, by epoch.
+   */
+  constructor(
+    findings: RuleFindings,
+    engine: Engine,
+    host: SimulatedHost,
+    dataId: string,
+    rings: ReadonlyMap<number, Ring>,
+  ) {
+    this.#rings = rings;
     this.#findings = findings;
     this.#engine = engine;
     this.#host = host;
@@ -191,21 +205,25 @@ export class RuleAudit {
     const { key, level } = request;
     if (!isLinearizable(level)) return call(request);
     const rules = this.#findings.rulesOf(key);
-    const [evidence, majority] = [rules.open(), this.#majorityOf(key)];
+    const [evidence, { epoch }] = [rules.open(), this.#engine.context.ring.current];
     const result = call(request);
     const onResult = (found: Result) => {
       rules.close(evidence);
       const [version, isRead] = reportOf(found);
-      const required = Math.min(majority, this.#majorityOf(key));
-      this.#report(key, rules.problemOf(version, required, isRead ? evidence : undefined));
+      const isMet: IsQuorum = (has) => this.#isQuorumSince(epoch, key, has);
+      this.#report(key, rules.problemOf(version, isMet, isRead ? evidence : undefined));
     };
     result.then(onResult, () => rules.close(evidence));
     return result;
   }
 
-  #majorityOf(key: Uint8Array): number {
-    const { replicas, next = replicas } = this.#placeOf(key);
-    return Math.floor(Math.min(replicas.length, next.length) / 2) + 1;
+  /** Whether some nodes are a quorum in any ring with which a call may have been planned. */
+  #isQuorumSince(firstEpoch: number, key: Uint8Array, has: (node: string) => boolean): boolean {
+    const { current } = this.#engine.context.ring;
+    const token = current.partitioner.tokenOf(key);
+    for (let epoch = firstEpoch; epoch <= current.epoch; epoch++)
+      if (isQuorum((this.#rings.get(epoch) ?? current).placeOf(token), has)) return true;
+    return false;
   }
 
   #observeCopies(): void {

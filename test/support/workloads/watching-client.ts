@@ -3,9 +3,10 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { isWithin, type KeyRange } from '../../../src/model/key-range.ts';
 import type { KeyedResult, WatchEvents } from '../../../src/model/range-request.ts';
 import { formatVersion } from '../../../src/model/version.ts';
+import { expiryGraceMs, mayBeGone, mayBeThere } from '../../checkers/expiry.ts';
 import type { Call } from '../../checkers/history.ts';
 import { type SimulatedCluster, textOf } from '../simulated-cluster.ts';
-import type { SeededRandom } from '../simulated-time.ts';
+import { realtimeStartMs, type SeededRandom } from '../simulated-time.ts';
 
 /**
  * Options for a client that mirrors a key range through a watch and records violations of the watch
@@ -15,7 +16,7 @@ import type { SeededRandom } from '../simulated-time.ts';
 export interface WatchingClientOptions {
   readonly range: KeyRange;
   /** The call history, which determines the events that the watch must deliver. */
-  readonly calls?: readonly Call[];
+  readonly calls?: () => readonly Call[];
   /** The maximum pause between two watch responses. */
   readonly restMsMax?: number;
   /** The probability of switching nodes after a response. */
@@ -26,6 +27,14 @@ export interface WatchingClientOptions {
 interface Seen {
   readonly version: string;
   readonly text: string | undefined;
+  readonly expireTimeMs?: number;
+}
+
+/** A write that the watcher lacks, although it should have had it at `atMs`. */
+interface Gap {
+  readonly call: Call;
+  readonly seen: Seen | undefined;
+  readonly atMs: number;
 }
 
 /** The client fails over after this long without a response. */
@@ -34,8 +43,7 @@ const lookEveryMs = 50;
 
 export class WatchingClient {
   readonly #problems: string[] = [];
-  /** Missing events, which are violations unless the key may have been deleted or expired. */
-  readonly #untold: { readonly key: string; readonly problem: string }[] = [];
+  readonly #gaps: Gap[] = [];
   readonly seen = new Map<string, Seen>();
   /** Every change received, as `key=text`. */
   readonly told: string[] = [];
@@ -72,8 +80,19 @@ export class WatchingClient {
    * explain a missing event.
    */
   get problems(): readonly string[] {
-    const missed = this.#untold.filter(({ key }) => !this.#mayBeGone(key));
-    return [...this.#problems, ...missed.map(({ problem }) => problem)];
+    return [...this.#problems, ...this.#unexplained(this.#gaps)];
+  }
+
+  /** The acknowledged writes and the expiries that the watcher has not received by now. */
+  missing(): readonly string[] {
+    const { nowMs } = this.#cluster.time;
+    const expired = [...this.seen].filter(
+      ([, { text, expireTimeMs }]) => text !== undefined && !mayBeThere(expireTimeMs, nowMs),
+    );
+    return [
+      ...this.#unexplained(this.#gapsBefore(Number.POSITIVE_INFINITY)),
+      ...expired.map(([key, { version }]) => `key ${key} keeps ${version} after its expiry`),
+    ];
   }
 
   stop(): void {
@@ -136,13 +155,15 @@ export class WatchingClient {
   #hear({ changes, position, isCurrent, isRestart }: WatchEvents): void {
     if (isRestart) {
       this.restarts++;
+      this.isCurrent = false;
       this.seen.clear();
     }
     for (const change of changes) this.#change(change);
     this.#position = position.length === 0 ? undefined : position;
-    if (!isCurrent) return;
+    if (!isCurrent || this.isCurrent) return;
     this.isCurrent = true;
-    for (const call of this.#options.calls ?? []) this.#checkTold(call);
+    // A caught-up watch must have delivered every write acknowledged before it started.
+    this.#gaps.push(...this.#gapsBefore(this.#beganMs));
   }
 
   #change({ key, record, expireTimeMs }: KeyedResult): void {
@@ -153,29 +174,54 @@ export class WatchingClient {
     this.told.push(`${name}=${text ?? 'gone'}`);
     const isBack = known !== undefined && version < known.version;
     const isAgain = known?.version === version && known.text === undefined && text !== undefined;
-    // Nodes may disagree about an expiry within 500 ms of its time.
-    if (isBack || (isAgain && expireTimeMs === undefined)) {
+    const expiry =
+      expireTimeMs === undefined ? {} : { expireTimeMs: expireTimeMs - realtimeStartMs };
+    // Nodes may disagree about an expiry within 500 ms of its time, so a resumed watch may undo it.
+    const mayReturn =
+      this.#beganMs < (expiry.expireTimeMs ?? Number.NEGATIVE_INFINITY) + expiryGraceMs;
+    if (isBack || (isAgain && !mayReturn)) {
       this.#problems.push(`key ${name} went back from ${known.version} to ${version}`);
     }
-    this.seen.set(name, { version, text });
+    if (record?.value) this.#cluster.audit.protocols.cluster.checkDelivered(key, record.version);
+    this.seen.set(name, { version, text, ...expiry });
   }
 
-  /** A caught-up watch must have delivered every write acknowledged before it started. */
-  #checkTold({ key, kind, level, outcome, endMs, version }: Call): void {
-    const isCounted = kind !== 'get' && (level === 'QUORUM' || level === 'ALL');
-    const isAcknowledged = outcome === 'ok' && endMs !== undefined && endMs < this.#beganMs;
-    const isWatched = isWithin(Buffer.from(key, 'hex'), this.#options.range);
-    const seen = this.seen.get(key);
-    if (!(isCounted && isAcknowledged && isWatched) || (seen?.version ?? '') >= version) return;
-    const problem = `key ${key} is missing ${version}, acknowledged at ${endMs} ms`;
-    if (seen?.text !== undefined) this.#problems.push(problem);
-    else this.#untold.push({ key, problem });
+  /** Compares each key with its newest write that a quorum acknowledged before a time. */
+  #gapsBefore(beforeMs: number): Gap[] {
+    const newest = new Map<string, Call>();
+    for (const call of this.#options.calls?.() ?? []) {
+      const { key, kind, level, outcome, endMs = beforeMs, version } = call;
+      const isCounted = kind !== 'get' && (level === 'QUORUM' || level === 'ALL');
+      const isNewest = version > (newest.get(key)?.version ?? '');
+      if (isCounted && outcome === 'ok' && endMs < beforeMs && isNewest) newest.set(key, call);
+    }
+    return [...newest.values()].flatMap((call) => {
+      const seen = this.seen.get(call.key);
+      const isSame = seen?.version === call.version && seen.text === call.text;
+      const isWatched = isWithin(Buffer.from(call.key, 'hex'), this.#options.range);
+      if (!isWatched || isSame || (seen?.version ?? '') > call.version) return [];
+      return { call, seen, atMs: this.#cluster.time.nowMs };
+    });
   }
 
-  /** A watch may omit a deleted or expired key, and repeated deletions of it. */
-  #mayBeGone(key: string): boolean {
-    const calls = this.#options.calls?.filter((call) => call.key === key) ?? [];
-    return calls.some(({ kind, expireTimeMs }) => kind === 'delete' || expireTimeMs !== undefined);
+  /** A watch may omit a key that the write or a later one has deleted, or that has expired since. */
+  #unexplained(gaps: readonly Gap[]): string[] {
+    const calls = gaps.length === 0 ? [] : (this.#options.calls?.() ?? []);
+    const isExplained = ({ call, seen, atMs }: Gap) =>
+      seen?.text === undefined &&
+      calls.some(
+        ({ key, kind, outcome, startMs, version, expireTimeMs }) =>
+          key === call.key &&
+          outcome !== 'failed' &&
+          (version === '' || version >= call.version) &&
+          (kind === 'delete' ? startMs <= atMs : mayBeGone(expireTimeMs, atMs)),
+      );
+    return gaps
+      .filter((gap) => !isExplained(gap))
+      .map(
+        ({ call }) =>
+          `key ${call.key} is missing ${call.version}, acknowledged at ${call.endMs} ms`,
+      );
   }
 
   #rest(durationMs: number): Promise<void> {

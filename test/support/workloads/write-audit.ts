@@ -1,6 +1,7 @@
 import { formatHex } from '../../../src/base/bytes.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
+import type { Disk } from '../../../src/server/node/disk.ts';
 import type { Engine } from '../../../src/server/node/engine.ts';
 import type {
   ReplicaReply,
@@ -8,6 +9,7 @@ import type {
 } from '../../../src/server/protocol/replica-messages.ts';
 import { ProofPremises } from '../../checkers/proof-premises.ts';
 import { nameOf, StoredRecords, type WriteIdentity } from '../../checkers/stored-records.ts';
+import { ProtocolAudit } from '../audits/protocol-audit.ts';
 import type { SimulatedHost } from '../simulated-time.ts';
 import { OrphanedWrites } from './orphaned-writes.ts';
 import { RuleAudit, RuleFindings } from './rule-audit.ts';
@@ -31,6 +33,7 @@ interface Submissions {
 export class WriteAudit {
   readonly stored = new StoredRecords();
   readonly orphans = new OrphanedWrites();
+  readonly protocols = new ProtocolAudit();
   readonly #premises = new ProofPremises();
   readonly #findings = new RuleFindings();
   readonly #submissions = new Map<string, Submissions>();
@@ -38,9 +41,11 @@ export class WriteAudit {
   readonly #ambiguousKeys = new Set<string>();
   #isObserving = false;
 
-  /** Call for each new engine, before it starts. @param dataId identifies its data directory. */
-  observe(engine: Engine, host: SimulatedHost, dataId: string): void {
-    new RuleAudit(this.#findings, engine, host, dataId).start();
+  /** Call for each new engine, before it starts. */
+  observe(engine: Engine, host: SimulatedHost, disk: Disk): void {
+    this.protocols.observe(engine, host, disk);
+    const { rings } = this.protocols.cluster;
+    new RuleAudit(this.#findings, engine, host, disk.ownData.origin.id, rings).start();
     this.#isObserving = true;
     this.orphans.addStart(engine.context.node);
     this.#observeStorage(engine);
@@ -64,7 +69,12 @@ export class WriteAudit {
       if (!isApplied && (undenied === 0 || isRetryDenied)) this.deny(key, write);
     }
     this.#submissions.clear();
-    return [...this.stored.problems(), ...this.#premises.problems(), ...this.#findings.problems];
+    return [
+      ...this.stored.problems(),
+      ...this.#premises.problems(),
+      ...this.#findings.problems,
+      ...this.protocols.cluster.problems,
+    ];
   }
 
   #observeStorage({ parts: { storage } }: Engine): void {

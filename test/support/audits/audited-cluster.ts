@@ -1,0 +1,103 @@
+import { bytesToMapKey, formatHex } from '../../../src/base/bytes.ts';
+import type { Token } from '../../../src/model/partitioner.ts';
+import type { Ring, TokenPlace } from '../../../src/model/ring.ts';
+import { compareVersions, formatVersion, type Version } from '../../../src/model/version.ts';
+import type { VersionedValue } from '../../../src/model/versioned-value.ts';
+import type { AuditedNode } from './audited-node.ts';
+
+/** A record that a replica has stored. */
+export interface StoredWrite {
+  /** Without the bytes of its value. */
+  readonly record: VersionedValue;
+  readonly by: AuditedNode;
+  /** The replica's ring epoch when it began the write. */
+  readonly epoch: number;
+  /** When the write became durable; see {@link AuditedCluster.nextSequence}. */
+  readonly sequence: number;
+}
+
+/** What the replicas have stored of one key. */
+export interface AuditedKey {
+  readonly key: Uint8Array;
+  readonly token: Token;
+  /** By copy, oldest first; see {@link AuditedNode.copyOf}. */
+  readonly writes: Map<string, StoredWrite[]>;
+  /** Every record that a replica has begun to store, by version. */
+  readonly records: Map<string, VersionedValue>;
+}
+
+/** What the audits of all nodes know about their cluster. */
+export class AuditedCluster {
+  readonly problems = new Set<string>();
+  /** The latest process of each node. */
+  readonly nodes = new Map<string, AuditedNode>();
+  /** By epoch. */
+  readonly rings = new Map<number, Ring>();
+  readonly #keys = new Map<string, AuditedKey>();
+  readonly #keysByToken = new Map<Token, AuditedKey[]>();
+  #sequence = 0;
+
+  /** Orders events, including those of one simulated instant. */
+  nextSequence(): number {
+    return ++this.#sequence;
+  }
+
+  keyOf(key: Uint8Array, { partitioner }: Ring): AuditedKey {
+    return entryOf(this.#keys, bytesToMapKey(key), () => {
+      const token = partitioner.tokenOf(key);
+      const added = { key: Uint8Array.from(key), token, writes: new Map(), records: new Map() };
+      entryOf(this.#keysByToken, token, () => []).push(added);
+      return added;
+    });
+  }
+
+  keysOf(tokens: readonly Token[]): readonly AuditedKey[] {
+    return tokens.flatMap((token) => this.#keysByToken.get(token) ?? []);
+  }
+
+  /** The copies of a token that its replicas have in a ring, except those declared lost. */
+  copiesOf(token: Token, ring: Ring): readonly string[] {
+    return ring
+      .preferenceList(token)
+      .filter((name) => !ring.change?.without.includes(name))
+      .flatMap((name) => this.nodes.get(name)?.copyOf(token, ring) ?? []);
+  }
+
+  /** The newest write of each of those copies, among the writes that satisfy `isCounted`. */
+  writesOf(key: AuditedKey, ring: Ring, isCounted = (_write: StoredWrite) => true): StoredWrite[] {
+    return this.copiesOf(key.token, ring).flatMap(
+      (copy) => key.writes.get(copy)?.findLast(isCounted) ?? [],
+    );
+  }
+
+  /** Call when a watch delivers a version. No later read may miss it, so a majority must hold it. */
+  checkDelivered(bytes: Uint8Array, version: Version): void {
+    const rings = [...this.rings.values()];
+    if (rings[0] === undefined) return;
+    const key = this.keyOf(bytes, rings[0]);
+    const hasStored = (name: string) =>
+      this.nodes.get(name)?.lacks(key, version) !== true ||
+      [...key.writes.values()].some((writes) => {
+        const newest = writes.at(-1);
+        return newest?.by.name === name && compareVersions(newest.record.version, version) >= 0;
+      });
+    if (rings.some((ring) => isQuorum(ring.placeOf(key.token), hasStored))) return;
+    const problem = `a watch delivers ${formatVersion(version)}, which no majority holds`;
+    this.problems.add(`key ${formatHex(bytes)}: ${problem}`);
+  }
+}
+
+/** Whether the nodes that satisfy `has` are a majority of the old and of the new replicas. */
+export function isQuorum(
+  { replicas, next = replicas }: Pick<TokenPlace, 'replicas' | 'next'>,
+  has: (node: string) => boolean,
+): boolean {
+  return [replicas, next].every((nodes) => 2 * nodes.filter(has).length > nodes.length);
+}
+
+/** Returns an entry of a map, which it creates if necessary. */
+export function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, create: () => Value): Value {
+  const value = map.get(key) ?? create();
+  map.set(key, value);
+  return value;
+}

@@ -1,0 +1,38 @@
+import type { Disk } from '../../../src/server/node/disk.ts';
+import type { Engine } from '../../../src/server/node/engine.ts';
+import type { SimulatedHost } from '../simulated-time.ts';
+import { AuditedCluster } from './audited-cluster.ts';
+import { AuditedNode } from './audited-node.ts';
+import { GcAudit } from './gc-audit.ts';
+import { HintAudit } from './hint-audit.ts';
+import { PaxosAudit } from './paxos-audit.ts';
+import { RingAudit } from './ring-audit.ts';
+import { TtlAudit } from './ttl-audit.ts';
+
+/**
+ * Checks the premises of each protocol on the nodes of a simulated cluster. A defect breaks a premise
+ * far more often than it gives a caller a wrong result.
+ */
+export class ProtocolAudit {
+  readonly cluster = new AuditedCluster();
+  readonly #audits: readonly { observe(node: AuditedNode): void }[];
+
+  constructor() {
+    const { cluster } = this;
+    const paxos = new PaxosAudit(cluster);
+    const ring = new RingAudit(cluster, paxos);
+    this.#audits = [
+      paxos,
+      ring,
+      new GcAudit(cluster, ring),
+      new HintAudit(cluster),
+      new TtlAudit(),
+    ];
+  }
+
+  /** Call for each new engine, before it starts. */
+  observe(engine: Engine, host: SimulatedHost, disk: Disk): void {
+    const node = new AuditedNode(this.cluster, engine, host, disk);
+    for (const audit of this.#audits) audit.observe(node);
+  }
+}
