@@ -1,6 +1,22 @@
-import type { ScenarioMutant } from './mutant.ts';
-
 /** Bugs in hinted handoff. */
+import type { Mutant, ScenarioMutant } from './mutant.ts';
+import { lossy } from './profiles.ts';
+
+export const hintMutants: readonly Mutant[] = [
+  {
+    name: 'removes a hint that was replaced during its replay',
+    mode: 'dense',
+    edits: [
+      {
+        file: 'src/server/hinted-handoff/hint-store.js',
+        find: 'if (!this.#hasVersion(target, mapKey, version))',
+        replace: 'if (false)',
+      },
+    ],
+    profile: { ...lossy, mode: 'HINTED-HANDOFF', faultKinds: ['reset'] },
+  },
+];
+
 export const hintScenarioMutants: readonly ScenarioMutant[] = [
   {
     name: 'removes hints before they are delivered',

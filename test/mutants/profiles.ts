@@ -24,6 +24,16 @@ export const busy: Partial<Profile> = {
   faults: 0,
 };
 
+/** The `dense` mode with faults of single messages, on three nodes. */
+export const lossy: Partial<Profile> = {
+  ...clientsOnly,
+  isLossy: true,
+  nodes: 3,
+  replicationFactor: 3,
+  faultKinds: ['kill'],
+  hasSmallLimits: false,
+};
+
 export const withKills: Partial<Profile> = {
   ...busy,
   flushMsMax: 25,

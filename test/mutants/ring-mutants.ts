@@ -1,10 +1,21 @@
 import type { Mutant, ScenarioMutant } from './mutant.ts';
+import { lossy } from './profiles.ts';
 
 /**
  * Mutants that matter only during a ring change. Each token moves so quickly that random histories
  * rarely trigger them, so each names a specific test.
  */
 export const ringScenarioMutants: readonly ScenarioMutant[] = [
+  {
+    name: 'raises no flush barrier when a token moves',
+    edits: [
+      { file: 'src/server/replica/replica.js', find: 'this.#flushBarrier = barrier;', replace: '' },
+    ],
+    test: [
+      'test/scenarios/membership/ring-changes.slow.test.js',
+      'not yet flushed when the token moved',
+    ],
+  },
   {
     name: 'serves requests planned before the token moved',
     edits: [
@@ -167,6 +178,12 @@ export const ringScenarioMutants: readonly ScenarioMutant[] = [
 ];
 
 export const ringMutants: readonly Mutant[] = [
+  {
+    name: 'lists a moved token before its earlier writes are flushed',
+    mode: 'dense',
+    edits: [{ file: 'src/server/replica/replica.js', find: 'isList &&', replace: 'false &&' }],
+    profile: { ...lossy, nodes: 5, quietKeys: 24, faultKinds: ['ring'] },
+  },
   {
     name: 'hides that a rollback waits for a lost node',
     mode: 'incidents',

@@ -1,6 +1,6 @@
 import type { Profile } from '../simulation/profile.ts';
 import type { Mutant, ScenarioMutant } from './mutant.ts';
-import { clientsOnly } from './profiles.ts';
+import { clientsOnly, lossy } from './profiles.ts';
 
 /** Mutants that only watch clients can observe. */
 
@@ -34,6 +34,18 @@ const watched: Partial<Profile> = {
 };
 
 export const watchMutants: readonly Mutant[] = [
+  {
+    name: 'forgets a change that a replica reports during a read',
+    mode: 'dense',
+    edits: [
+      {
+        file: 'src/server/watch/feed-core.js',
+        find: 'open.reports.length + open.wantedBy.size === 0)\n            return',
+        replace: 'open.wantedBy.size === 0) return',
+      },
+    ],
+    profile: { ...lossy, watchers: 2, quietKeys: 24 },
+  },
   {
     name: 'emits watch events only for plain stores',
     edits: [

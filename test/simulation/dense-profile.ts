@@ -100,7 +100,7 @@ function withBackgroundWork(profile: Profile, random: SeededRandom): Profile {
   const { faultKinds, mode, watchers } = profile;
   const hasGc = chance(0.35);
   const hasRing = faultKinds.includes('ring');
-  const hasWatchers = watchers > 0 || chance(0.15);
+  const hasWatchers = watchers > 0 || chance(0.2);
   const isRenewed = chance(0.15);
   const hasHints = mode !== 'NONE' || chance(0.25);
   return {

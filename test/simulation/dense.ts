@@ -95,6 +95,7 @@ class DenseRun {
     this.#faults = new Faults(cluster, [key]);
     this.#triggered = new TriggeredFaults(cluster, this.#faults, triggers, keptFaults);
     this.#messages = new MessageFaults(cluster, this.#faults, random);
+    if (profile.gcAgeMs !== undefined) this.#messages.doubtMs = choices.pick([0, 6_000]);
     this.#rules = phases.flatMap((rules, phase) => rules.map((rule) => faultOf(rule, phase)));
     [this.#seed, this.#profile, this.#random, this.#cluster] = [seed, profile, random, cluster];
   }

@@ -4,6 +4,7 @@
  *
  * Each phase of a seed draws its own rules, and omits most combinations of message and fault (swarm testing).
  */
+import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { Engine } from '../../src/server/node/engine.ts';
 import { peerOperations } from '../../src/server/peers/codecs/peer-operations.ts';
 import type { ReplicaClient } from '../../src/server/protocol/ports.ts';
@@ -53,6 +54,7 @@ interface NodeFault {
   readonly after: 'request' | 'reply';
   readonly victim: 'coordinator' | 'replica';
   readonly countMax: number;
+  readonly durationMsMin?: number;
 }
 
 /** Draws the rules of one phase. Their faults of nodes are of the profile's kinds. */
@@ -108,14 +110,23 @@ function planStepRules(
   ): MessageRule => {
     const after = random.pick(['request', 'reply'] as const);
     const victim = random.pick(['coordinator', 'replica', 'replica'] as const);
-    return { operations, links: 'peers', chance: 0.4, effect: { kind, after, victim, countMax } };
+    // A stall must outlast the next step.
+    const effect = {
+      kind,
+      after,
+      victim,
+      countMax,
+      ...(kind === 'stall' && { durationMsMin: 400 }),
+    };
+    return { operations, links: 'peers', chance: 0.4, effect };
   };
   const ofRing = [
     draw(writes, 'ring', 1),
-    draw(['promise-ring', 'accept-ring'], 'stall', 8),
+    draw(['accept-ring'], 'stall', 8),
     draw([random.pick(ringSteps)], random.pick(['kill', 'ring', 'cut'] as const), 2),
   ];
   const ofGc = [
+    draw(['accept'], 'kill', 2),
     draw([random.pick(gcSteps)], random.pick(['kill', 'kill', 'stall', 'cut'] as const), 2),
   ];
   return [...(faultKinds.includes('ring') ? ofRing : []), ...(gcAgeMs === undefined ? [] : ofGc)];
@@ -136,6 +147,8 @@ export function faultOf(
 
 /** Applies rules to the requests of every node that starts after its construction. */
 export class MessageFaults {
+  /** For how long after a restart the rounds of Paxos repair fail, so that keys stay in doubt until GC resumes. */
+  doubtMs = 0;
   /** When a node last started with an unfinished rebuild. */
   rebuildStartMs: number | undefined;
   readonly #cluster: SimulatedCluster;
@@ -171,7 +184,14 @@ export class MessageFaults {
     this.#chosen = [0, 1].flatMap(() => replicas.splice(this.#random.below(replicas.length), 1));
   }
 
-  #intercept({ context, parts: { rebuild, replicas } }: Engine, host: SimulatedHost): void {
+  #intercept({ context, parts }: Engine, host: SimulatedHost): void {
+    const { coordinator, rebuild, replicas } = parts;
+    const complete = coordinator.completePaxosRound.bind(coordinator);
+    const failsUntilMs = this.#isActive ? host.monotonicMs() + this.doubtMs : 0;
+    coordinator.completePaxosRound = (key) =>
+      host.monotonicMs() < failsUntilMs
+        ? Promise.reject(new QuorateError('WRITE_TIMEOUT'))
+        : complete(key);
     if (rebuild !== undefined) this.rebuildStartMs = this.#cluster.time.nowMs;
     const clientOf = replicas.clientOf.bind(replicas);
     replicas.clientOf = (node) =>
@@ -217,13 +237,13 @@ export class MessageFaults {
   #inject(effects: MessageRule['effect'][], moment: NodeFault['after'], from: string, to: string) {
     for (const effect of effects) {
       if (typeof effect === 'string' || effect.after !== moment || !this.#isActive) continue;
-      const { kind, victim, countMax } = effect;
+      const { kind, victim, countMax, durationMsMin = 10 } = effect;
       const count = this.#counts.get(effect) ?? 0;
       if (count >= countMax || (kind === 'lose-disk' && this.#isDiskLost)) continue;
       this.#counts.set(effect, count + 1);
       if (kind === 'lose-disk') this.#isDiskLost = true;
       const [node, other] = victim === 'replica' ? [to, from] : [from, to];
-      const [durationMs, detail] = [this.#drawMs(10), this.#random.fraction()];
+      const [durationMs, detail] = [this.#drawMs(durationMsMin), this.#random.fraction()];
       // A request needs a moment to leave its node and arrive.
       const atMs = moment === 'request' ? this.#random.below(5) : 0;
       this.#faults.schedule([{ kind, node, other, atMs, durationMs, detail }]);

@@ -27,14 +27,17 @@ export class Watchers {
     const random = new SeededRandom(seed * 2 + 6);
     const calls = () => histories.flat();
     this.#cluster = cluster;
-    this.#watching = Array.from({ length: profile.watchers }, () => {
+    this.#watching = Array.from({ length: profile.watchers }, (_, index) => {
       const range = random.pick([
         rangeOfPrefix(new Uint8Array()),
         rangeOfPrefix(new TextEncoder().encode('7')),
         rangeOfKey(random.pick(keysOf(profile))),
       ]);
       const options = { calls, restMsMax: random.pick([0, 20, 500]), moves: random.pick([0, 0.1]) };
-      const client = new WatchingClient(cluster, random, { range, ...options });
+      // Long enough for a key to expire and be collected.
+      const isAway = profile.quietKeys !== undefined && index % 2 === 1;
+      const away = isAway && { moves: 0.2, awayMsMax: random.pick([300, 4_000]) };
+      const client = new WatchingClient(cluster, random, { range, ...options, ...away });
       void client.run();
       return { client, range };
     });

@@ -1,7 +1,6 @@
-import { bytesToMapKey, formatHex } from '../../../src/base/bytes.ts';
+import { bytesToMapKey } from '../../../src/base/bytes.ts';
 import type { Token } from '../../../src/model/partitioner.ts';
 import type { Ring, TokenPlace } from '../../../src/model/ring.ts';
-import { compareVersions, formatVersion, type Version } from '../../../src/model/version.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import type { AuditedNode } from './audited-node.ts';
 
@@ -12,8 +11,9 @@ export interface StoredWrite {
   readonly by: AuditedNode;
   /** The replica's ring epoch when it began the write. */
   readonly epoch: number;
-  /** When the write became durable; see {@link AuditedCluster.nextSequence}. */
-  readonly sequence: number;
+  /** When the write began, and when it became durable; see {@link AuditedCluster.nextSequence}. */
+  readonly begunAt: number;
+  readonly durableAt: number;
 }
 
 /** What the replicas have stored of one key. */
@@ -68,22 +68,6 @@ export class AuditedCluster {
     return this.copiesOf(key.token, ring).flatMap(
       (copy) => key.writes.get(copy)?.findLast(isCounted) ?? [],
     );
-  }
-
-  /** Call when a watch delivers a version. No later read may miss it, so a majority must hold it. */
-  checkDelivered(bytes: Uint8Array, version: Version): void {
-    const rings = [...this.rings.values()];
-    if (rings[0] === undefined) return;
-    const key = this.keyOf(bytes, rings[0]);
-    const hasStored = (name: string) =>
-      this.nodes.get(name)?.lacks(key, version) !== true ||
-      [...key.writes.values()].some((writes) => {
-        const newest = writes.at(-1);
-        return newest?.by.name === name && compareVersions(newest.record.version, version) >= 0;
-      });
-    if (rings.some((ring) => isQuorum(ring.placeOf(key.token), hasStored))) return;
-    const problem = `a watch delivers ${formatVersion(version)}, which no majority holds`;
-    this.problems.add(`key ${formatHex(bytes)}: ${problem}`);
   }
 }
 

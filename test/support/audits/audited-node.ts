@@ -160,7 +160,7 @@ export class AuditedNode {
   #observeStorage(): void {
     const { storage } = this.parts;
     this.before(storage, 'applyBatch', (records) => {
-      const { ring } = this;
+      const [ring, begunAt] = [this.ring, this.#cluster.nextSequence()];
       const begun = records.map(({ key: bytes, record: full }) => {
         const key = this.keyOf(bytes);
         const record = { ...full, value: full.value && { ...full.value, bytes: noBytes } };
@@ -173,8 +173,8 @@ export class AuditedNode {
           const isHeld = compareVersions(versions[index], record.version) === 0;
           if (!isHeld || compareVersions(record.version, writes.at(-1)?.record.version) <= 0)
             continue;
-          const sequence = this.#cluster.nextSequence();
-          writes.push({ record, by: this, epoch: ring.epoch, sequence });
+          const durableAt = this.#cluster.nextSequence();
+          writes.push({ record, by: this, epoch: ring.epoch, begunAt, durableAt });
         }
       });
     });

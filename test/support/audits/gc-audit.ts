@@ -1,40 +1,24 @@
 /**
- * Checks the premises of tombstone GC:
+ * Checks the premises of tombstone GC, beyond those of {@link GcRoundAudit}:
  *
- * - Every replica completes a step of a round before the next begins, and {@link PaxosRules} decide its outcome.
- * - A replica joins a round only with every record that it has acknowledged, not just its proposal.
  * - A GC threshold comes from a committed round, never decreases, and is closed on every replica.
  * - A replica adopts a threshold only if it agrees with all others about the records below it.
  * - No new record is stored below a closed timestamp, and no collected key returns.
  * - Only collected records are purged, and only expired values are dropped.
  */
 import type { Token } from '../../../src/model/partitioner.ts';
-import { TokenSet } from '../../../src/model/token-set.ts';
 import { compareVersions, formatVersion, isThresholdVersion } from '../../../src/model/version.ts';
 import { absentSince, madeAt, type VersionedValue } from '../../../src/model/versioned-value.ts';
 import { expiryGraceMs } from '../../checkers/expiry.ts';
-import { PaxosRules, type Vote } from '../../checkers/paxos-rules.ts';
-import { type AuditedCluster, type AuditedKey, entryOf, isQuorum } from './audited-cluster.ts';
-import type { AuditedNode, OnReply, RequestOf } from './audited-node.ts';
+import type { AuditedCluster, AuditedKey } from './audited-cluster.ts';
+import type { AuditedNode } from './audited-node.ts';
+import { GcRoundAudit } from './gc-round-audit.ts';
 import type { RingAudit } from './ring-audit.ts';
-
-/** In their order. A settle counts only after the close, which `gc-prepare` requests. */
-const steps = ['gc-join', 'gc-open', 'repair-tokens', 'gc-prepare', 'gc-settle'] as const;
-const leaderBallot = 1n;
-
-interface Round {
-  readonly tokens: TokenSet;
-  readonly target: bigint;
-  readonly replicas: readonly string[];
-  /** Each step and replica that has completed it. */
-  readonly completed: Set<string>;
-  readonly rules: PaxosRules;
-}
 
 export class GcAudit {
   readonly #cluster: AuditedCluster;
   readonly #ring: RingAudit;
-  readonly #rounds = new Map<bigint, Round>();
+  readonly #rounds: GcRoundAudit;
   /** By token, the highest threshold of any node. */
   readonly #highest = new Map<Token, bigint>();
   /** By copy and token, the highest durable threshold. */
@@ -45,18 +29,11 @@ export class GcAudit {
   constructor(cluster: AuditedCluster, ring: RingAudit) {
     this.#cluster = cluster;
     this.#ring = ring;
+    this.#rounds = new GcRoundAudit(cluster);
   }
 
   observe(node: AuditedNode): void {
-    node.onRequest(steps, (request) => this.#onStep(node, request));
-    node.onRequest(['gc-promise', 'gc-commit', 'gc-abort'], (request) =>
-      this.#onVote(node, request),
-    );
-    node.before(node.disk.gcVotes, 'set', ({ round, accepted, isCommit }) =>
-      node.onFulfilled(() => {
-        this.#rounds.get(round)?.rules.addDurable(node.name, voteOf(accepted, isCommit));
-      }),
-    );
+    this.#rounds.observe(node);
     node.onRequest(['store', 'accept'], (request) => {
       const { version } = request.operation === 'accept' ? request.proposal : request.record;
       this.#sent.add(formatVersion(version));
@@ -65,64 +42,6 @@ export class GcAudit {
     node.onStore((key, record) => node.report(this.#problemOfStoring(node, key, record), key));
     this.#observeThresholds(node);
     this.#observeRemovals(node);
-  }
-
-  #onStep(node: AuditedNode, request: RequestOf<(typeof steps)[number]>): OnReply | undefined {
-    if (request.operation === 'gc-join') {
-      const tokens = TokenSet.fromBytes(request.tokens);
-      const replicas = node.ring.preferenceList(tokens.tokens()[0] ?? 0);
-      const begun = { tokens, target: request.clock, replicas, completed: new Set<string>() };
-      entryOf(this.#rounds, request.round, () => ({ ...begun, rules: new PaxosRules() }));
-    }
-    const { operation } = request;
-    const round = this.#rounds.get(request.round);
-    if (round === undefined) return undefined;
-    const late = lateFor(round, steps.indexOf(operation));
-    if (late && operation !== 'gc-settle') node.report(`is sent ${operation} before ${late}`);
-    if (late) return undefined;
-    const arrivedAtMs = node.host.monotonicMs();
-    return (reply) => {
-      if (reply.outcome !== 'thresholds' && !(reply.outcome === 'copying' && reply.isDone)) return;
-      round.completed.add(`${operation} ${node.name}`);
-      if (request.operation === 'gc-join')
-        this.#checkJoined(node, TokenSet.fromBytes(request.tokens));
-      // Every flush takes simulated time.
-      const mustFlush = operation === 'gc-open' || operation === 'gc-prepare';
-      if (mustFlush && node.host.monotonicMs() === arrivedAtMs)
-        node.report(`completes ${operation} without a flush`);
-    };
-  }
-
-  #checkJoined(node: AuditedNode, tokens: TokenSet): void {
-    for (const key of this.#cluster.keysOf(tokens.tokens())) {
-      const { version } = key.writes.get(node.copyOf(key.token))?.at(-1)?.record ?? {};
-      if (version && node.parts.storage.proposals.isDoubted(key.key) && node.lacks(key, version))
-        node.report(`joins a GC round with only a proposal of ${formatVersion(version)}`, key);
-    }
-  }
-
-  #onVote(node: AuditedNode, request: RequestOf<'gc-promise' | 'gc-commit' | 'gc-abort'>) {
-    const { operation, clock } = request;
-    const round = this.#rounds.get(request.round);
-    if (round === undefined) return undefined;
-    const { rules } = round;
-    const vote = voteOf(clock, operation === 'gc-commit');
-    const { addPromise, addVote } = rules.beginReply(
-      node.name,
-      node.diskId,
-      node.diskId,
-      vote.ballot,
-    );
-    const late = operation === 'gc-commit' && lateFor(round, steps.length);
-    if (late) node.report(`is sent gc-commit before ${late}`);
-    if (operation !== 'gc-promise')
-      node.report(rules.addProposal(vote, (has) => isQuorum(round, has), clock !== leaderBallot));
-    const onReply: OnReply = (reply) => {
-      if (reply.outcome !== 'gc-vote') return;
-      const accepted = reply.ballot === 0n ? undefined : voteOf(reply.ballot, reply.isCommit);
-      node.report(operation === 'gc-promise' ? addPromise({ vote: accepted }) : addVote(vote));
-    };
-    return onReply;
   }
 
   #observeThresholds(node: AuditedNode): void {
@@ -151,11 +70,8 @@ export class GcAudit {
 
   #onRaise(node: AuditedNode, token: Token, threshold: bigint): void {
     if (this.#noteHighest(token, threshold)) {
-      const isCommitted = [...this.#rounds.values()].some(
-        ({ tokens, target, rules }) =>
-          target === threshold && tokens.has(token) && rules.isChosen('commit'),
-      );
-      if (!isCommitted) node.report(`raises the GC threshold of token ${token} without a commit`);
+      if (!this.#rounds.isCommitted(token, threshold))
+        node.report(`raises the GC threshold of token ${token} without a commit`);
       for (const other of this.#cluster.nodes.values()) this.#checkComplete(other, [token]);
     }
     // A rebuild adopts the thresholds first, and serves nothing until it has copied the records.
@@ -247,13 +163,6 @@ export class GcAudit {
   }
 }
 
-/** Names a replica that has not completed the step before the given one, if any. */
-function lateFor({ replicas, completed }: Round, step: number): string | undefined {
-  const previous = steps[step - 1];
-  const late = previous && replicas.find((name) => !completed.has(`${previous} ${name}`));
-  return late && `${late} has completed ${previous}`;
-}
-
 function isCollected(record: VersionedValue, threshold: bigint): boolean {
   return (absentSince(record) ?? threshold) < threshold;
 }
@@ -263,8 +172,4 @@ function isDeleted(key: AuditedKey, { version }: VersionedValue, threshold: bigi
   return [...key.records.values()].some(
     (later) => compareVersions(later.version, version) > 0 && isCollected(later, threshold),
   );
-}
-
-function voteOf(ballot: bigint, isCommit: boolean): Vote {
-  return { ballot: { clock: ballot, node: 'gc' }, value: isCommit ? 'commit' : 'abort' };
 }

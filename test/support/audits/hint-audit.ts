@@ -140,7 +140,7 @@ export class HintAudit {
       for (const { record, by } of this.#cluster.writesOf(
         key,
         ring,
-        (it) => it.sequence < before,
+        (it) => it.durableAt < before,
       )) {
         // After a crash, a conditional write may be left only as a proposal, which Paxos repair completes.
         if ((by.host.isDead && record.origin) || record.version.clock < closed) continue;

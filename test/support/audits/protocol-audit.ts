@@ -8,6 +8,7 @@ import { HintAudit } from './hint-audit.ts';
 import { PaxosAudit } from './paxos-audit.ts';
 import { RingAudit } from './ring-audit.ts';
 import { TtlAudit } from './ttl-audit.ts';
+import { WatchAudit } from './watch-audit.ts';
 
 /**
  * Checks the premises of each protocol on the nodes of a simulated cluster. A defect breaks a premise
@@ -15,6 +16,7 @@ import { TtlAudit } from './ttl-audit.ts';
  */
 export class ProtocolAudit {
   readonly cluster = new AuditedCluster();
+  readonly watches = new WatchAudit(this.cluster);
   readonly #audits: readonly { observe(node: AuditedNode): void }[];
 
   constructor() {
@@ -27,6 +29,7 @@ export class ProtocolAudit {
       new GcAudit(cluster, ring),
       new HintAudit(cluster),
       new TtlAudit(),
+      this.watches,
     ];
   }
 

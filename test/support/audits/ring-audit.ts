@@ -9,10 +9,11 @@
  * - A former replica deletes a record only once the move is final, and all replicas have the record.
  */
 import { createHash } from 'node:crypto';
+import { compareBytes } from '../../../src/base/bytes.ts';
 import type { Token } from '../../../src/model/partitioner.ts';
 import { firstEpoch, type Ring, type TokenPlace } from '../../../src/model/ring.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
-import { formatVersion, type Version } from '../../../src/model/version.ts';
+import { compareVersions, formatVersion, type Version } from '../../../src/model/version.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import type { RingVote } from '../../../src/server/protocol/topology-messages.ts';
 import { PaxosRules, type Vote } from '../../checkers/paxos-rules.ts';
@@ -201,8 +202,7 @@ export class RingAudit {
       for (const write of open) {
         const { key, version } = write;
         if (!scanned.has(key.token) || !this.#hasMoved(key.token, write.epoch, node.ring)) continue;
-        const isAccepted = node.parts.storage.proposals.hasAccepted(key.key, version) === true;
-        write.isOvertaken ||= !isAccepted && node.lacks(key, version);
+        write.isOvertaken ||= node.lacks(key, version) && !listsProposal(node, key, version);
       }
     });
   }
@@ -238,6 +238,15 @@ export class RingAudit {
 /** After a crash, a replica may have a record that it has acknowledged only as a proposal. */
 function lacksAnyTrace(node: AuditedNode, key: AuditedKey, version: Version): boolean {
   return node.lacks(key, version) && !node.parts.storage.proposals.isDoubted(key.key);
+}
+
+function listsProposal(node: AuditedNode, { key }: AuditedKey, version: Version): boolean {
+  const [first] = node.parts.storage.proposals.list(key, 1).found;
+  return (
+    first !== undefined &&
+    compareBytes(first.key, key) === 0 &&
+    compareVersions(first.record.version, version) >= 0
+  );
 }
 
 function membersOf(nodes: readonly string[] = []): string {

@@ -21,6 +21,8 @@ export interface WatchingClientOptions {
   readonly restMsMax?: number;
   /** The probability of switching nodes after a response. */
   readonly moves?: number;
+  /** The maximum pause before it resumes at another node; 100 ms by default. */
+  readonly awayMsMax?: number;
 }
 
 /** The last observed state of a key: its text, or a deletion. */
@@ -54,6 +56,7 @@ export class WatchingClient {
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #options: WatchingClientOptions;
+  readonly #audit: (events: WatchEvents | undefined) => void;
   #position: Uint8Array | undefined;
   #beganMs = 0;
   #isStopped = false;
@@ -62,6 +65,7 @@ export class WatchingClient {
     this.#cluster = cluster;
     this.#random = random;
     this.#options = options;
+    this.#audit = cluster.audit.protocols.watches.follow(options.range);
   }
 
   /** Watches through one node after the other until it is stopped. */
@@ -71,7 +75,9 @@ export class WatchingClient {
       const by = this.next ?? (up.length === 0 ? undefined : this.#random.pick(up));
       this.next = undefined;
       if (by !== undefined) await this.#watch(by);
-      await this.#rest(this.#random.below(100));
+      const { awayMsMax } = this.#options;
+      if (awayMsMax !== undefined) this.isCurrent = false;
+      await this.#rest(this.#random.below(awayMsMax ?? 100));
     }
   }
 
@@ -106,7 +112,10 @@ export class WatchingClient {
     let cancel: () => void = () => undefined;
     this.isCurrent = false;
     // Without a position, the watch sends a full snapshot that omits deleted keys.
-    if (this.#position === undefined) this.seen.clear();
+    if (this.#position === undefined) {
+      this.seen.clear();
+      this.#audit(undefined);
+    }
     this.#beganMs = this.#cluster.time.nowMs;
     const watch = this.#cluster.engine(by).parts.watches.watch(query, (callback) => {
       cancel = callback;
@@ -118,6 +127,7 @@ export class WatchingClient {
         const result = await this.#orSilence(next, host);
         if (result === undefined || result.done) break;
         this.#hear(result.value);
+        this.#audit(result.value);
         if (this.#random.fraction() < moves) break;
         if (restMsMax > 0) await this.#rest(this.#random.below(restMsMax));
       }
@@ -182,7 +192,6 @@ export class WatchingClient {
     if (isBack || (isAgain && !mayReturn)) {
       this.#problems.push(`key ${name} went back from ${known.version} to ${version}`);
     }
-    if (record?.value) this.#cluster.audit.protocols.cluster.checkDelivered(key, record.version);
     this.seen.set(name, { version, text, ...expiry });
   }
 
