@@ -35,13 +35,13 @@ const watched: Partial<Profile> = {
 
 export const watchMutants: readonly Mutant[] = [
   {
-    name: 'forgets a change that a replica reports during a read',
+    name: 'takes the position of a feed from its polls, ahead of its reads',
     mode: 'dense',
     edits: [
       {
-        file: 'src/server/watch/feed-core.js',
-        find: 'open.reports.length + open.wantedBy.size === 0)\n            return',
-        replace: 'open.wantedBy.size === 0) return',
+        file: 'src/server/watch/replica-follower.js',
+        find: 'this.#context.core.settledUpTo(this.node) ?? ',
+        replace: '',
       },
     ],
     profile: { ...lossy, watchers: 2, quietKeys: 24 },

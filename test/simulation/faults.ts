@@ -380,6 +380,9 @@ export class Faults {
 /** A stall of one kind of file lets the other overtake it, as a new ring does a write to the journal. */
 const stalledFiles = [undefined, 'tables', 'tables', 'state'] as const;
 
+/** The `detail` of a stall that holds only the journal and the database, and ends without a power loss. */
+export const tablesStall = 0.5015;
+
 function fateOf(detail: number): UnsyncedFate {
   return unsyncedFates[Math.floor(detail * unsyncedFates.length)] ?? 'lost';
 }

@@ -15,7 +15,7 @@ import {
 } from '../../src/server/protocol/replica-messages.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import type { SeededRandom, SimulatedHost } from '../support/simulated-time.ts';
-import type { Fault, FaultKind, Faults } from './faults.ts';
+import { type Fault, type FaultKind, type Faults, tablesStall } from './faults.ts';
 import type { Profile } from './profile.ts';
 
 type Operation = ReplicaRequest['operation'];
@@ -55,6 +55,8 @@ interface NodeFault {
   readonly victim: 'coordinator' | 'replica';
   readonly countMax: number;
   readonly durationMsMin?: number;
+  /** Random by default; see {@link Fault.detail}. */
+  readonly detail?: number;
 }
 
 /** Draws the rules of one phase. Their faults of nodes are of the profile's kinds. */
@@ -116,7 +118,7 @@ function planStepRules(
       after,
       victim,
       countMax,
-      ...(kind === 'stall' && { durationMsMin: 400 }),
+      ...(kind === 'stall' && { durationMsMin: 400, detail: tablesStall }),
     };
     return { operations, links: 'peers', chance: 0.4, effect };
   };
@@ -243,7 +245,10 @@ export class MessageFaults {
       this.#counts.set(effect, count + 1);
       if (kind === 'lose-disk') this.#isDiskLost = true;
       const [node, other] = victim === 'replica' ? [to, from] : [from, to];
-      const [durationMs, detail] = [this.#drawMs(durationMsMin), this.#random.fraction()];
+      const [durationMs, detail] = [
+        this.#drawMs(durationMsMin),
+        effect.detail ?? this.#random.fraction(),
+      ];
       // A request needs a moment to leave its node and arrive.
       const atMs = moment === 'request' ? this.#random.below(5) : 0;
       this.#faults.schedule([{ kind, node, other, atMs, durationMs, detail }]);
