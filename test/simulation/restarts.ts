@@ -162,8 +162,9 @@ class RestartsRun {
     const { names, time } = cluster;
     const take = () => time.settle(takeSnapshots(cluster).catch(rethrowUnlessFailedRequest));
     let snapshots = await take();
-    // An I/O error that was armed earlier may still strike.
+    // An I/O error may still strike, and a node takes a moment to notice that its disk has space again.
     for (let tries = 0; !snapshots && tries < 5; tries++) {
+      await time.advance(2_000);
       await this.#untilWhole();
       snapshots = await take();
     }

@@ -19,7 +19,7 @@ export async function checkSuperseded(
   const state = stateFile.read();
   const { clusterId, marks, replaced } = state.provenance;
   if (!replaced.includes(dataId)) return;
-  const message = `${node} has an old copy of its data directory, which a peer has refused: ${oldCopyAdvice}`;
+  const message = `${node} has an old copy of its data directory: a peer has refused it before; ${oldCopyAdvice}`;
   if (!acceptsLoss) throw new QuorateError('CONFIGURATION', { node }, message);
   logger.warn('accepting an old copy of the data directory: acknowledged writes may be lost');
   const provenance = {

@@ -101,7 +101,7 @@ describe('a refused directory', () => {
       cluster.kill('replica0');
       cluster.kill('replica1');
       await start('replica2', 'replica0');
-      assert.match(refusalOf('replica0'), /old copy.*which a peer has refused/);
+      assert.match(refusalOf('replica0'), /old copy.*a peer has refused it/);
       await assert.rejects(cluster.get('replica2', key), { code: 'NOT_ENOUGH_REPLICAS' });
       cluster.disk('replica0').fileSystem.heal();
       await start('replica1');
@@ -121,7 +121,7 @@ describe('a refused directory', () => {
     assert.match(refusalOf('replica0'), /has been replaced/);
     cluster.kill('replica1');
     await start('replica2', 'replica0');
-    assert.match(refusalOf('replica0'), /which a peer has refused/);
+    assert.match(refusalOf('replica0'), /a peer has refused it/);
   });
 
   it('is discarded by --rebuild, even if it holds an unfinished rebuild', async () => {
