@@ -47,8 +47,8 @@ describe('typed clients in the simulator', () => {
         'expire',
         'get',
       ],
-      ...['increment', 'lead', 'lock', 'put', 'putMany', 'register', 'runOnce'],
-      ...['tryLock', 'update'],
+      ...['increment', 'lead', 'list', 'lock', 'put', 'putMany', 'register', 'runOnce'],
+      ...['tryLock', 'update', 'watch'],
     ]);
   });
 });
