@@ -62,6 +62,17 @@ export const rebuildScenarioMutants: readonly ScenarioMutant[] = [
     test: [withStalePeers, 'takes no other rebuilding node as a witness'],
   },
   {
+    name: 'completes a rebuild without a majority of sources',
+    edits: [
+      {
+        file: rebuild,
+        find: "streamed.length >= requiredAcks('QUORUM', replicas.length)",
+        replace: 'streamed.length > 0',
+      },
+    ],
+    test: [withStalePeers, 'does not finish from one of three replicas'],
+  },
+  {
     name: 'needs intact token owners to confirm the ring',
     edits: [{ file: rebuild, find: '(acceptors, isSynced)', replace: '(acceptors, isIntact)' }],
     test: [withStalePeers, 'most token owners are wiped'],
@@ -144,18 +155,6 @@ export const rebuildMutants: readonly Mutant[] = [
       },
     ],
     profile: { nodes: 5, replicationFactor: 5, incident: 'two lost disks' },
-  },
-  {
-    name: 'completes a rebuild without a majority of sources',
-    mode: 'incidents',
-    edits: [
-      {
-        file: 'src/server/repair/rebuild.js',
-        find: "streamed.length >= requiredAcks('QUORUM', replicas.length)",
-        replace: 'streamed.length > 0',
-      },
-    ],
-    profile: { nodes: 3, replicationFactor: 3, incident: 'two lost disks' },
   },
   {
     name: 'advises a rebuild without an intact majority',

@@ -136,3 +136,16 @@ describe('a rebuilding node with an unconfirmed ring', () => {
     await assertStaysDeleted(cluster, 'replica4');
   });
 });
+
+describe('a rebuilding node with a confirmed ring', () => {
+  it('does not finish from one of three replicas if another loses its disk', async () => {
+    const cluster = await SimulatedCluster.start({ ...options, nodes: 3 });
+    await cluster.put('replica0', key, 'kept', 'ALL');
+    await cluster.loseDisk('replica0');
+    await cluster.time.advance(3_000);
+    await cluster.loseDisk('replica1');
+    await cluster.time.advance(45_000);
+    const { sourcesDone, isOver } = cluster.engine('replica0').parts.rebuild?.status() ?? {};
+    assert.deepEqual({ sourcesDone, isOver }, { sourcesDone: 1, isOver: false });
+  });
+});
