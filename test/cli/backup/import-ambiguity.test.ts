@@ -19,12 +19,17 @@ const etcd = (fields: string, rest = '') =>
 /** More rows than detection samples. */
 const filler = (row: string) => `${row}\n`.repeat(70_000 / row.length);
 
+const long = 'x'.repeat(60_000);
+const consul = { key: 'a', flags: 0, value: Buffer.from(long).toString('base64') };
+
 const unambiguous: readonly (readonly [name: string, text: string, values: Values])[] = [
   ['in', 'cache:eviction,ttl\n', { 'cache:eviction': 'ttl' }],
   ['in', 'theme,dark\nsize,10\n', { theme: 'dark', size: '10' }],
   ['in', 'Settings,\nOur shop,\n# saved, by Ada\n\nkey,value\na,1\n', { a: '1' }],
   ['in', 'Settings, March 2027\nkey;value\na;1\n', { a: '1' }],
   ['in', '[{"key":"a","value":"on","flags":1}]', { a: 'on' }],
+  ['in', JSON.stringify([consul], undefined, 1), { a: long }],
+  ['in', 'key, value,ttl\na, 1,1h\n', { a: '1' }],
   ['in', 'key1,value1\nkey2,value2\n', { key1: 'value1', key2: 'value2' }],
   ['in', 'key,value,ttl,plan\na,1,1h,30 days\n', { a: '1' }],
   [
@@ -132,6 +137,11 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   ['in', '[{"key":"a","flags":0,"ttl_seconds":60,"value":"1234"}]', [json, { a: '1234' }]],
   ['in', '[{"key":"a","flags":0,"value":"1234","ttl_seconds":60}]', [json, { a: '1234' }]],
   ['in', etcd(',"value":"MQ==","exptime":60'), [drop, { a: '1' }]],
+  ['in', JSON.stringify(consul), [{ format: 'consul' }, { a: long }]],
+  ['in', JSON.stringify(consul, undefined, 1), [{ format: 'consul' }, { a: long }]],
+  ['in', JSON.stringify([consul], ['flags', 'key', 'value']), [{ format: 'consul' }, { a: long }]],
+  ['in', etcd(',"value":"MQ==","lease":"694d7c"'), [drop, { a: '1' }]],
+  ['in', 'key,value,note\na,1,x\nkey,note,value\nb,y,2\n'],
   ['in', 'auth0|17,admin\n', [{ delimiter: ',' }, { 'auth0|17': 'admin' }]],
   [
     'in',
@@ -262,7 +272,7 @@ describe('an import', () => {
   });
 
   it('rejects a repeated header and the rule of a table', async () => {
-    for (const text of ['key,value\na,1\nValue,Key\n', 'key|value\n---|---\na|1\n']) {
+    for (const text of ['key,value\na,1\nKey,Value\n', 'key|value\n---|---\na|1\n']) {
       const { values, code } = await read('in', text);
       assert.deepEqual([values, code], [{ a: '1' }, 4], text);
     }
@@ -303,6 +313,11 @@ describe('an import', () => {
       [61_000, undefined],
     );
     assert.equal(messages, 'quorate: the field "note" is not imported');
+  });
+
+  it('applies the expiry under a quoted and padded header', async () => {
+    const { entries } = await read('in', '"key", "value", "ttl_seconds"\n"a", "1", 60\n');
+    assert.equal(entries[0]?.expireTimeMs, 61_000);
   });
 
   it('does not take the value column for an expiry', async () => {

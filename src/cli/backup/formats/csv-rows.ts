@@ -41,7 +41,7 @@ class UnbufferedParser extends Parser {
 /** Yields the rows that are not blank. @throws UnreadableInput naming the line. */
 export async function* rowsOf(
   chunks: AsyncIterable<Buffer>,
-  { delimiter, header, skippedRows }: CsvLayout,
+  { delimiter, header, skippedRows, keyIndex, valueIndex }: CsvLayout,
   quoting: Pick<Options, 'quote' | 'relaxQuotes'>,
 ): Chunked<Row> {
   const rows: Row[] = [];
@@ -53,7 +53,7 @@ export async function* rowsOf(
     delimiter,
     encoding: null,
     // A header such as "key, value" shows that spaces after the delimiter are padding.
-    ltrim: delimiter !== '\t' && header?.slice(1).every((name) => /^( |$)/.test(name)) === true,
+    ltrim: delimiter !== '\t' && [keyIndex, valueIndex].some((at) => header?.[at]?.startsWith(' ')),
     ignore_last_delimiters: columnsMax,
     maxRecordSize: recordBytesMax,
   };
