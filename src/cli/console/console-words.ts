@@ -33,6 +33,8 @@ export function splitWords(line: string): readonly Word[] {
       );
     at = end;
   }
+  if (words.at(-1)?.text === '\\' && !words.at(-1)?.isQuoted)
+    throw usageError('a backslash does not continue a command: put it on one line');
   return words;
 }
 
@@ -56,7 +58,7 @@ function quotingDoubt(quoted: string, following: string): string | undefined {
   const used = [...sequences];
   const hasUnknown = used.some((sequence) => escapes[sequence.slice(1)] === undefined);
   const isVerbatim = hasUnknown || quoted.includes('\n') || windowsPath.test(quoted);
-  const changed = used.find((sequence) => (hasUnknown ? /.[ntr\\]/ : /.[ntr]/).test(sequence));
+  const changed = used.find((sequence) => (hasUnknown ? /.[ntr"\\]/ : /.[ntr]/).test(sequence));
   if (!isVerbatim || changed === undefined) return undefined;
   return `${changed} is an escape inside double quotes, but this text seems to contain literal backslashes: use single quotes, or double each backslash`;
 }

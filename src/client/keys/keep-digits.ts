@@ -72,7 +72,7 @@ export function withStoredDigits(json: unknown, stored: Stored): unknown {
 }
 
 function isRecord(json: unknown): json is object {
-  return typeof json === 'object' && json !== null && !Array.isArray(json);
+  return Object.prototype.toString.call(json) === '[object Object]';
 }
 
 function mapParts(json: unknown, map: (part: unknown, name: string | number) => unknown): unknown {

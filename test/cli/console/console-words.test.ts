@@ -35,6 +35,7 @@ describe('the words of a console line', () => {
       '"a\nb\\n"',
       '"\\\\host\\share"',
       "'it's'",
+      '"a\\fb \\"c\\""',
       '"Z\\u00fcrich"',
       '"http:\\/\\/db"',
       '"pa\\$word"',
@@ -51,6 +52,11 @@ describe('the words of a console line', () => {
     ]) {
       assert.equal(splitWords(line).length, 1);
     }
+  });
+
+  it('are refused if a backslash would continue the line', () => {
+    assert.throws(() => splitWords('delete a \\'), /does not continue/);
+    assert.equal(splitWords("put a '\\'").length, 3);
   });
 
   it('round-trip any quoted text and any JSON', () => {

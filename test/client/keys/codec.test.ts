@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { runInNewContext } from 'node:vm';
 import { anyKind, bytes, type Codec, json, text } from '../../../src/client/keys/codec.ts';
+import { keepDigits } from '../../../src/client/keys/keep-digits.ts';
 import { encodeRequest, outgoingRequest } from '../../../src/wire/codecs/outgoing-request.ts';
 import { decodeRequest } from '../../../src/wire/codecs/request-codec.ts';
 import { outgoingValue, plainFromWire, valueToWire } from '../../../src/wire/value-proto.ts';
@@ -33,6 +34,11 @@ describe('a custom codec', () => {
     assert.deepEqual(throughWire(unconverted, [new User()]), [{ name: 'Ada' }]);
     for (const part of [new Date(0), new Set('a'), new URL('http://a'), Buffer.of(1)])
       assert.throws(() => throughWire(unconverted, { part }), /which the codec must convert/);
+  });
+
+  it('may not return such an object beside a long number that an update keeps', () => {
+    const read = { value: { id: 1n, at: new Date(0) }, text: '{"id":1234567890123456789}' };
+    assert.throws(() => outgoingValue(keepDigits(unconverted).encode(read)), /must convert/);
   });
 
   it('may not return text without its json', () => {

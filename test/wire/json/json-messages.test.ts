@@ -113,7 +113,14 @@ describe('a JSON put', () => {
   });
 
   it('is encoded by the generated code if a custom codec returns other types', () => {
-    for (const json of [{ at: new Date(0) }, [new Number(1)], { a: undefined }, Uint8Array.of(1)]) {
+    for (const json of [
+      [
+        new (class {
+          a = 1;
+        })(),
+      ],
+      { a: undefined },
+    ]) {
       const encoded = JsonValue.encode(JsonValue.wrap(json)).finish();
       assert.deepEqual(outgoingValue({ kind: 'json', json }), { field: 6, encoded });
     }
