@@ -82,7 +82,7 @@ export class PaxosRules {
       if (compareVotes(vote, this.#latestVotes.get(copy)) > 0) this.#latestVotes.set(copy, vote);
       const isDurable = tally?.durable.has(node) ?? true;
       const early = isDurable ? undefined : `accepts ${describe(vote)} before that is durable`;
-      return checkBallot() ?? early ?? this.#conflictIn(vote.slot);
+      return checkBallot() ?? early ?? (tally && this.#conflictWith(tally));
     };
     return { addPromise, addVote };
   }
@@ -105,7 +105,7 @@ export class PaxosRules {
     this.#tallies.set(formatVersion(vote.slot), [...tallies, tally]);
     if (needsPromises && !this.#isPermitted(vote, isQuorum))
       return `is asked to accept ${describe(vote)}, which the promises of no quorum allow`;
-    return this.#conflictIn(vote.slot);
+    return this.#conflictWith(tally);
   }
 
   /** Call when an acceptor has stored a vote. */
@@ -146,15 +146,14 @@ export class PaxosRules {
     });
   }
 
-  #conflictIn(slot: Version | undefined): string | undefined {
-    const tallies = this.#tallies.get(formatVersion(slot)) ?? [];
-    for (const first of tallies) {
-      const isChosen = first.isQuorum((node) => first.acknowledged.has(node));
-      const rival = tallies.find(({ ballot, value }) => {
-        const order = compareVersions(ballot, first.ballot);
-        return value !== first.value && (order === 0 || (order > 0 && isChosen));
-      });
-      if (rival) return `is asked to accept ${describe(rival)} despite ${describe(first)}`;
+  /** A contended slot can have thousands of ballots, so only the tally that has changed is compared. */
+  #conflictWith(changed: Tally): string | undefined {
+    for (const other of this.#tallies.get(formatVersion(changed.slot)) ?? []) {
+      if (other.value === changed.value) continue;
+      const order = compareVersions(other.ballot, changed.ballot);
+      const [first, rival] = order <= 0 ? [other, changed] : [changed, other];
+      if (order === 0 || first.isQuorum((node) => first.acknowledged.has(node)))
+        return `is asked to accept ${describe(rival)} despite ${describe(first)}`;
     }
     return undefined;
   }
