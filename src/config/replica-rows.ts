@@ -111,7 +111,9 @@ function withoutRemarks(line: string, source: SourceLine, header: Header): strin
   const cells = line.split(/[,;]/.exec(header.line)?.[0] ?? '\t');
   const remarks = cells.slice(column).join('\n');
   const unquoted = remarks.replace(/"([^"]*)"/g, (_all, text) => text.replaceAll('\n', ' '));
-  if (/^\s*\d+\s*$|\bzone=/im.test(unquoted)) {
+  // Two tabs in a row may only align the columns, and so push a cell into the remarks.
+  const mayBeShifted = !/[,;]/.test(header.line) && /\t\t.*\S/.test(line);
+  if ((mayBeShifted && /^[\w.-]+\s*$/m.test(remarks)) || /^\s*\d+\s*$|\bzone=/im.test(unquoted)) {
     throw errorAt(source, 'the remark may be a peer port or a zone. Start a remark with #.');
   }
   // Commas keep the position of an empty cell.

@@ -102,6 +102,11 @@ describe('the replicas file', () => {
     ['a name of 64 characters', `${'a'.repeat(64)} host 1`, /is not a valid node name/],
     ['a port in place of the host', 'host,port,peer-port\n10.0.0.1,9090,9190', /not a valid host/],
     ['a mistyped node above the header', 'a h 9090x\nname host port\nb h 2', /a title or a node/],
+    [
+      'aligned tabs before a remark',
+      'name\thost\tport\tzone\tnotes\na\th\t9090\t\tz0',
+      /the remark may be/,
+    ],
     ['a host with a port in it', 'a host:9090 9090', /is not a valid host/],
     ['a name twice', 'a host 1\n\na host 2', /^nodes\.txt:3: the name a is already used on line 1/],
     [
