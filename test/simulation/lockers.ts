@@ -129,7 +129,8 @@ export class Lockers {
           this.#holders.hold(name, lock, workMs),
         );
       } catch (error: unknown) {
-        if (!isExplainedByFaults(error)) this.#problems.push(`${name} failed with ${error}`);
+        if (!isExplainedByFaults(error, signal))
+          this.#problems.push(`${name} failed with ${error}`);
       }
       await time.sleep(1 + this.#random.below(200));
     }
@@ -146,7 +147,7 @@ export class Lockers {
           : client.lock(contendedLock, { ...options, kind: Lease_Kind.LEADER }, work);
       await term.catch(
         (error) =>
-          isExplainedByFaults(error) || this.#problems.push(`${name} failed with ${error}`),
+          isExplainedByFaults(error, signal) || this.#problems.push(`${name} failed with ${error}`),
       );
       await this.#cluster.time.sleep(1 + this.#random.below(600));
     }
@@ -223,9 +224,9 @@ export class Lockers {
   }
 }
 
-function isExplainedByFaults(error: unknown): boolean {
+function isExplainedByFaults(error: unknown, signal: AbortSignal): boolean {
   if (!(error instanceof QuorateError)) return false;
-  return error.retryable || error.mayHaveApplied || error.code === 'CANCELLED';
+  return error.retryable || error.mayHaveApplied || (error.code === 'CANCELLED' && signal.aborted);
 }
 
 /** The number of stored tickets; 0 if the read fails. */
