@@ -66,7 +66,7 @@ jobs:
       - run: docker build --tag quorate .
       - name: Put and get a key
         run: |
-          docker run --detach --name quorate quorate
+          docker run --detach --name quorate --env QUORATE_INSECURE=true quorate
           trap 'docker logs quorate' EXIT
           timeout 120 sh -c 'until docker exec quorate node /opt/quorate/deploy/container/healthcheck.js; do sleep 1; done'
           docker exec quorate quorate put greeting hello --server 127.0.0.1:9090

@@ -23,6 +23,7 @@ export interface SessionOptions {
   readonly root: string;
   /** The requested timeout. The server may negotiate a different one. */
   readonly sessionTimeoutMs: number;
+  readonly hasPassword?: boolean;
 }
 
 export interface ZnodeValue {
@@ -61,7 +62,9 @@ export class ZookeeperSession {
     this.#components = components;
     this.root = options.root;
     const [server] = options.servers.map(formatHostPort);
-    this.deleteCommand = `zkCli.sh -server ${server} deleteall ${options.root}`;
+    this.deleteCommand = options.hasPassword
+      ? `printf 'addauth digest USER:PASSWORD\\ndeleteall ${this.root}\\n' | zkCli.sh -server ${server}`
+      : `zkCli.sh -server ${server} deleteall ${this.root}`;
     this.#keeper = new SessionKeeper(components, options, {
       onState: (change) => {
         for (const listener of [...this.#listeners]) listener(change);

@@ -253,6 +253,7 @@ export class OperatedCluster extends SimulatedCluster {
         isRestoring: () => disk.restoreMarker.isSet,
         ownData: disk.ownData,
         peerData: disk.peerData,
+        seenFrames: disk.seenFrames,
         probeNonce: async (probed) => (this.machines.at(probed) ? undefined : 'connection refused'),
         publisher: { publish: (node) => this.#publishers.get(seed)?.publish(node) },
       });

@@ -5,7 +5,8 @@ import { hadUsersName } from '../storage/directory/files.ts';
 import { systemFileAccess as files } from '../storage/tables/system-file-access.ts';
 
 /** The entries of a data directory that can hold keys or values, including unfinished copies. */
-const dataEntry = /^(data\.mdb.*|journal|change-log|lease-timers|discarded-.*|format-1)$/;
+const dataEntry =
+  /^(data\.mdb(\.part)?|\w+\.compacted|journal|change-log|lease-timers|discarded-.*|format-1)$/;
 
 /** Makes existing data private, and records whether the node has users. Neither may prevent a start. */
 export function protectDirectory(logger: Logger, directory: string, hasUsers: boolean): void {

@@ -3,6 +3,7 @@ import { allTokens } from '../../model/token-set.ts';
 import { distantMark } from '../peers/identity/data-history.ts';
 import { oldCopyAdvice } from '../peers/identity/founding-advice.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { replacedMax } from '../storage/state/node-state.ts';
 import type { OpenDirectory } from './disk.ts';
 
 /**
@@ -29,4 +30,15 @@ export async function checkSuperseded(
   };
   // As in a snapshot, an unclean stop with writes on all tokens makes the replicas repair each other.
   await stateFile.write({ ...state, provenance, isClean: false, writing: allTokens });
+}
+
+/** Persists that a seed node has refused the directory as outdated. The engine does so for a peer. */
+export async function recordRefusal(
+  { dataId, stateFile }: OpenDirectory,
+  error: unknown,
+): Promise<void> {
+  if (!QuorateError.from(error).details['isSuperseded']) return;
+  const state = stateFile.read();
+  const replaced = [...state.provenance.replaced, dataId].slice(-replacedMax);
+  await stateFile.write({ ...state, provenance: { ...state.provenance, replaced } });
 }

@@ -168,7 +168,7 @@ it('reports a root that predates the password, until the printed commands close 
     await cluster.nodes.restart(name, `--zookeeper-auth=${auth}`);
     await cluster.untilWhole();
   };
-  assert.deepEqual(await warnings(), []);
+  await until('no node has a warning', async () => (await warnings()).length === 0);
   for (const name of cluster.names) await restart(name);
   const [warning = '', ...others] = await warnings();
   assert.match(warning, /without the password can change \/quorate/);
@@ -190,4 +190,14 @@ it('reports a root that predates the password, until the printed commands close 
   assert.equal(await codeOf(stranger.set('/ring', bytes)), 'NO_AUTH');
   await restart('replica1');
   await cluster.client('replica1').increment('count', 1n);
+
+  // The command that a refusal prints also deletes a root that has the password.
+  const owner = createSession(cluster.zookeeper, { root: '/closed', auth });
+  context.after(() => owner.stop());
+  owner.start();
+  await until('connected', () => owner.state === 'connected');
+  await owner.ensure('/members');
+  const line = owner.deleteCommand.replace('USER:PASSWORD', auth).replace('zkCli.sh', '"$@"');
+  spawnSync('sh', ['-c', line, 'sh', java, ...zkCli]);
+  assert.equal(await owner.get('/members'), undefined);
 });

@@ -78,6 +78,23 @@ describe('a recent disk image', () => {
     assert.match(refusalOf('replica0'), /old copy/);
   });
 
+  it('is refused by its seed before it takes a new address, and records that', async () => {
+    const { cluster, start, revert, write, refusalOf } = await imaged();
+    await write('ALL');
+    revert('replica0');
+    await cluster.time.advance(10_000);
+    cluster.machines.set({ ...cluster.machines.of('replica0'), host: 'elsewhere' });
+    cluster.announcing.add('replica0');
+    await start('replica0');
+    assert.match(refusalOf('replica0'), /has seen a newer one.*--accept-lost-records/);
+    assert.ok(cluster.ring.addresses.every(({ host }) => host !== 'elsewhere'));
+    await start('replica0');
+    assert.match(refusalOf('replica0'), /a peer has refused it/);
+    cluster.acceptingLoss.add('replica0');
+    await start('replica0');
+    assert.equal(await cluster.get('replica0', key, 'ALL'), 'new');
+  });
+
   it('gives way to the newest directory, as advised', async () => {
     const { cluster, start, revert, write, refusalOf } = await imaged();
     await write('ALL');

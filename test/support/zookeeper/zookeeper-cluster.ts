@@ -186,6 +186,7 @@ export function createSession(
       servers: [{ host: '127.0.0.1', port: zookeeper.port }],
       root,
       sessionTimeoutMs,
+      hasPassword: auth !== undefined,
     },
   );
 }

@@ -96,6 +96,8 @@ export interface JoinRequest {
   replacedDataIds: string[];
   /** The epoch of the ring in that directory. */
   epoch: number;
+  /** The newest journal frame of that directory; see Hello.opened_frame. */
+  openedFrame?: number | undefined;
 }
 
 /** The cluster state that a joining node needs. */
@@ -107,7 +109,11 @@ export interface JoinResponse {
   /** The id of the cluster. */
   clusterId: string;
   /** Set if the node was refused because of its address. */
-  addressFault?: AddressFault | undefined;
+  addressFault?:
+    | AddressFault
+    | undefined;
+  /** See Refusal.is_superseded. */
+  isSuperseded?: boolean | undefined;
 }
 
 /** A frame from the caller. */
@@ -1225,6 +1231,7 @@ function createBaseJoinRequest(): JoinRequest {
     marks: [],
     replacedDataIds: [],
     epoch: 0,
+    openedFrame: undefined,
   };
 }
 
@@ -1281,6 +1288,9 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     }
     if (message.epoch !== 0) {
       writer.uint32(120).uint32(message.epoch);
+    }
+    if (message.openedFrame !== undefined) {
+      writer.uint32(129).double(message.openedFrame);
     }
     return writer;
   },
@@ -1428,6 +1438,14 @@ export const JoinRequest: MessageFns<JoinRequest> = {
             message.epoch = reader.uint32();
             continue;
           }
+          case 16: {
+            if (tag !== 129) {
+              break;
+            }
+
+            message.openedFrame = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1460,12 +1478,13 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     message.marks = object.marks?.map((e) => BigInt(e)) || [];
     message.replacedDataIds = object.replacedDataIds?.map((e) => e) || [];
     message.epoch = object.epoch ?? 0;
+    message.openedFrame = object.openedFrame ?? undefined;
     return message;
   },
 };
 
 function createBaseJoinResponse(): JoinResponse {
-  return { refusal: "", ring: "", clusterId: "", addressFault: undefined };
+  return { refusal: "", ring: "", clusterId: "", addressFault: undefined, isSuperseded: undefined };
 }
 
 export const JoinResponse: MessageFns<JoinResponse> = {
@@ -1481,6 +1500,9 @@ export const JoinResponse: MessageFns<JoinResponse> = {
     }
     if (message.addressFault !== undefined) {
       writer.uint32(32).int32(message.addressFault);
+    }
+    if (message.isSuperseded !== undefined) {
+      writer.uint32(40).bool(message.isSuperseded);
     }
     return writer;
   },
@@ -1530,6 +1552,14 @@ export const JoinResponse: MessageFns<JoinResponse> = {
             message.addressFault = reader.int32() as any;
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.isSuperseded = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1551,6 +1581,7 @@ export const JoinResponse: MessageFns<JoinResponse> = {
     message.ring = object.ring ?? "";
     message.clusterId = object.clusterId ?? "";
     message.addressFault = object.addressFault ?? undefined;
+    message.isSuperseded = object.isSuperseded ?? undefined;
     return message;
   },
 };

@@ -26,6 +26,7 @@ async function seeded(nodes: number, file: readonly NodeAddress[] = []) {
     logger: { ...silentLogger, warn: (event) => logged.push(event) },
     ownData: { clusterId: 'own' },
     peerData: { knownOf: () => ({ id: 'current', replaced: ['former'], mark: 2n << 40n }) },
+    seenFrames: { faultOf: () => undefined },
     isDurable: true,
     isRestoring: () => false,
     probeNonce: async () => undefined,
