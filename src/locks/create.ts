@@ -20,6 +20,8 @@ export interface CreateOptions {
   readonly label?: string | undefined;
   /** A lease that its holder has given up. If set, the write replaces it and nothing else. */
   readonly replaced?: Holding | undefined;
+  /** Whether the caller gives up if the key is held, so that a lease which may have no holder is an error. */
+  readonly skipsIfHeld?: boolean | undefined;
   /** Receives the holder ID before it is written. */
   readonly onAttempt?: ((holder: string) => void) | undefined;
 }
@@ -74,7 +76,7 @@ async function createOnce(
   { keys }: RecipeContext,
   key: string,
   holder: string,
-  { ttlMs, replaced }: CreateOptions,
+  { ttlMs, replaced, skipsIfHeld }: CreateOptions,
   since: ClockReading,
 ): Promise<Creation> {
   const value: HeldValue = { holder };
@@ -84,6 +86,11 @@ async function createOnce(
     : writeAsHolder(replaced, (ifVersion) => put({ ifVersion })));
   if (outcome.applied) return { isCreated: true, holder, version: outcome.version, since };
   const { current } = outcome;
+  if (skipsIfHeld && !replaced && current.value === undefined) {
+    const message =
+      'a lease has expired, but a fault or a clock step has left its replicas unsure of its holder: retry later';
+    throw new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }, message);
+  }
   if (!isHeldBy(holder, current)) return { isCreated: false, current };
   return { isCreated: true, holder, version: current.version, since };
 }

@@ -20,6 +20,8 @@ export interface WaitOptions
   readonly onProblem?: ((problem: QuorateError | undefined) => void) | undefined;
   /** Set for `tryLock`, which must end soon and with a definite outcome if the cluster is unavailable. */
   readonly triesOnce?: boolean;
+  /** See `CreateOptions.skipsIfHeld`. */
+  readonly skipsIfHeld?: boolean;
   /** Replaces the name of this process in the holder ID. */
   readonly label?: string | undefined;
   /** Called whenever the lock is found held. It may return an error that ends the wait. */

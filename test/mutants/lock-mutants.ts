@@ -275,4 +275,9 @@ export const lockScenarioMutants: readonly ScenarioMutant[] = [
     ],
     test: [lockPauses, 'cancels during its grant'],
   },
+  {
+    name: 'reports an expired lease as held after its timers were lost',
+    edits: [{ file: 'src/locks/create.js', find: 'skipsIfHeld && ', replace: 'false && ' }],
+    test: [abandonedLeases, 'makes tryLock fail instead of skipping'],
+  },
 ];

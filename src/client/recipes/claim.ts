@@ -33,7 +33,9 @@ export async function claim<T>(
 ): Promise<Claimed<T>> {
   context.openWork.signal.throwIfAborted();
   const key = `claim:${name}`;
-  const creation = await context.limiter.admit(() => create(context, key, { ttlMs }));
+  const creation = await context.limiter.admit(() =>
+    create(context, key, { ttlMs, skipsIfHeld: true }),
+  );
   if (!creation.isCreated) return parseClaim<T>(creation.current.value ?? {});
   const lease = new Lease(context, key, ttlMs, creation);
   if (lease.signal.aborted) {

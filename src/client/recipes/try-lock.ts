@@ -7,7 +7,13 @@ import type { Run } from './run-once.ts';
 
 /** Ends the wait when the lock is found held. `Lease.acquire` passes on only this code unchanged. */
 const held = new QuorateError('CANCELLED');
-const once = { retryForMs: 0, isFair: true, triesOnce: true, onHeld: () => held };
+const once = {
+  retryForMs: 0,
+  isFair: true,
+  triesOnce: true,
+  skipsIfHeld: true,
+  onHeld: () => held,
+};
 
 /**
  * Implements `QuorateClient.tryLock`. It does not overtake waiters, and can take up to 2.5 s to skip a

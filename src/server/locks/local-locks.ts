@@ -87,6 +87,7 @@ export class LocalLocks {
         execution,
         onAttempt,
         retryForMs,
+        skipsIfHeld: !mayWait,
         onHeld: mayWait ? wait : () => busy,
         ...options,
         ttlMs: firstTtlMs ?? options.ttlMs,

@@ -34,6 +34,24 @@ describe('a lease that nobody ever held', () => {
     });
   }
 
+  for (const recipe of ['tryLock', 'claim'] as const) {
+    it(`makes ${recipe} fail instead of skipping its job if the timers were lost`, async () => {
+      const { cluster, time, recipes } = await start();
+      await time.settle(recipes[recipe]('warm', 30_000));
+      const key = `${recipe === 'claim' ? 'claim' : 'lock'}:job`;
+      const client = await time.settle(connectClient(cluster));
+      await time.settle(client.put(key, { holder: 'gone' }, { ifAbsent: true, ttlMs: 30_000 }));
+      for (const node of cluster.names) cluster.kill(node);
+      await time.advance(40_000);
+      await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+      await time.advance(3_000);
+      const refusal = { code: 'WRITE_TIMEOUT', mayHaveApplied: false };
+      await assert.rejects(time.settle(recipes[recipe]('job', 30_000)), refusal);
+      await time.advance(30_000);
+      assert.equal(await time.settle(recipes[recipe]('job', 30_000)), true);
+    });
+  }
+
   for (const slowMs of [0, 20]) {
     it(`is free if only one replica had accepted it, which responds ${slowMs} ms later`, async () => {
       const { cluster, time } = await start();
