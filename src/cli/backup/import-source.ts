@@ -177,7 +177,7 @@ export class ImportSource {
     }
     const bytes = await input.readAll(documentMebibytesMax);
     if (format === 'json') return (context) => [readJson(bytes, isDetected, context)];
-    return (context) => [(format === 'etcd' ? readEtcd : readConsul)(bytes, context)];
+    return (context) => [(format === 'etcd' ? readEtcd : readConsul)(bytes, context, isDetected)];
   }
 
   *#select(items: Iterable<ImportItem>): Iterable<ImportItem> {

@@ -142,6 +142,9 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   ['in', JSON.stringify([consul], ['flags', 'key', 'value']), [{ format: 'consul' }, { a: long }]],
   ['in', etcd(',"value":"MQ==","lease":"694d7c"'), [drop, { a: '1' }]],
   ['in', 'key,value,note\na,1,x\nkey,note,value\nb,y,2\n'],
+  ['in', '[{"key":"a","flags":0,"value":"8080"}]', [json, { a: '8080' }]],
+  ['in', '[{"key":"a","flags":0,"value":"db1"}]', [json, { a: 'db1' }]],
+  ['in', 'key,value\na,1\n\ufeffvalue,key\n2,b\n'],
   ['in', 'auth0|17,admin\n', [{ delimiter: ',' }, { 'auth0|17': 'admin' }]],
   [
     'in',
