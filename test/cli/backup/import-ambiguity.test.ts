@@ -30,6 +30,13 @@ const unambiguous: readonly (readonly [name: string, text: string, values: Value
   ['in', '[{"key":"a","value":"on","flags":1}]', { a: 'on' }],
   ['in', JSON.stringify([consul], undefined, 1), { a: long }],
   ['in', 'key, value,ttl\na, 1,1h\n', { a: '1' }],
+  ['in', 'a,C:\\temp\nb,\\\\host\\share\n', { a: 'C:\\temp', b: '\\\\host\\share' }],
+  ['in.env', 'A=$2a$10$Xy\n', { A: '$2a$10$Xy' }],
+  [
+    'in',
+    '{"key":"a","token":1,"tombstone":false,"kind":"json","value":{"header":{"raft_term":2}}}\n',
+    { a: '{"header":{"raft_term":2}}' },
+  ],
   ['in', 'key1,value1\nkey2,value2\n', { key1: 'value1', key2: 'value2' }],
   ['in', 'key,value,ttl,plan\na,1,1h,30 days\n', { a: '1' }],
   [
@@ -145,6 +152,12 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   ['in', '[{"key":"a","flags":0,"value":"8080"}]', [json, { a: '8080' }]],
   ['in', '[{"key":"a","flags":0,"value":"db1"}]', [json, { a: 'db1' }]],
   ['in', 'key,value\na,1\n\ufeffvalue,key\n2,b\n'],
+  ['in', 'a,"C:\\\\temp"\n', [csv, { a: 'C:\\\\temp' }]],
+  ['in', 'a,"1\\\n2"\n', [csv, { a: '1\\\n2' }]],
+  ['in', 'a,\\N\n', [csv, { a: '\\N' }]],
+  ['in', 'a|1\\n2\n', [{ format: 'escaped', delimiter: '|' }, { a: '1\n2' }]],
+  ['in.csv', `${filler('a,1')}b,2\0\0`, [csv, { a: '1', b: '2\0\0' }]],
+  ['in.env', 'A=$HOME/bin\n', [env, { A: '$HOME/bin' }]],
   ['in', 'auth0|17,admin\n', [{ delimiter: ',' }, { 'auth0|17': 'admin' }]],
   [
     'in',

@@ -79,10 +79,11 @@ async function detectDialect(
 ): Promise<CsvDialect> {
   if (await isQuoted(input, layout, plain)) return 'quoted';
   // `quorate list -o raw` has no header, and escapes control characters but not backslashes.
-  const line = plain.escapeLine ?? (layout.header ? undefined : plain.listLine);
-  if (layout.delimiter !== '\t' || line === undefined) return 'unquoted';
+  const line =
+    plain.escapeLine ?? (layout.header || layout.delimiter !== '\t' ? undefined : plain.listLine);
+  if (line === undefined) return 'unquoted';
   throw new UnreadableInput(
-    `line ${line} may have escapes; use --format escaped to decode them, as jq and databases write them, or --format unquoted to keep the text unchanged; to copy keys from Quorate, use list -o json`,
+    `line ${line} may have escapes; use --format escaped${layout.delimiter === '\t' ? '' : ' with --delimiter'} to decode them, as jq and databases write them, or --format unquoted to keep the text unchanged; to copy keys from Quorate, use list -o json`,
   );
 }
 

@@ -20,7 +20,10 @@ const quotedValue = new RegExp(`^(?:${quoted})${lineTail}`);
 const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`, 'gm');
 /** Values that dotenv and other readers of such files read differently. */
 const otherSyntax: readonly (readonly [pattern: RegExp, reading: string])[] = [
-  [/^(?:"[^"]*|(?!['"])[^#]*)\$\{/, 'a variable that a shell expands, but dotenv does not'],
+  [
+    /^(?:"[^"]*|(?!['"])[^#]*)\$(\{|[A-Z_]{3,}\b)/,
+    'a variable that a shell expands, but dotenv does not',
+  ],
   [/^".*\\(["\\$`t]|u[\da-fA-F]{4})/s, 'escapes that a shell decodes, but dotenv does not'],
   [/^(?!["'`.]|\w:\\).*\\([\\:=#! tnrf]|u\w{4}|$)/s, 'escapes that --format properties decodes'],
   [/^(['`]).*\\\1[ \t]*\n[ \t]*[\w.]+=/s, 'a quote that may end the value or be escaped'],
