@@ -438,6 +438,12 @@ it('points to the ring, not to a key, if a ring change has an unknown outcome', 
   }
 });
 
+it('a flag before the verb keeps its case', async () => {
+  const { session, said } = startSession();
+  await runLine(session, '--ttl=Soon put k v');
+  assert.match(said.join(), /Soon/);
+});
+
 describe('credentials in a console', () => {
   it("are refused on a line that uses the console's connection", async () => {
     const { session, said } = startSession({}, undefined, { tlsCa: 'ca.pem', secret: 'own' });
