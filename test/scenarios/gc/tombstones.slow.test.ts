@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, type TestContext } from 'node:test';
 import { repairModes } from '../../../src/model/repair-mode.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import { isThresholdVersion } from '../../../src/model/version.ts';
+import { SeenFrames } from '../../../src/server/peers/identity/seen-frames.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../../support/simulated-cluster.ts';
 
 /** Key 7 is replicated on nodes 0, 1 and 2 of the four. */
@@ -28,6 +29,11 @@ async function raiseThresholds(cluster: SimulatedCluster, other: Uint8Array): Pr
   await cluster.time.settle(coordinator.write({ ...request, value: undefined }));
   const isGone = (node: string) => cluster.engine(node).parts.storage.get(other) === undefined;
   await cluster.time.until(() => holders.every(isGone), anyTime);
+}
+
+/** Peers that know the node's last journal frame would refuse its old disk before a threshold matters. */
+function forgetFrames(test: TestContext): void {
+  test.mock.method(SeenFrames.prototype, 'faultOf', () => undefined);
 }
 
 describe('old tombstones', () => {
@@ -208,7 +214,8 @@ describe('below the GC threshold', () => {
     assert.equal(await cluster.get('replica0', 7), 'x');
   });
 
-  it('a rolled-back disk serves no reads, resurrects nothing, and can be rebuilt', async () => {
+  it('a rolled-back disk serves no reads, resurrects nothing, and can be rebuilt', async (test) => {
+    forgetFrames(test);
     const outdated: string[] = [];
     const cluster = await start({ onOutdated: (node) => outdated.push(node) });
     await cluster.put('replica3', 7, 'x', 'ALL');
@@ -250,7 +257,8 @@ describe('below the GC threshold', () => {
     assert.ok(cluster.gcThresholdOf('replica0', 7) > 0n);
   });
 
-  it('a rolled-back disk is detected without client traffic', async () => {
+  it('a rolled-back disk is detected without client traffic', async (test) => {
+    forgetFrames(test);
     const outdated: string[] = [];
     const cluster = await start({ onOutdated: (node) => outdated.push(node) });
     await cluster.put('replica3', 7, 'x', 'ALL');
