@@ -360,6 +360,7 @@ export class Faults {
   #corruptMetadata(node: string, detail: number): void {
     this.#kill(node, 'lost');
     const disk = this.#cluster.disk(node);
+    this.#cluster.audit.protocols.cluster.corruptNodes.add(node);
     if (disk.flipMetadata(new SeededRandom(detail * 2 ** 32))) disk.rebuild();
   }
 

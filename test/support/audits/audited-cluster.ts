@@ -33,6 +33,8 @@ export class AuditedCluster {
   readonly nodes = new Map<string, AuditedNode>();
   /** By epoch. */
   readonly rings = new Map<number, Ring>();
+  /** The nodes in whose metadata a fault has flipped a bit. */
+  readonly corruptNodes = new Set<string>();
   readonly #keys = new Map<string, AuditedKey>();
   readonly #keysByToken = new Map<Token, AuditedKey[]>();
   #sequence = 0;

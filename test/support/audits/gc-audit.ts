@@ -9,6 +9,7 @@
 import type { Token } from '../../../src/model/partitioner.ts';
 import { compareVersions, formatVersion, isThresholdVersion } from '../../../src/model/version.ts';
 import { absentSince, madeAt, type VersionedValue } from '../../../src/model/versioned-value.ts';
+import { noThresholds } from '../../../src/server/protocol/gc-thresholds.ts';
 import { expiryGraceMs } from '../../checkers/expiry.ts';
 import type { AuditedCluster, AuditedKey } from './audited-cluster.ts';
 import type { AuditedNode } from './audited-node.ts';
@@ -88,6 +89,9 @@ export class GcAudit {
   }
 
   #checkClocks(node: AuditedNode, tokens: readonly Token[]): void {
+    // A corrupt row reads as absent. The node then exits like an old copy, once it has asked a peer.
+    const isRowAbsent = node.parts.gcThresholds.closedTimestamps === noThresholds;
+    if (isRowAbsent && this.#cluster.corruptNodes.has(node.name)) return;
     this.#checkClosed(node, tokens);
     for (const token of tokens) {
       const name = `${node.copyOf(token)} ${token}`;
