@@ -2,7 +2,7 @@
  * Keeps the stored digits of long numbers through a read-modify-write, in which the application sees
  * such a number as the nearest double.
  */
-import { isDeepStrictEqual } from 'node:util';
+import { isDeepStrictEqual, types } from 'node:util';
 import {
   LongNumber,
   parseExact,
@@ -21,10 +21,17 @@ export interface ReadValue<T> {
 /** Wraps a codec so that it writes back the digits of the long numbers that it has read. */
 export function keepDigits<T>(codec: Codec<T>): Codec<ReadValue<T>> {
   return {
-    decode: (stored) => ({
-      value: codec.decode(stored),
-      text: stored.kind === 'json' ? stored.text : undefined,
-    }),
+    decode: (stored) => {
+      const value = codec.decode(stored);
+      if (!types.isPromise(value))
+        return { value, text: stored.kind === 'json' ? stored.text : undefined };
+      value.catch(() => undefined);
+      throw QuorateError.invalid(
+        'codec',
+        'update needs a codec that is not async',
+        'INVALID_VALUE',
+      );
+    },
     encode: ({ value, text = '' }) => {
       const encoded = codec.encode(value);
       if (encoded.kind !== 'json' || encoded.text !== undefined) return encoded;

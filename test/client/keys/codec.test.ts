@@ -41,6 +41,11 @@ describe('a custom codec', () => {
     assert.throws(() => outgoingValue(keepDigits(unconverted).encode(read)), /must convert/);
   });
 
+  it('may not give an update a promise in place of the value', () => {
+    const codec = keepDigits({ ...unconverted, decode: async () => ({ a: 1 }) });
+    assert.throws(() => codec.decode({ kind: 'json', json: { a: 1 } }), /not async/);
+  });
+
   it('may not return text without its json', () => {
     const value = { kind: 'json', json: undefined, text: '{"a":1}' } as const;
     assert.throws(() => outgoingValue(value), /json and text differ/);
