@@ -131,8 +131,8 @@ export const lockScenarioMutants: readonly ScenarioMutant[] = [
     edits: [
       {
         file: 'src/locks/lock-contender.js',
-        find: 'replaced, onAttempt }',
-        replace: 'replaced, onAttempt, id: waiter.waiterId }',
+        find: 'replaced, onAttempt, skipsIfHeld',
+        replace: 'replaced, onAttempt, id: waiter.waiterId, skipsIfHeld',
       },
       {
         file: 'src/locks/create.js',
