@@ -168,7 +168,8 @@ export class ImportSource {
     if (format === 'list') return () => readListOutput(input.chunks());
     if (format === 'env' || format === 'properties') {
       const bytes = await input.readAll(envMebibytesMax);
-      return () => [(format === 'env' ? readEnv : readProperties)(bytes, isDetected)];
+      if (format === 'properties') return () => [readProperties(bytes, isDetected)];
+      return () => [readEnv(bytes, isDetected ? input.name : undefined)];
     }
     if (delimitedFormats.has(format)) {
       const layout = chooseLayout(input, options, options.format, (line) => report.print(line));

@@ -37,7 +37,7 @@ describe('import formats', () => {
     "jq '.[]' of pairs": indented(Object.entries(expected)),
     "jq -c '.[]' of pairs": lines(Object.entries(expected)),
     'list -o json': lines(pairs.map((pair) => ({ ...pair, found: true, kind: 'text' }))),
-    '.env': `# settings\nzip=1\nexport city='${expected.city}'\n\nzip = 007 # note\n`,
+    '.env': `# settings\nzip=1\nexport city='${expected.city}'\n\nzip = 007  # note\n`,
     Consul: JSON.stringify(
       pairs.map(({ key, value }) => ({
         key,
@@ -102,6 +102,16 @@ describe('import formats', () => {
     assert.deepEqual((await read('\ufeffkey,value\na,€\n', options)).values, { a: '€' });
     const unmarked = Buffer.from('key,value\na,\x80\n', 'latin1');
     assert.deepEqual((await read(unmarked, options)).values, { a: '€' });
+  });
+
+  it('decodes the extensions of Korean and Hong Kong encodings', async () => {
+    for (const [encoding, bytes, a] of [
+      ['windows-949', '8c63bee7', '똠양'],
+      ['big5-hkscs', '9def', '嘅'],
+    ] as const) {
+      const content = Buffer.concat([Buffer.from('key,value\na,'), Buffer.from(bytes, 'hex')]);
+      assert.deepEqual((await read(content, { encoding })).values, { a });
+    }
   });
 
   it('reads the output of a real etcdctl', async () => {

@@ -8,6 +8,9 @@ import { decodeText } from '../../../base/bytes.ts';
 import type { ImportedEntry } from '../../../client/transport/responses.ts';
 import { type ImportItem, newEntry, notUtf8, UnreadableInput } from './import-item.ts';
 
+/** The names of .env files. */
+export const envName = /\.env(\.gz)?$|(^|[\\/])\.env\.[\w.]+$/i;
+
 /** The start of an assignment, up to its value. */
 export const assignment = /^[ \t]*(?:export[ \t]+)?([\w.:/-]+)[ \t]*=[ \t]*/;
 
@@ -21,19 +24,27 @@ const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`
 /** Values that dotenv and other readers of such files read differently. */
 const otherSyntax: readonly (readonly [pattern: RegExp, reading: string])[] = [
   [
-    /^(?:"[^"]*|(?!['"])[^#]*)\$(\{|[A-Z_]{3,}\b)/,
+    // A password hash starts like `$2a$`.
+    /^(?!"?\$\d)(?:"[^"]*|(?!['"])[^#]*)\$[({A-Za-z_]/,
     'a variable that a shell expands, but dotenv does not',
   ],
   [/^".*\\(["\\$`t]|u[\da-fA-F]{4})/s, 'escapes that a shell decodes, but dotenv does not'],
   [/^(?!["'`.]|\w:\\).*\\([\\:=#! tnrf]|u\w{4}|$)/s, 'escapes that --format properties decodes'],
   [/^(['`]).*\\\1[ \t]*\n[ \t]*[\w.]+=/s, 'a quote that may end the value or be escaped'],
   [/^'[^\n]*\\['\\][^\n]*'[^\n]*$/, 'escapes that python-dotenv decodes, but dotenv does not'],
-  [/^(?!["'`]).*\\[$"'`,;|&()<>*?[\]{}]/, 'escapes that a shell decodes, but dotenv does not'],
+  [/^(?!["'`]).*\\[\\$"'`,;|&()<>*?[\]{}]/, 'escapes that a shell or --format properties decodes'],
   [/^"(?!.*-----BEGIN )[^"]*\\[nr]/s, 'escapes that dotenv decodes, but a shell does not'],
 ];
 
-/** @throws UnreadableInput if the format was detected, and a value depends on it. */
-export function* readEnv(bytes: Buffer, isDetected: boolean): Iterable<ImportItem> {
+/** A # that Java and `printenv` read as part of the value. Only a comment is set off by two spaces. */
+const mayBeComment = /^(?!["'`])[^#]*\s(?!(?<=\s{2})#\s)#/;
+const severalCommands = /^\s*export\s[^"'`#]*=\S*\s+\w+=|^[^"'`#]*;\s*export\s/;
+
+/**
+ * @param detectedName the name of the input, unless the user has named its format.
+ * @throws UnreadableInput if the format was detected, and a value depends on it.
+ */
+export function* readEnv(bytes: Buffer, detectedName: string | undefined): Iterable<ImportItem> {
   const records = new Map<ImportedEntry['key'], ImportItem>();
   let nextLine = 1;
   // Latin-1 preserves the bytes, so that invalid UTF-8 is reported with its line.
@@ -46,9 +57,8 @@ export function* readEnv(bytes: Buffer, isDetected: boolean): Iterable<ImportIte
       yield { line, problem: entry };
       continue;
     }
-    const value = raw.replace(assignment, '');
-    const [, reading] = otherSyntax.find(([pattern]) => pattern.test(value)) ?? [];
-    if (isDetected && reading !== undefined) {
+    const reading = detectedName && otherReading(raw, detectedName);
+    if (reading) {
       throw new UnreadableInput(
         `line ${line} has ${reading}; --format env reads it as dotenv does`,
       );
@@ -57,6 +67,14 @@ export function* readEnv(bytes: Buffer, isDetected: boolean): Iterable<ImportIte
     records.set(entry.key, { line, entry });
   }
   yield* records.values();
+}
+
+function otherReading(raw: string, name: string): string | undefined {
+  const value = raw.replace(assignment, '');
+  if (severalCommands.test(raw)) return 'several shell assignments or commands';
+  if (!envName.test(name) && mayBeComment.test(value))
+    return 'a # that may start a comment, and that --format properties keeps';
+  return otherSyntax.find(([pattern]) => pattern.test(value))?.[1];
 }
 
 function readAssignment(text: string | undefined): ImportedEntry | string {

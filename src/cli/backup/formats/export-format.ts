@@ -38,7 +38,8 @@ const checksumDigits = 16;
 
 /** Whether a line has any field that format 2 introduced. */
 export function hasChecksum(fields: Fields): boolean {
-  const isExportLine = 'tombstone' in fields || 'token' in fields || !('key' in fields);
+  const isExportLine =
+    'tombstone' in fields || 'token' in fields || 'checksum' in Object(fields['total']);
   return isExportLine && ('format' in fields || 'checksum' in fields);
 }
 
