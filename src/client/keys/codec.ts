@@ -1,7 +1,7 @@
 import { types } from 'node:util';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jsonDepthMax } from '../../wire/json/value-size.ts';
-import type { PlainValue } from '../../wire/value-proto.ts';
+import { describeObject, invalidValue, isRecord, type PlainValue } from '../../wire/value-proto.ts';
 
 /**
  * Converts between application values and stored values. Stored values are tagged as text, bytes or
@@ -44,8 +44,8 @@ export const bytes: Codec<Uint8Array> = {
 
 /**
  * JSON values, converted as by `JSON.stringify`: a Date becomes text and a class instance a plain
- * object. Values whose content would be lost, such as NaN or a Map, are rejected. The order of
- * members is not kept. A `bigint` is stored as an exact JSON integer.
+ * object. Values whose content would be lost, such as NaN, an invalid Date or a Map, are rejected.
+ * The order of members is not kept. A `bigint` is stored as an exact JSON integer.
  *
  * @param parse builds a `T` from the stored JSON, or throws. Without it, reads are not validated.
  */
@@ -103,11 +103,14 @@ function toJson(value: unknown, walk: Walk): unknown {
   ancestors.push(value);
   let copy: unknown;
   if (Array.isArray(value)) copy = copyItems(value, walk);
-  else if (isLenient && 'toJSON' in value && typeof value.toJSON === 'function') {
+  else if (isLenient && 'toJSON' in value && typeof value.toJSON === 'function')
     copy = toJson(value.toJSON(), walk);
-  } else if (isLenient && types.isBoxedPrimitive(value)) copy = toJson(value.valueOf(), walk);
-  else if (isRecord(value, isLenient)) copy = copyMembers(value, walk);
+  else if (isLenient && types.isBoxedPrimitive(value)) copy = toJson(value.valueOf(), walk);
+  else if (isCopyable(value, isLenient)) copy = copyMembers(value, walk);
   else throw unstorable(formatPath(walk), value);
+  // The `toJSON` of Date and of date libraries returns null for an invalid date.
+  if (copy === null && Number.isNaN(value.valueOf?.()))
+    throw invalidValue(`value${formatPath(walk)} is an invalid date: correct it, or store null`);
   ancestors.pop();
   return copy;
 }
@@ -160,12 +163,10 @@ function isJsonScalar(value: unknown): boolean {
   return value === null || typeof value === 'boolean' || typeof value === 'bigint';
 }
 
-/** Whether an object's properties represent it fully, unlike those of a Map or Date. */
-function isRecord(value: object, isLenient: boolean): boolean {
-  if (isLenient) return Object.prototype.toString.call(value) === '[object Object]';
+function isCopyable(value: object, isLenient: boolean): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   // Plain objects of another realm, such as a test runner's, have another Object.prototype.
-  return prototype === null || Object.getPrototypeOf(prototype) === null;
+  return isRecord(value) && (isLenient || !prototype || Object.getPrototypeOf(prototype) === null);
 }
 
 /** Builds the error for a value that would not survive a round trip, with a suggested fix. */
@@ -179,8 +180,7 @@ function kindOf(value: unknown): string {
     return value.isWellFormed() ? 'text' : 'text with an unpaired surrogate';
   }
   if (typeof value === 'number' || value === undefined || value === null) return String(value);
-  if (typeof value !== 'object') return `a ${typeof value}`;
-  return `an instance of ${value.constructor?.name || 'an anonymous class'}`;
+  return typeof value === 'object' ? describeObject(value) : `a ${typeof value}`;
 }
 
 function suggestionFor(value: unknown): string {
@@ -194,14 +194,11 @@ function suggestionFor(value: unknown): string {
     case 'object':
       if (types.isPromise(value)) return 'await it first';
       if (types.isDate(value)) return 'store its toISOString() or getTime()';
+      if ('rawJSON' in Object(value)) return 'store a bigint or a string';
       return 'store a plain object, or use a view with a codec';
     default:
       return 'only data can be stored';
   }
-}
-
-function invalidValue(message: string): QuorateError {
-  return QuorateError.invalid('value', message, 'INVALID_VALUE');
 }
 
 function kindMismatch(expected: StoredValue['kind'], { kind }: StoredValue): QuorateError {

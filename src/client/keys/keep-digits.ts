@@ -9,8 +9,8 @@ import {
   parseIfRounded,
   significantDigits,
 } from '../../base/exact-json.ts';
-import { QuorateError } from '../../base/quorate-error.ts';
-import type { Codec } from './codec.ts';
+import { invalidValue, isRecord } from '../../wire/value-proto.ts';
+import { anyKind, type Codec } from './codec.ts';
 
 /** A value, and the JSON text that its key had when it was read. */
 export interface ReadValue<T> {
@@ -26,14 +26,13 @@ export function keepDigits<T>(codec: Codec<T>): Codec<ReadValue<T>> {
       if (!types.isPromise(value))
         return { value, text: stored.kind === 'json' ? stored.text : undefined };
       value.catch(() => undefined);
-      throw QuorateError.invalid(
-        'codec',
-        'update needs a codec that is not async',
-        'INVALID_VALUE',
-      );
+      throw invalidValue('update needs a codec that is not async', 'codec');
     },
     encode: ({ value, text = '' }) => {
       const encoded = codec.encode(value);
+      // The default codec reads a JSON string and text alike.
+      if (codec === anyKind && encoded.kind === 'text' && /^\s*"/.test(text))
+        return { kind: 'json', json: value };
       if (encoded.kind !== 'json' || encoded.text !== undefined) return encoded;
       const exact = parseIfRounded(text);
       if (exact === undefined) return encoded;
@@ -78,10 +77,6 @@ export function withStoredDigits(json: unknown, stored: Stored): unknown {
   return mapParts(json, (member, name) => restoreMember(member, partOf(stored, name)));
 }
 
-function isRecord(json: unknown): json is object {
-  return Object.prototype.toString.call(json) === '[object Object]';
-}
-
 function mapParts(json: unknown, map: (part: unknown, name: string | number) => unknown): unknown {
   if (Array.isArray(json)) return json.map(map);
   if (!isRecord(json)) return json;
@@ -100,7 +95,7 @@ function restoreNumber(number: number, isInPlace: boolean, spellings: Iterable<s
   );
   if (long === undefined) return number;
   const message = `JavaScript cannot tell ${number} from the stored number ${long.slice(0, 40)}: store that number as a string`;
-  throw QuorateError.invalid('value', message, 'INVALID_VALUE');
+  throw invalidValue(message);
 }
 
 /** Whether a number is a double as C's `%.17g` prints it, such as 0.10000000000000001. */

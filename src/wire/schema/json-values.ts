@@ -8,6 +8,7 @@ import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { Value } from '../../../generated/google/protobuf/struct.ts';
 import { LongNumber } from '../../base/exact-json.ts';
+import { parseZonedTime } from '../../runtime/format-time.ts';
 import { exactJsonText, valueFromWire } from '../value-proto.ts';
 
 const valueType = 'google.protobuf.Value';
@@ -51,6 +52,8 @@ function replaceInJson(type: DescMessage, json: unknown, replace: Replace): unkn
   if (typeof json !== 'object' || json === null || Array.isArray(json)) return json;
   const members = Object.entries(json).map(([name, member]: [string, unknown]) => {
     const field = type.fields.find((each) => each.jsonName === name || each.name === name);
+    const form = field && typeof member === 'string' && missedForm(field, member);
+    if (form) throw new Error(`cannot decode ${field} from JSON: expected ${form}`);
     const text = field?.message?.typeName === valueType ? exactJsonText(member) : undefined;
     // If the message has both fields, the library must still see both.
     if (text !== undefined) return ['jsonText' in json ? 'json_text' : 'jsonText', text];
@@ -61,6 +64,21 @@ function replaceInJson(type: DescMessage, json: unknown, replace: Replace): unkn
     return [name, member.map((item) => replaceInJson(itemType, item, replace))];
   });
   return Object.fromEntries(members);
+}
+
+/** The form that a field's text lacks, in cases where the library would read another value. */
+function missedForm({ name, scalar, message }: DescField, text: string): string | false {
+  if (message?.name === 'Duration') return /\ds./s.test(text) && 'seconds such as "1.5s"';
+  if (message?.name === 'Timestamp')
+    return parseZonedTime(text) === undefined && 'a valid time such as "2030-01-31T12:00:00Z"';
+  if (name === 'key' && scalar === ScalarType.UINT32)
+    return text !== String(Number(text)) && 'number in plain digits; send text as text_key';
+  if (scalar !== ScalarType.BYTES) return false;
+  const digits = text
+    .replace(/[\r\n=]/g, '')
+    .replaceAll('+', '-')
+    .replaceAll('/', '_');
+  return Buffer.from(text, 'base64').toString('base64url') !== digits && 'base64';
 }
 
 /** ProtoJSON also accepts a number as a string, and only then does the library read it exactly. */

@@ -249,3 +249,23 @@ it('shows the right call if sessionStore does not receive express-session', () =
       /sessionStore\(session, client\)/,
     );
 });
+
+it('refuses a lifetime in place of the options of unstorage, and a TTL of -1', async (test) => {
+  const { time, client, minutesAfter } = await start(test);
+  const storage = createStorage({ driver: unstorageDriver(client) });
+  for (const none of [undefined, null, false])
+    assert.equal(
+      await minutesAfter(storage.setItem('a', 'old', untyped(none)), 'storage:a'),
+      Infinity,
+    );
+  for (const options of [60, '1h', new Date(), { ttl: -1 }].map(untyped)) {
+    const refusal = /such as \{ ttl: 60 \}|-1 is ambiguous/;
+    await assert.rejects(time.settle(storage.setItem('a', 'new', options)), refusal);
+    await assert.rejects(time.settle(storage.setItemRaw('a', 'new', options)), refusal);
+    await assert.rejects(
+      time.settle(storage.setItems([{ key: 'a', value: 'new' }], options)),
+      refusal,
+    );
+  }
+  assert.equal(await time.settle(storage.getItem('a')), 'old');
+});

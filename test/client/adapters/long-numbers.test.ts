@@ -1,8 +1,11 @@
 /** Adapters and recipes pass on the integers that the client reads as a `bigint`. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { promisify } from 'node:util';
+import session from 'express-session';
 import { Keyv } from 'keyv';
 import { createStorage } from 'unstorage';
+import { sessionStore } from '../../../src/client/adapters/express-session.ts';
 import { keyvStore, migrateKeyvKeys } from '../../../src/client/adapters/keyv.ts';
 import { unstorageDriver } from '../../../src/client/adapters/unstorage.ts';
 import { register } from '../../../src/client/recipes/registration.ts';
@@ -44,4 +47,23 @@ it('a registration keeps its value as reads return it, to recognize its own writ
   const keys = new MemoryKeys();
   await keys.time.settle(register(keys.process('p'), 'a', { ...payment, shard: 5n }, {}, 2_000));
   assert.deepEqual(keys.valueOf('a'), { ...payment, shard: 5 });
+});
+
+it('a session is saved with the digits that it was loaded with', async () => {
+  const { time, client } = await start();
+  const store = sessionStore(session, client);
+  const stored = (id: bigint) => `{"cookie":{},"id":${id}}`;
+  const loads = [
+    () => promisify(store.get)('a'),
+    async () => Object(await promisify(store.all)()).a,
+  ];
+  for (const load of loads) {
+    await time.settle(client.put('session:a', stored(payment.id)));
+    const loaded = await time.settle(load());
+    for (const id of ['a', 'a', 'copy']) {
+      await time.settle(promisify(store.set)(id, loaded));
+      assert.equal(await time.settle(client.get(`session:${id}`)), stored(payment.id));
+      await time.settle(client.put('session:a', stored(7n)));
+    }
+  }
 });

@@ -1,6 +1,7 @@
 /** Values either survive a round trip or are rejected. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { anyKind, bytes, type Codec, json, text } from '../../../src/client/keys/codec.ts';
 import { keepDigits } from '../../../src/client/keys/keep-digits.ts';
@@ -39,6 +40,30 @@ describe('a custom codec', () => {
   it('may not return such an object beside a long number that an update keeps', () => {
     const read = { value: { id: 1n, at: new Date(0) }, text: '{"id":1234567890123456789}' };
     assert.throws(() => outgoingValue(keepDigits(unconverted).encode(read)), /must convert/);
+  });
+
+  it('may not return a function, or an object with toJSON, even beside a long number', () => {
+    class Money {
+      toJSON = () => '1.50';
+    }
+    for (const part of [new Money(), { toJSON: () => 1 }, () => 1, Symbol('a')]) {
+      const read = { value: { id: 1n, part }, text: '{"id":1234567890123456789}' };
+      assert.throws(() => outgoingValue(keepDigits(unconverted).encode(read)), /json holds/);
+    }
+  });
+
+  it('may not return JSON.rawJSON, which the other codecs refuse too', (test) => {
+    // Node.js 20 has these functions only behind a flag.
+    if (!('rawJSON' in JSON)) setFlagsFromString('--harmony-json-parse-with-source');
+    const { rawJSON, isRawJSON } = runInNewContext('JSON');
+    if (!('isRawJSON' in JSON)) {
+      Reflect.set(JSON, 'isRawJSON', isRawJSON);
+      test.after(() => Reflect.deleteProperty(JSON, 'isRawJSON'));
+    }
+    for (const codec of [unconverted, anyKind, json()]) {
+      assert.throws(() => throughWire(codec, { price: rawJSON('1.10') }), /a JSON.rawJSON value/);
+      assert.deepEqual(throughWire(codec, { rawJSON: '1' }), { rawJSON: '1' });
+    }
   });
 
   it('may not give an update a promise in place of the value', () => {
@@ -147,4 +172,16 @@ describe('a codec', () => {
     assert.deepEqual(throughWire(users, new User()), new User());
     assert.throws(() => json(String).encode(new Map() as never), { code: 'INVALID_VALUE' });
   });
+});
+
+it('json() refuses an invalid date instead of storing null', () => {
+  assert.throws(() => json().encode({ at: new Date('soon') }), /value\.at is an invalid date/);
+  assert.deepEqual(throughWire(json(), [{ toJSON: () => null }]), [null]);
+});
+
+it('an update without a codec keeps the kind of a string', () => {
+  const codec = keepDigits(anyKind);
+  assert.deepEqual(codec.encode({ value: 'ab', text: '"a"' }), { kind: 'json', json: 'ab' });
+  for (const text of [undefined, '{}'])
+    assert.deepEqual(codec.encode({ value: 'ab', text }), { kind: 'text', text: 'ab' });
 });

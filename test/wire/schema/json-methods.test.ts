@@ -36,6 +36,29 @@ describe('a method in JSON', () => {
     assert.deepEqual(json, { found: true, rawValue: 'AP8=', writeTime: '1970-01-01T00:00:01Z' });
   });
 
+  it('refuses text that would be read as another value', () => {
+    const { prepare } = methodNamed('Put');
+    const wrong = {
+      ttl: ['30s5m', '30s 5s', '5ms'],
+      expireTime: ['2030-02-31T00:00:00Z', '2030-02-29T00:00:00+01:00'],
+      rawValue: ['hello world', 'hello', 'AP8=AP8='],
+      key: ['0x10', '+15551234', '007', '1e3'],
+    };
+    for (const [name, texts] of Object.entries(wrong))
+      for (const text of texts)
+        assert.throws(() => prepare({ [name]: text }), { code: 'CONFIGURATION' }, text);
+  });
+
+  it('accepts the other spellings of ProtoJSON', () => {
+    const decode = (request: object) =>
+      PutRequest.decode(methodNamed('Put').prepare(request).request);
+    for (const rawValue of ['+/8=', '-_8', '+/\r\n8=\n'])
+      assert.deepEqual(decode({ rawValue }).valueForm?.value, Buffer.of(0xfb, 0xff));
+    assert.equal(decode({ key: '70' }).keyForm?.value, 70);
+    const { expireTime } = decode({ expireTime: '2028-02-29T01:00:00.123456789+01:00' });
+    assert.deepEqual(expireTime, { seconds: 1_835_395_200n, nanos: 123_456_789 });
+  });
+
   it('lists the valid alternatives in errors', () => {
     const wrong: readonly (readonly [unknown, RegExp])[] = [
       [{ keey: 7 }, /"keey" is unknown; it takes key, text_key, /],

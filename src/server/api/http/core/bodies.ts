@@ -57,7 +57,9 @@ export class Bodies {
         if (upload.bytes > bytesMax) end(this.#reject(request, tooLong(bytesMax)));
       });
       // Node also emits `end` after RST_STREAM(NO_ERROR), but only END_STREAM completes a request.
-      request.on('end', () => end(request.aborted ? undefined : Buffer.concat(chunks)));
+      // It destroys an HTTP/1 socket on which a body exceeds its Content-Length.
+      const isCut = () => request.aborted || request.socket.destroyed;
+      request.on('end', () => end(isCut() ? undefined : Buffer.concat(chunks)));
       for (const event of ['error', 'close']) request.on(event, () => end(undefined));
     });
   }

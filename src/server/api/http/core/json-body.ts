@@ -21,14 +21,10 @@ export function parseJsonBody(body: Uint8Array): unknown {
   }
   try {
     const text = decodeText(withoutByteOrderMark(body));
-    if (text !== undefined) return parseIfRounded(text) ?? JSON.parse(text);
+    if (text === undefined) throw new SyntaxError('it is not UTF-8');
+    return parseIfRounded(text) ?? JSON.parse(text);
   } catch (error: unknown) {
-    throw invalidJson(String(QuorateError.from(error).details['reason']));
+    const message = `the body is not JSON: ${QuorateError.from(error).details['reason']}`;
+    throw new QuorateError('INVALID_ARGUMENT', { mayHaveApplied: false }, message);
   }
-  throw invalidJson('it is not UTF-8');
-}
-
-function invalidJson(reason: string): QuorateError {
-  const message = `the body is not JSON: ${reason}`;
-  return new QuorateError('INVALID_ARGUMENT', { mayHaveApplied: false }, message);
 }

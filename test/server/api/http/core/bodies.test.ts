@@ -13,7 +13,10 @@ const mebibyte = 1024 * 1024;
 /** A request whose body the test supplies manually. */
 function requestOf(headers = {}) {
   const body = new PassThrough({ highWaterMark: 2 * mebibyte });
-  return { body, request: Object.assign(body, { headers }) as unknown as IncomingMessage };
+  return {
+    body,
+    request: Object.assign(body, { headers, socket: {} }) as unknown as IncomingMessage,
+  };
 }
 
 function setUp() {

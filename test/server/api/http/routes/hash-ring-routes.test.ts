@@ -42,3 +42,13 @@ it('points to the REST route for a binary value', async () => {
   assert.equal(response.status, 406);
   assert.match(await response.text(), /GET \/v1\/keys\/a%2Fb/);
 });
+
+it('refuses ttl=0 beside an expiry time in a header', async () => {
+  const headers = {
+    'content-type': 'application/json',
+    'quorate-expire-time': '2030-01-31T12:00:00Z',
+  };
+  const body = '{"key": "timed", "value": "x"}';
+  assert.equal((await api.fetch('/put?ttl=0', { method: 'POST', body, headers })).status, 400);
+  assert.equal((await api.fetch('/get?key=timed')).status, 404);
+});

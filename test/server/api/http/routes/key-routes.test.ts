@@ -144,6 +144,33 @@ describe('/v1/keys/KEY', () => {
     assert.equal(response.status, 400);
   });
 
+  it('accepts text in another charset only if it is ASCII', async () => {
+    const statusOf = async (text: string, charset: string) =>
+      (await put('/v1/keys/a', text, `text/plain; charset=${charset}`)).status;
+    for (const charset of ['GBK', '"ISO-8859-1"'])
+      assert.deepEqual([await statusOf('Ŀ¼', charset), await statusOf('a', charset)], [400, 204]);
+    for (const charset of ['UTF-8', '"utf8"']) assert.equal(await statusOf('Ŀ¼', charset), 204);
+  });
+
+  it('keeps the value if the headers of a PUT do not delimit its body', async () => {
+    const send = (rest: string) =>
+      api.send(`PUT /v1/keys/a HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n${rest}`);
+    const chunks = 'chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n';
+    assert.match(await send('Content-Length: 0\r\n\r\n'), /^HTTP.1.1 204/);
+    assert.match(await send(`Transfer-Encoding: ${chunks}`), /^HTTP.1.1 204/);
+    await put('/v1/keys/a', 'old');
+    const wrong = [
+      '\r\n',
+      '\r\nabc',
+      'Content-Length: 4\r\n\r\néabc',
+      `Transfer-Encoding: gzip, ${chunks}`,
+    ];
+    for (const rest of wrong) {
+      assert.match(await send(rest), /^HTTP.1.1 400/, rest);
+      assert.equal(await (await api.fetch('/v1/keys/a')).text(), 'old', rest);
+    }
+  });
+
   it('rejects a write with an unsupported condition', async () => {
     const wrong: readonly (readonly [string, string, number])[] = [
       ['if-match', 'x', 400],
