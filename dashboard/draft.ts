@@ -56,15 +56,24 @@ export function draftOf(stored: KeyResponse | undefined, edits: Edits = {}): Dra
   };
 }
 
-/** Adds a change to the edits. The first change detaches the draft from the stored value. */
+/** Adds a change to the edits. The text follows the stored value until the user changes it. */
 export function withEdit(
   stored: KeyResponse | undefined,
   edits: Edits | undefined,
   change: Edits,
 ): Edits {
-  if (!stored?.found) return { ...edits, ...change };
-  const { value, kind, lineEnding, isIndented, canKeepTtl } = draftOf(stored);
-  return { value, kind, lineEnding, isIndented, hadTtl: canKeepTtl, ...edits, ...change };
+  const all = { ...edits, ...change };
+  if (!stored?.found) return all;
+  const { kind, lineEnding, isIndented, canKeepTtl } = draftOf(stored);
+  const format = all.value === undefined ? {} : { kind, lineEnding, isIndented };
+  return { ...format, hadTtl: canKeepTtl, ...all };
+}
+
+/** The edits to apply to a key. A line ending is invisible, so it never moves to another key. */
+export function editsFor(key: string, unsaved: (Edits & { key: string }) | undefined): Edits {
+  if (unsaved === undefined) return {};
+  const { lineEnding: _lineEnding, ...visible } = unsaved;
+  return unsaved.key === key ? unsaved : visible;
 }
 
 /** Why a draft cannot be saved; `undefined` if it can. */

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
 import { deleteSeen, writeSeen } from './change-key.ts';
-import { draftOf, type Edits, withEdit } from './draft.ts';
+import { draftOf, type Edits, editsFor, withEdit } from './draft.ts';
 import { isError, readKey, type Verb } from './key-call.ts';
 import type { DraftStore } from './use-draft.ts';
 import { type FoundKey, useOutcome } from './use-outcome.ts';
@@ -19,7 +19,7 @@ export function useKeyForm(
   const [{ key, prefix }, setField] = useState({ key: '', prefix: '' });
   const { outcome, pending, seenOf, call, catchUp } = useOutcome(onFound);
   const seen = seenOf(key);
-  const draft = draftOf(seen, unsaved);
+  const draft = draftOf(seen, editsFor(key, unsaved));
   const read = (next: string): boolean => {
     // Another key's value would replace the outcome of the pending change.
     if (pending === 'write' || pending === 'delete') return false;
@@ -33,7 +33,7 @@ export function useKeyForm(
     return true;
   };
   const write = async () => {
-    const submitted = { ...withEdit(seen, unsaved, {}), key };
+    const submitted = { ...withEdit(seen, editsFor(key, unsaved), {}), key };
     if (unsaved !== undefined) setUnsaved(submitted);
     await call({ verb, key, level }, async (request) => {
       const result = await writeSeen(request, seen, draft);
@@ -59,7 +59,8 @@ export function useKeyForm(
   const choose = (next: string) => {
     if (read(next)) showVerb('read');
   };
-  const edit = (change: Edits) => setUnsaved((last) => ({ ...withEdit(seen, last, change), key }));
+  const edit = (change: Edits) =>
+    setUnsaved((last) => ({ ...withEdit(seen, editsFor(key, last), change), key }));
   const discard = () => {
     setUnsaved(undefined);
     catchUp();

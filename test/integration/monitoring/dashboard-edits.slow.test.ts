@@ -217,6 +217,37 @@ describe('changing keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     });
   }
 
+  it('does not carry a line ending to another key', async () => {
+    await put('windows', 'one\r\ntwo');
+    await put('unix', 'one\ntwo');
+    for (const key of ['script', 'unix']) {
+      await ui.read('windows', 'Written');
+      await draft('windows', 'three\nfour');
+      await ui.key.fill(key);
+      if (key === 'unix') {
+        await ui.submit('Write', unread);
+        await ui.press('Read it');
+        await ui.shown(/^Written/);
+      }
+      await ui.submit('Write', 'Written');
+      assert.equal((await stored(key))?.value, 'three\nfour');
+    }
+  });
+
+  it('does not restore an old value when only the expiry was edited', async () => {
+    await put('renewed', 'first');
+    await ui.read('renewed', 'first');
+    await ui.turnTo('Write');
+    await ui.ttl.selectOption('3600s');
+    await put('renewed', '[2]', '', json);
+    await ui.submit('Write', changed);
+    await ui.press('Read it');
+    await ui.shown(/^Written/);
+    await ui.submit('Write', 'Written');
+    const { value, type, expiry } = (await stored('renewed')) ?? {};
+    assert.deepEqual([value, type, typeof expiry], ['[2]', json, 'string']);
+  });
+
   it('asks for an expiry if the value expires during the edit', async () => {
     await put('session', 'open', 'ttl=1h');
     await ui.read('session', 'open');
