@@ -30,6 +30,7 @@ const titles: readonly RegExp[] = [
 const lowPortEnd = 2_100;
 const remarksTitle = /^(remarks?|comments?|notes?|description)$/i;
 const emptyCellPattern = /[,;][\s"]*([,;]|$)/;
+const ipv4 = /(\.\d+){3}/;
 const hostPortPattern = /^(\[[^\]]*\]|[^:]+):([^:]+)$/;
 
 interface Header {
@@ -62,9 +63,9 @@ export function replicaRows(file: string, path: string): readonly ReplicaRow[] {
 }
 
 function mayBeNode({ cells }: ReplicaRow): boolean {
-  const mayBePort = (cell: string, at: number) =>
-    (at > 1 && /^\d+$/.test(cell)) || (cells.length > 2 && Number.parseInt(cell, 10) >= lowPortEnd);
-  return cells.some((cell, at) => mayBePort(cell, at) || /(\.\d+){3}/.test(cell));
+  const words = cells.flatMap((cell) => cell.split(/\s+/));
+  const hasPort = words.length > 2 && words.some((word) => Number.parseInt(word, 10) >= lowPortEnd);
+  return hasPort || cells.some((cell, at) => (at > 1 && /^\d+$/.test(cell)) || ipv4.test(cell));
 }
 
 /**
@@ -100,6 +101,10 @@ function readRow(line: string, source: SourceLine, header?: Header, position = 0
     const fix = 'Separate the cells of this row with commas, and leave the blank cell empty.';
     throw errorAt(source, `either the zone or the peer port may be blank. ${fix}`);
   }
+  if (zoneColumn === 0 && zone && rest.length === 1 && columns?.length !== 1 && /^\s/.test(line))
+    throw errorAt(source, 'the zone may be blank. Separate the cells of this row with commas.');
+  if (columns?.length === 3 && rest.length === 3 && /peer/i.test(headerLine))
+    throw errorAt(source, 'a peer-port column needs the columns name, host and port as well.');
   const ordered = columns === undefined ? rest : inStandardOrder(rest, columns, text, source);
   return { source, text, zone, cells: splitAddress(ordered, position) };
 }

@@ -95,12 +95,16 @@ describe('the replicas file', () => {
     ['a title with tabs', 'Production\tnodes\t2027\na\th\t9090', /:1: .* a title or a node/],
     ['a footer that may be a node', 'a h 9090\nUpdated May 2027', /:2: .* a title or a node/],
     ['a node above the header', 'a h 1\nname host port\nb h 2', /:1: .* a title or a node/],
+    ['a padded node above the header', 'a h 9090,,\nname,host,port\nb,h,2', /a title or a node/],
+    ['a peer port without a port', 'name,host,peer-port\na,h,9190', /:2: .* needs the columns/],
+    ['a blank first cell', 'zone\tname\taddress\n\ta\th:9090', /:2: the zone may be blank/],
     ['a port of 0', 'a host 0', /^nodes\.txt:1: "0" is not a port/],
     ['a port above 65535', 'a host 65536', /is not a port/],
     ['a port that is no number', 'a host 1x', /is not a port/],
     ['a name with a slash', 'a/b host 1', /is not a valid node name/],
     ['a name of 64 characters', `${'a'.repeat(64)} host 1`, /is not a valid node name/],
-    ['a port in place of the host', 'host,port,peer-port\n10.0.0.1,9090,9190', /not a valid host/],
+    ['a port in place of the host', '10.0.0.1,9090,9190', /not a valid host/],
+    ['a peer port without a name', 'host,port,peer-port\n10.0.0.1,9090,9190', /needs the columns/],
     ['a mistyped node above the header', 'a h 9090x\nname host port\nb h 2', /a title or a node/],
     [
       'aligned tabs before a remark',
@@ -174,6 +178,12 @@ describe('a row of a replicas file with a header', () => {
 
   it('may add a peer port that the header lacks', () => {
     assert.deepEqual(parseReplicas('host name port\nh a 1 2', 'nodes.txt'), [
+      { name: 'a', host: 'h', port: 1, peerPort: 2 },
+    ]);
+  });
+
+  it('may split the host:port column of its header', () => {
+    assert.deepEqual(parseReplicas('name host:port peer-port\na h 1 2', 'nodes.txt'), [
       { name: 'a', host: 'h', port: 1, peerPort: 2 },
     ]);
   });
