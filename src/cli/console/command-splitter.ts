@@ -4,6 +4,8 @@
  * that a line such as `put key {` fails alone. Pure.
  */
 import { valueBytesMax } from '../../base/limits.ts';
+import { quote as quoteInput } from '../../base/quote.ts';
+import { usageError } from '../framework/exit-code.ts';
 import { type JsonPrefix, scanJson } from './json-prefix.ts';
 
 /** Indented JSON, escapes and hexadecimal can be much longer than the value that they encode. */
@@ -89,7 +91,7 @@ export class CommandSplitter {
       this.#blocks.push(this.#lines.splice(0).join('\n'));
   }
 
-  /** Whether a line shows that the open value was never meant to continue. */
+  /** Whether a line shows that the open value was never meant to continue. Throws if it may be. */
   #startsCommand(line: string): boolean {
     const open = this.#open;
     if (typeof open === 'object') {
@@ -98,7 +100,11 @@ export class CommandSplitter {
     const end = open !== undefined && this.isAmbiguous ? quoteEnd(line, 0, open) : undefined;
     if (end === undefined) return false;
     // Only the line with the next quote can tell: the lines before it may be text of any kind.
-    return this.#isCommand(line) || isIgnored(line) || /\S/.test(line[end] ?? '');
+    const isFollowed = /\S/.test(line[end] ?? '');
+    if (isFollowed || !(this.#isCommand(line) || isIgnored(line))) return isFollowed;
+    const advice = 'close that quote, or omit --keep-going to store the lines as one value';
+    const doubt = `${quoteInput(line)} may end a value, or follow an unclosed quote: ${advice}`;
+    throw usageError(`${doubt}. Only the commands before that quote were run.`);
   }
 
   #takeBlocks(): readonly string[] {

@@ -47,6 +47,15 @@ describe('a script with --keep-going', () => {
     );
   });
 
+  it('stops if a line may end a value or be a command', async () => {
+    for (const end of ['# end"', 'delete c"', 'put c 5" --ttl 1h']) {
+      const lines = splitter();
+      const add = (line: string) => [...lines.add(line)];
+      assert.deepEqual(['put a 1', 'put k "first', 'delete b'].flatMap(add), ['put a 1']);
+      assert.throws(() => lines.add(end).next(), /may end a value, or follow an unclosed quote/);
+    }
+  });
+
   it('does not deadlock with a program that awaits each response', async () => {
     const time = new SimulatedTime();
     const input = new PassThrough({ encoding: 'utf8' });
