@@ -14,6 +14,9 @@ import { ProgressLine } from '../framework/progress-line.ts';
 import type { Session } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
 
+const quorumOrLess = /^(ONE|TWO|QUORUM|)$/i;
+const advice = 'an import writes at QUORUM, so unset it, or type "level QUORUM" in a console';
+
 /**
  * `quorate import`: restores an export under its original versions, or loads other data as new
  * writes. ImportReport defines the output.
@@ -41,9 +44,10 @@ export const importCommand = defineCommand({
   ],
   notes:
     'An export keeps its versions and never replaces newer records, so it is safe to import again. Records without versions are new writes, as with --as-new. An ambiguous file is refused before anything is written. Invalid records are skipped and reported by line. The exit code is 4 if the file is refused or incomplete or records were skipped, 3 if records are only ahead of the clock, and 5 if the cluster failed after records may have been stored.',
+  refusedSettings: { consistency: { advice, overriddenBy: 'verify', defaultValue: quorumOrLess } },
   run: async (args, session, execution) => {
     limitYoungGeneration();
-    if (args.file === '-' && session.isConsole) {
+    if (['-', '/dev/stdin'].includes(args.file) && session.isConsole) {
       throw usageError('the console reads its commands from stdin: name a file to import');
     }
     // Loaded on demand, so that other commands start without the parsers.

@@ -28,9 +28,7 @@ export function splitWords(line: string): readonly Word[] {
     if (doubt !== undefined) throw usageError(doubt);
     words.push({ text: inQuotes.text + unquoted, isQuoted });
     if (words.length > wordsMax)
-      throw usageError(
-        `the command has more than ${wordsMax} words: put text with spaces in quotes`,
-      );
+      throw usageError(`the command has more than ${wordsMax} words: quote text with spaces`);
     at = end;
   }
   if (words.at(-1)?.text === '\\' && !words.at(-1)?.isQuoted)
@@ -58,12 +56,14 @@ function quotingDoubt(quoted: string, following: string): string | undefined {
   const used = [...sequences];
   const hasUnknown = used.some((sequence) => escapes[sequence.slice(1)] === undefined);
   const isVerbatim = hasUnknown || quoted.includes('\n') || windowsPath.test(quoted);
-  const changed = used.find((sequence) => (hasUnknown ? /.[ntr"\\]/ : /.[ntr]/).test(sequence));
+  const changed = used.find((sequence) => (hasUnknown ? /.[ntr"'\\]/ : /.[ntr]/).test(sequence));
   if (!isVerbatim || changed === undefined) return undefined;
   return `${changed} is an escape inside double quotes, but this text seems to contain literal backslashes: use single quotes, or double each backslash`;
 }
 
-const foreignEscape = /\\(?:u[\da-fA-F]{4}|x[\da-fA-F]{2}|[/$])/;
+/** `\b` and `\f` count only as the first escape, and not after a drive letter. */
+const foreignEscape =
+  /\\(?:[uU][\da-fA-F]{4}|x[\da-fA-F]{2}|3\d\d\\2\d\d|[/$`]|[bf](?<=^[^\\]*..)(?<!\b[A-Za-z]:..))/;
 const windowsPath = /(?:^"[a-z]|\b[A-Z]):\\[ntr]\w/;
 
 const escapes: Readonly<Record<string, string>> = {

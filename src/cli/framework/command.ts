@@ -71,8 +71,8 @@ export interface RefusedSetting {
   readonly advice: string;
   /** A flag or argument that takes the setting's place. If it is given, the setting is accepted. */
   readonly overriddenBy?: string;
-  /** The value with which the command runs anyway, and which it therefore accepts. */
-  readonly defaultValue?: string | undefined;
+  /** The values that the command satisfies anyway, and which it therefore accepts. */
+  readonly defaultValue?: string | RegExp | undefined;
 }
 
 /** A CLI or console command. */

@@ -20,15 +20,12 @@ export function resembledLevel({ text, isQuoted }: Word): string | undefined {
   return equivalents.get(name) ?? nearest(name, consistencyLevels);
 }
 
-/**
- * Checks the last of several keys in a console, where a level may stand in the same place.
- *
- * @throws QuorateError CONFIGURATION if the word resembles a level.
- */
-export function checkLastKey(word: Word): void {
+/** Refuses a last key that resembles a level in a console, or is exactly a level in a shell. */
+export function checkLastKey(word: Word, isConsole: boolean): void {
   const level = resembledLevel(word);
-  if (level === undefined) return;
-  throw usageError(
-    `${quote(word.text)} is not a level. Did you mean ${level}? If it is a key, put it in quotes.`,
-  );
+  if (level === undefined || !(isConsole || word.text === level)) return;
+  const advice = isConsole
+    ? `is not a level. Did you mean ${level}? If it is a key, put it in quotes.`
+    : `may be a level or a key: write -c ${level}, or put the keys after --`;
+  throw usageError(`${quote(word.text)} ${advice}`);
 }

@@ -103,7 +103,8 @@ function refusalsOf(
 
 const writeRestrictions = ['ttl', 'prefix', 'if-absent', 'if-present', 'if-version'];
 
-function isSameValue(text: string, defaultValue: string | undefined): boolean {
+function isSameValue(text: string, defaultValue: string | RegExp | undefined): boolean {
+  if (defaultValue instanceof RegExp) return defaultValue.test(text);
   if (defaultValue === 'false') return booleanOf(text) === false;
   return text.toLowerCase() === defaultValue?.toLowerCase();
 }

@@ -11,6 +11,7 @@ import { CoordinatorSelector } from '../../../src/cli/framework/coordinator-sele
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
 import type { GetResult, Written } from '../../../src/client/transport/responses.ts';
+import { outgoingValue, type PlainValue } from '../../../src/wire/value-proto.ts';
 import { describedCluster, describedNode } from '../../support/cluster/described-cluster.ts';
 import { fc } from '../../support/fast-check.ts';
 import { temporaryFolder } from '../../support/processes.ts';
@@ -80,7 +81,16 @@ const understood: readonly (readonly [string, readonly unknown[]])[] = [
   ['explain get true', ['get', 'true', { ...quorum, explain: true }]],
   ['put k hello', ['put', 'k', text('hello'), put]],
   ['put k one', ['put', 'k', text('one'), put]],
-  ['put k hello all', ['put', 'k', text('hello'), { ...put, consistency: 'ALL' }]],
+  ['put k "deny all"', ['put', 'k', text('deny all'), put]],
+  ['put k "1;"', ['put', 'k', text('1;'), put]],
+  ['put k a;b', ['put', 'k', text('a;b'), put]],
+  ['put k C:\\dir\\', ['put', 'k', text('C:\\dir\\'), put]],
+  ['put k /dev/stdin', ['put', 'k', text('/dev/stdin'), put]],
+  ['put k hello quorum', ['put', 'k', text('hello'), put]],
+  ['put k [1] all', ['put', 'k', text('[1]'), { ...put, consistency: 'ALL' }]],
+  ['put k 1 --json all', ['put', 'k', { kind: 'json', json: 1 }, { ...put, consistency: 'ALL' }]],
+  ['put k "hello" all', ['put', 'k', text('hello'), { ...put, consistency: 'ALL' }]],
+  ['put k hello ALL', ['put', 'k', text('hello'), { ...put, consistency: 'ALL' }]],
   ['put k "--json"', ['put', 'k', text('--json'), put]],
   ['put k "- buy milk"', ['put', 'k', text('- buy milk'), put]],
   ['put k -- -x', ['put', 'k', text('-x'), put]],
@@ -90,7 +100,7 @@ const understood: readonly (readonly [string, readonly unknown[]])[] = [
   ['put k --json true', ['put', 'k', { kind: 'json', json: true }, put]],
   ['put k --hex 00ff', ['put', 'k', { kind: 'bytes', bytes: Buffer.from([0, 255]) }, put]],
   [
-    'put k --ttl 1.5s hello one',
+    'put k --ttl 1.5s hello ONE',
     ['put', 'k', text('hello'), { ...put, consistency: 'ONE', ttlMs: 1_500 }],
   ],
   ['del k', ['delete', 'k', quorum]],
@@ -107,6 +117,17 @@ const refused: readonly (readonly [string, RegExp])[] = [
     'put 7 hello world',
     /unexpected argument "world" for put <key> \[value\]: quote text with spaces/,
   ],
+  ['put policy deny all', /"deny all" may be one value: quote it, or write the level as ALL/],
+  ['put title Chapter One --ttl 1h', /"Chapter One" may be one value/],
+  ['put a 1;', /"1;" would be read with its punctuation/],
+  ['put a, 1', /"a," would be read with its punctuation/],
+  ['put a “hello”', /would be read with its punctuation/],
+  ['increment n;', /"n;" would be read with its punctuation/],
+  ['delete a b\\', /would be read with its punctuation/],
+  ['put k --file /dev/stdin', /reads its commands from stdin/],
+  ['put k --file /dev/fd/0', /reads its commands from stdin/],
+  ['import /dev/stdin', /reads its commands from stdin/],
+  ['put k v -h db1', /-h shows help and takes no value/],
   ['put 9 x QUORAM', /unexpected argument .* Did you mean QUORUM\?/],
   ['ttl 9 onee', /unexpected argument .* Did you mean ONE\?/],
   ['delete 9 QUORAM', /"QUORAM" is not a level\. Did you mean QUORUM\?/],
@@ -435,6 +456,26 @@ it('points to the ring, not to a key, if a ring change has an unknown outcome', 
     assert.equal(await runLine(session, 'ring join replica4 --commit abc'), 5);
     assert.match(said.join(), /may have been applied; check `quorate ring status`/);
     assert.doesNotMatch(said.join(), /read the key|advice/);
+  }
+});
+
+it('put --json keeps the spelling of numbers', async () => {
+  for (const json of ['1.0', '{"a":[10.50,1e19,-0.0,1E2,7,12345678901234567891],"\\"1.0":"2.0"}']) {
+    const { session, calls } = startSession();
+    await runLine(session, `put k --json ${json.replaceAll(',', ', ')}`);
+    assert.deepEqual(outgoingValue(calls[0]?.[2] as PlainValue), { field: 16, text: json });
+  }
+});
+
+it('import refuses a level above QUORUM', async () => {
+  for (const [level, line, message] of [
+    ['ALL', 'import missing.csv', /an import writes at QUORUM/],
+    ['ALL', 'import missing.csv --verify', /does not exist/],
+    ['ONE', 'import missing.csv', /does not exist/],
+  ] as const) {
+    const { session, said } = startSession();
+    for (const each of [`level ${level}`, line]) await runLine(session, each);
+    assert.match(said.join(), message);
   }
 });
 

@@ -37,6 +37,12 @@ describe('the words of a console line', () => {
       "'it's'",
       '"a\\fb \\"c\\""',
       '"Z\\u00fcrich"',
+      '"Z\\303\\274rich"',
+      '"\\U0001F600"',
+      '"a\\fb"',
+      '"a\\bb"',
+      '"a\\`b"',
+      '"it\\\'s \\d"',
       '"http:\\/\\/db"',
       '"pa\\$word"',
     ]) {
@@ -47,6 +53,7 @@ describe('the words of a console line', () => {
       '"a:\\n b"',
       '"C:\\\\temp"',
       '"\\d+"',
+      '"C:\\files\\backup"',
       '"\\\\u00fc"',
       "'C:\\temp'",
     ]) {

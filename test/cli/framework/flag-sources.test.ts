@@ -475,6 +475,14 @@ describe('ignored input', () => {
     await rejects('put caf\ufffd v', /use UTF-8/);
   });
 
+  it('refuses a level among the keys in a shell', async () => {
+    for (const verb of ['get', 'delete']) await rejects(`${verb} 7 ALL`, /write -c ALL/);
+    for (const line of ['delete -- 7 ALL', 'delete 7 ALL -c ONE'])
+      await parses(line, { key: ['7', 'ALL'] });
+    await parses('delete ALL', { key: ['ALL'] });
+    await parses('delete one two', { key: ['one', 'two'] });
+  });
+
   it('refuses a trailing level that differs from -c', async () => {
     await assert.rejects(runLine(commands, 'put k v ONE -c ALL', {}, true), /-c conflicts/);
     await parses('put k v ONE -c one', { consistency: 'ONE' }, {}, true);
