@@ -53,7 +53,10 @@ export function firstOtherFile(files: FileAccess, directory: string): string | u
   return files.list(directory).find((name) => !harmless.test(name) && !own.includes(name));
 }
 
-/** The marker of an unfinished creation. No write was acknowledged, so startup can redo it. */
+/**
+ * The marker of an unfinished creation. No write was acknowledged, so startup can redo it. It is stored as
+ * JSON, so the member names, including those of {@link InheritedState}, are part of the data format.
+ */
 export interface CreationMarker {
   readonly cluster: string;
   readonly node: string;
@@ -79,42 +82,17 @@ export function readCreationMarker(
 ): CreationMarker | undefined {
   const path = join(directory, creatingFileName);
   if (!files.exists(path)) return undefined;
-  const stored = JSON.parse(asBuffer(files.read(path)).toString());
-  const { inherited } = stored;
-  return {
-    cluster: stored.cluster,
-    node: stored.node,
-    isRebuilding: stored.isRebuilding,
-    discarded: stored.discarded,
-    inherited: inherited && {
-      state: inherited.state,
-      ring: inherited.ring,
-      origin: inherited.origin,
-    },
-  };
+  return JSON.parse(asBuffer(files.read(path)).toString());
 }
 
 /** Writes the creation marker atomically and durably. */
 export function writeCreationMarker(
   files: FileAccess,
   directory: string,
-  beginning: CreationMarker,
+  marker: CreationMarker,
 ): void {
   const draft = join(directory, `${creatingFileName}.new`);
-  const { inherited } = beginning;
-  // The JSON member names are part of the data format.
-  const stored = {
-    cluster: beginning.cluster,
-    node: beginning.node,
-    isRebuilding: beginning.isRebuilding,
-    discarded: beginning.discarded,
-    inherited: inherited && {
-      state: inherited.state,
-      ring: inherited.ring,
-      origin: inherited.origin,
-    },
-  };
-  files.write(draft, encodeText(JSON.stringify(stored)), 'w');
+  files.write(draft, encodeText(JSON.stringify(marker)), 'w');
   files.rename(draft, join(directory, creatingFileName));
   files.flushFolder(directory);
 }
