@@ -41,7 +41,6 @@ export function fromClientStat(stat: ClientStat): Stat {
   return {
     czxid: fromLong(stat.czxid),
     createdMs: Number(fromLong(stat.ctime)),
-    mzxid: fromLong(stat.mzxid),
     version: stat.version,
     ephemeralOwner: fromLong(stat.ephemeralOwner),
   };

@@ -95,7 +95,7 @@ export class ClusterDirectory {
         timer.cancel();
         reject(error);
       };
-      session.onState(({ state }) => {
+      session.onState((state) => {
         if (state !== 'connected') return;
         query(session).then((result) => {
           timer.cancel();

@@ -13,8 +13,6 @@ export interface Stat {
   readonly czxid: bigint;
   /** When the znode was created, in Unix milliseconds by the server's clock. */
   readonly createdMs: number;
-  /** The transaction that last changed its data. */
-  readonly mzxid: bigint;
   readonly version: number;
   /** The owning session; 0 for a persistent znode. */
   readonly ephemeralOwner: bigint;

@@ -11,7 +11,6 @@ declare module 'node-zookeeper-client' {
   export interface ClientStat {
     readonly czxid: ClientLong;
     readonly ctime: ClientLong;
-    readonly mzxid: ClientLong;
     readonly version: number;
     readonly ephemeralOwner: ClientLong;
   }

@@ -19,15 +19,6 @@ import { ZookeeperError } from './zookeeper-error.ts';
 /** `suspended` means that the session may still be alive; `lost` that it has been abandoned. */
 export type SessionState = 'connected' | 'suspended' | 'lost';
 
-/** A state change. Also reported when a new session replaces a connected one. */
-export interface SessionChange {
-  readonly state: SessionState;
-  /** The session, while there is one. */
-  readonly sessionId: bigint | undefined;
-  /** Whether this is the session's first connection, so it owns no ephemeral znodes yet. */
-  readonly isNewSession: boolean;
-}
-
 export interface KeeperComponents {
   readonly clock: Clock;
   readonly random: Random;
@@ -41,7 +32,8 @@ export interface KeeperOptions {
 }
 
 export interface KeeperListener {
-  onState(change: SessionChange): void;
+  /** Also called when a new session replaces a connected one. */
+  onState(state: SessionState): void;
   onChange(kind: ChangeKind, path: string): void;
   /** A connection has ended, and all its watches with it. */
   onConnectionGone(): void;
@@ -278,9 +270,8 @@ export class SessionKeeper {
 
   #setState(state: SessionState): void {
     this.#state = state;
-    const isNewSession = state === 'connected' && this.#isNewSession;
-    if (isNewSession) this.#isNewSession = false;
-    this.#listener.onState({ state, sessionId: this.sessionId, isNewSession });
+    if (state === 'connected') this.#isNewSession = false;
+    this.#listener.onState(state);
   }
 
   #drop(): void {

@@ -7,12 +7,7 @@ import type {
   ZnodeOperation,
   ZookeeperConnection,
 } from './connection.ts';
-import {
-  type KeeperComponents,
-  type SessionChange,
-  SessionKeeper,
-  type SessionState,
-} from './session-keeper.ts';
+import { type KeeperComponents, SessionKeeper, type SessionState } from './session-keeper.ts';
 import { WatchTable, type ZnodeListener } from './watch-table.ts';
 import { ZookeeperError } from './zookeeper-error.ts';
 
@@ -51,9 +46,10 @@ export class ZookeeperSession {
   /** The shell command with which an operator deletes the root. */
   readonly deleteCommand: string;
   readonly root: string;
+  readonly hasPassword: boolean;
   readonly #components: KeeperComponents;
   readonly #keeper: SessionKeeper;
-  readonly #listeners = new Set<(change: SessionChange) => void>();
+  readonly #listeners = new Set<(state: SessionState) => void>();
   readonly #watches = new WatchTable();
   #callsOpen = 0;
 
@@ -61,13 +57,14 @@ export class ZookeeperSession {
     assert(/^(\/[^/]+)*$/.test(options.root), 'a root is empty or begins with a slash');
     this.#components = components;
     this.root = options.root;
+    this.hasPassword = options.hasPassword ?? false;
     const [server] = options.servers.map(formatHostPort);
     this.deleteCommand = options.hasPassword
       ? `printf 'addauth digest USER:PASSWORD\\ndeleteall ${this.root}\\n' | zkCli.sh -server ${server}`
       : `zkCli.sh -server ${server} deleteall ${this.root}`;
     this.#keeper = new SessionKeeper(components, options, {
-      onState: (change) => {
-        for (const listener of [...this.#listeners]) listener(change);
+      onState: (state) => {
+        for (const listener of [...this.#listeners]) listener(state);
       },
       onChange: (kind, path) => this.#watches.fire(kind, path),
       onConnectionGone: () => this.#watches.clear(),
@@ -103,7 +100,7 @@ export class ZookeeperSession {
   }
 
   /** @returns a function that removes the listener. */
-  onState(listener: (change: SessionChange) => void): () => void {
+  onState(listener: (state: SessionState) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }

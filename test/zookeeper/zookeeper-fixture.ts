@@ -3,11 +3,11 @@ import { runInNewContext } from 'node:vm';
 import type { Clock, Timer } from '../../src/runtime/clock.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import type { OpenConnection, ServerAddress } from '../../src/zookeeper/connection.ts';
-import type { SessionChange } from '../../src/zookeeper/session-keeper.ts';
 import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../support/simulated-time.ts';
 import { FakeZookeeper } from '../support/zookeeper/fake-zookeeper.ts';
+import { recordChanges, type SessionChange } from '../support/zookeeper/session-changes.ts';
 
 /** A clock that counts its pending timers. */
 class CountingClock implements Clock {
@@ -94,8 +94,7 @@ export class ZookeeperFixture {
       { clock, random: new SeededRandom(seed), logger: silentLogger, connect },
       { servers, root, sessionTimeoutMs },
     );
-    const changes: SessionChange[] = [];
-    session.onState((change) => changes.push(change));
+    const changes = recordChanges(session);
     this.sessions.push(session);
     return { session, changes };
   }

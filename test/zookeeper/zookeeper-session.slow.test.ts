@@ -290,7 +290,7 @@ describe('an expired session', () => {
     const onChange = () => {
       events++;
     };
-    session.onState(({ state }) => {
+    session.onState((state) => {
       if (state === 'connected') session.children('/', onChange).catch(() => undefined);
     });
     await fixture.settle(session.children('/', () => assert.fail('a watch of the old session')));
@@ -620,7 +620,7 @@ describe('a session', () => {
     const onChange = () => {
       events++;
     };
-    session.onState(({ state }) => {
+    session.onState((state) => {
       if (state === 'connected') session.children('/', onChange).catch(() => undefined);
     });
     changes.length = 0;

@@ -17,7 +17,6 @@ import type {
   OpenedSession,
   ServerAddress,
 } from '../../../src/zookeeper/connection.ts';
-import type { SessionChange } from '../../../src/zookeeper/session-keeper.ts';
 import { clientConnections } from '../../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../../src/zookeeper/zookeeper-session.ts';
 import { zookeeperSessionConformance } from '../../conformance/zookeeper-session.ts';
@@ -26,6 +25,7 @@ import { byLength, isSoak } from '../../support/long-suite.ts';
 import { until } from '../../support/processes.ts';
 import { settlesBeforeTimer } from '../../support/runtime/timer-order.ts';
 import { FakeZookeeper } from '../../support/zookeeper/fake-zookeeper.ts';
+import { recordChanges, type SessionChange } from '../../support/zookeeper/session-changes.ts';
 import { skipWithoutZookeeper, startZookeeper } from '../../support/zookeeper/zookeeper.ts';
 
 const sessionTimeoutMs = 2_000;
@@ -67,8 +67,7 @@ function create(port = zookeeper.port, root = '', timeoutMs = sessionTimeoutMs):
 
 async function open(port?: number, root?: string, timeoutMs?: number) {
   const session = create(port, root, timeoutMs);
-  const changes: SessionChange[] = [];
-  session.onState((change) => changes.push(change));
+  const changes = recordChanges(session);
   session.start();
   await until('connected', () => session.state === 'connected');
   return { session, changes };
@@ -205,8 +204,7 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
 
   it('detect repeated expiry without leaking resources', async (t) => {
     const session = create(undefined, '/expiring');
-    const changes: SessionChange[] = [];
-    session.onState((change) => changes.push(change));
+    const changes = recordChanges(session);
     // Add membership, as in a real node. It registers again after each expiry.
     const membership = new ZookeeperMembership({
       ...contextOf(clock, ringOf('replica0')),

@@ -146,7 +146,8 @@ function codeOf(call: Promise<unknown>): Promise<string> {
 
 interface Content {
   readonly state: string | undefined;
-  readonly mzxid: bigint;
+  /** Changes with every write, and when the znode is recreated. */
+  readonly revision: string;
 }
 
 /** Records successive values of znodes. May miss values that last only a few milliseconds. */
@@ -170,10 +171,10 @@ class Recorder {
     this.#seen.set(path, contents);
     while (!this.#isStopped) {
       const znode = await session.get(path);
-      const mzxid = znode?.stat.mzxid;
-      if (znode !== undefined && mzxid !== undefined && mzxid !== contents.at(-1)?.mzxid) {
+      const revision = `${znode?.stat.czxid} ${znode?.stat.version}`;
+      if (znode !== undefined && revision !== contents.at(-1)?.revision) {
         const state = /"state":"(\w+)"/.exec(new TextDecoder().decode(znode.data))?.[1];
-        contents.push({ state, mzxid });
+        contents.push({ state, revision });
       }
       await sleep(5);
     }

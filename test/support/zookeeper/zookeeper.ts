@@ -41,7 +41,7 @@ export async function deleteRoot(address: string): Promise<void> {
     await session.delete(path);
   };
   await new Promise<void>((resolve) => {
-    session.onState(({ state }) => state === 'connected' && resolve());
+    session.onState((state) => state === 'connected' && resolve());
     session.start();
   });
   await deleteAll(root).finally(() => session.stop());
