@@ -3,7 +3,7 @@ import { allTokens } from '../../model/token-set.ts';
 import { distantMark } from '../peers/identity/data-history.ts';
 import { oldCopyAdvice } from '../peers/identity/founding-advice.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import { replacedMax } from '../storage/state/node-state.ts';
+import { withReplaced } from '../storage/state/node-state.ts';
 import type { OpenDirectory } from './disk.ts';
 
 /**
@@ -33,12 +33,7 @@ export async function checkSuperseded(
 }
 
 /** Persists that a seed node has refused the directory as outdated. The engine does so for a peer. */
-export async function recordRefusal(
-  { dataId, stateFile }: OpenDirectory,
-  error: unknown,
-): Promise<void> {
+export async function recordRefusal(directory: OpenDirectory, error: unknown): Promise<void> {
   if (!QuorateError.from(error).details['isSuperseded']) return;
-  const state = stateFile.read();
-  const replaced = [...state.provenance.replaced, dataId].slice(-replacedMax);
-  await stateFile.write({ ...state, provenance: { ...state.provenance, replaced } });
+  await directory.stateFile.write(withReplaced(directory.stateFile.read(), [directory.dataId]));
 }

@@ -128,3 +128,9 @@ export const nodeStateFormat: StateFormat<NodeState> = {
     return state && { state };
   },
 };
+
+/** Adds data IDs that may never return. */
+export function withReplaced(state: NodeState, ids: readonly string[]): NodeState {
+  const replaced = [...state.provenance.replaced, ...ids].slice(-replacedMax);
+  return { ...state, provenance: { ...state.provenance, replaced } };
+}
