@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { compareBytes, encodeText, formatHex } from '../../src/base/bytes.ts';
-import type { Entry, TableChange, Tables } from '../../src/server/storage/tables/tables.ts';
+import {
+  collectRange,
+  type Entry,
+  scanTable,
+  type TableChange,
+  type Tables,
+} from '../../src/server/storage/tables/tables.ts';
 import { arbitraryKey } from '../model/samples.ts';
 import { fc } from '../support/fast-check.ts';
 
@@ -30,8 +36,8 @@ export function tablesConformance(name: string, open: () => Tables): void {
     it('isolates tables from each other', async () => {
       await tables.write([data('a', 'one'), { ...data('a', 'two'), table: 'hints' }]);
       assert.equal(read(tables, 'a'), 'one');
-      assert.deepEqual(tables.range('hints', all).map(plain), [['a', 'two']]);
-      assert.deepEqual(tables.range('meta', all), []);
+      assert.deepEqual(collectRange(tables, 'hints', all).map(plain), [['a', 'two']]);
+      assert.deepEqual(collectRange(tables, 'meta', all), []);
       assert.deepEqual([tables.count('data'), tables.count('damaged')], [1, 0]);
     });
 
@@ -42,7 +48,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
         tables.write([data('c', 'one'), data('c', 'two')]),
       ];
       await Promise.all(writes);
-      assert.deepEqual(tables.range('data', all).map(plain), [
+      assert.deepEqual(collectRange(tables, 'data', all).map(plain), [
         ['a', 'two'],
         ['c', 'two'],
       ]);
@@ -104,13 +110,13 @@ export function tablesConformance(name: string, open: () => Tables): void {
       const value = Uint8Array.of(1, 2, 3);
       await tables.write([{ table: 'data', key: encodeText('a'), value }, data('b', 'two')]);
       const kept = tables.get('data', encodeText('a'));
-      const [entry] = tables.range('data', all);
+      const [entry] = collectRange(tables, 'data', all);
       tables.get('data', encodeText('b'));
       await tables.write([data('a', 'other')]);
       assert.deepEqual([...(kept ?? [])], [1, 2, 3]);
       assert.deepEqual([...(entry?.value ?? [])], [1, 2, 3]);
       tables.get('data', encodeText('a'))?.fill(0);
-      for (const { value } of tables.range('data', all)) value.fill(0);
+      for (const { value } of collectRange(tables, 'data', all)) value.fill(0);
       assert.deepEqual([read(tables, 'a'), read(tables, 'b')], ['other', 'two']);
     });
 
@@ -126,18 +132,18 @@ export function tablesConformance(name: string, open: () => Tables): void {
     it('scans from a start key until the visitor stops', async () => {
       await tables.write(['a', 'b', 'c', 'd'].map((key) => data(key, key)));
       const seen: Entry[] = [];
-      tables.scan('data', encodeText('aa'), (entry) => seen.push(entry) < 2);
+      scanTable(tables, 'data', encodeText('aa'), (entry) => seen.push(entry) < 2);
       assert.deepEqual(seen.map(plain), [
         ['b', 'b'],
         ['c', 'c'],
       ]);
-      tables.scan('data', encodeText('x'), () => assert.fail('there is nothing'));
+      scanTable(tables, 'data', encodeText('x'), () => assert.fail('there is nothing'));
     });
 
     it('limits a slice by entry count and by bytes', async () => {
       await tables.write(['a', 'b', 'c', 'd'].map((key) => data(key, 'x'.repeat(9))));
       const count = (limit: number, bytesMax: number) =>
-        tables.range('data', { ...all, limit, bytesMax }).length;
+        collectRange(tables, 'data', { ...all, limit, bytesMax }).length;
       assert.deepEqual([count(0, 99), count(2, 99), count(9, 1), count(9, 10)], [0, 2, 1, 2]);
     });
 
@@ -160,7 +166,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
       const writes = fc.array(arbitraryChange, { maxLength: 40 });
       await fc.assert(
         fc.asyncProperty(writes, slices, async (changes, [start, limit]) => {
-          const found = tables.range('data', all);
+          const found = collectRange(tables, 'data', all);
           await tables.write(found.map(({ key }) => ({ table: 'data', key, value: undefined })));
           const model = new Map<string, Entry>();
           for (const [key, value] of changes) {
@@ -171,10 +177,10 @@ export function tablesConformance(name: string, open: () => Tables): void {
           const sorted = [...model.values()].sort((left, right) =>
             compareBytes(left.key, right.key),
           );
-          assert.deepEqual(tables.range('data', all).map(hexEntry), sorted.map(hexEntry));
+          assert.deepEqual(collectRange(tables, 'data', all).map(hexEntry), sorted.map(hexEntry));
           const from = start ?? new Uint8Array();
           const expected = sorted.filter(({ key }) => compareBytes(key, from) >= 0).slice(0, limit);
-          const slice = tables.range('data', { ...all, start: from, limit });
+          const slice = collectRange(tables, 'data', { ...all, start: from, limit });
           assert.deepEqual(slice.map(hexEntry), expected.map(hexEntry));
           const hexKeys = sorted.map(({ key }) => formatHex(key));
           const ranges = [

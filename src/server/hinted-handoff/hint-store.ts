@@ -21,7 +21,7 @@ import { madeAt, recordBytes, type VersionedValue } from '../../model/versioned-
 import type { NodeContext } from '../protocol/node-context.ts';
 import { decodeHint, encodeHint, type HintRow, hintRowKey } from '../storage/records/hint-row.ts';
 import type { DiskQueue } from '../storage/tables/disk-queue.ts';
-import type { TableChange, Tables } from '../storage/tables/tables.ts';
+import { scanTable, type TableChange, type Tables } from '../storage/tables/tables.ts';
 import type { DirtyTokens } from './dirty-tokens.ts';
 
 export interface HintStoreContext extends NodeContext {
@@ -305,7 +305,7 @@ export class HintStore {
     const missed = new Map<string, TokenSet>();
     const removed: Uint8Array[] = [];
     let lost = 0;
-    tables.scan('hints', new Uint8Array(), ({ key: rowKey, value }) => {
+    scanTable(tables, 'hints', new Uint8Array(), ({ key: rowKey, value }) => {
       const row = decodeHint(rowKey, value);
       const isInRing = row !== undefined && ring.nodes.includes(row.target);
       if (isInRing && row.record !== undefined) {

@@ -18,7 +18,11 @@ import { initialNodeState, type NodeState } from '../../../src/server/storage/st
 import { MemoryStateFile } from '../../../src/server/storage/state/state-file.ts';
 import { LmdbTables } from '../../../src/server/storage/tables/lmdb-tables.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
-import type { Entry, Tables } from '../../../src/server/storage/tables/tables.ts';
+import {
+  collectRange,
+  type Entry,
+  type Tables,
+} from '../../../src/server/storage/tables/tables.ts';
 import {
   arbitraryKey,
   arbitraryRecord,
@@ -668,7 +672,11 @@ function tokensFrom(first: number, last: number): readonly number[] {
 }
 
 function rows(tables: Tables): readonly Entry[] {
-  return tables.range('hints', { start: new Uint8Array(), limit: 1_000, bytesMax: 2 ** 30 });
+  return collectRange(tables, 'hints', {
+    start: new Uint8Array(),
+    limit: 1_000,
+    bytesMax: 2 ** 30,
+  });
 }
 
 /** Converts a hint's bytes to text for comparison. */

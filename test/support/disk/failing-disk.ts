@@ -4,6 +4,7 @@ import { encodeText } from '../../../src/base/bytes.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { LmdbTables } from '../../../src/server/storage/tables/lmdb-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
+import { scanTable } from '../../../src/server/storage/tables/tables.ts';
 
 /**
  * A child process that writes before, during and after system call failures and prints the
@@ -53,7 +54,7 @@ const after = await write(tables, 'after');
 await tables.close();
 const reopened: string[] = [];
 const again = new LmdbTables({ clock }, path);
-again.scan('data', new Uint8Array(), ({ key }) => {
+scanTable(again, 'data', new Uint8Array(), ({ key }) => {
   reopened.push(Buffer.from(key).toString());
   return true;
 });

@@ -1,7 +1,11 @@
 import type { Clock } from '../../../src/runtime/clock.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
-import { type TableChange, tableNames } from '../../../src/server/storage/tables/tables.ts';
+import {
+  scanTable,
+  type TableChange,
+  tableNames,
+} from '../../../src/server/storage/tables/tables.ts';
 
 /**
  * Simulated tables with flush latency and injectable I/O and disk-full errors. A power cut discards
@@ -46,7 +50,7 @@ export class PowerCutTables {
     this.#flushing = undefined;
     this.#tables = this.#open();
     for (const table of tableNames) {
-      before.scan(table, new Uint8Array(), ({ key, value }) => {
+      scanTable(before, table, new Uint8Array(), ({ key, value }) => {
         this.#tables.writeNow([{ table, key, value }]);
         return true;
       });

@@ -26,7 +26,7 @@ import type { Clock } from '../../../runtime/clock.ts';
 import type { Random } from '../../../runtime/random.ts';
 import { LmdbTables } from '../tables/lmdb-tables.ts';
 import { flushFolder as fsyncPath, systemFileAccess } from '../tables/system-file-access.ts';
-import { type Tables, tableNames } from '../tables/tables.ts';
+import { collectRange, type Tables, tableNames } from '../tables/tables.ts';
 import { dataFormat } from './directory-identity.ts';
 import { DirectoryLock } from './directory-lock.ts';
 import { dataFileName } from './files.ts';
@@ -152,7 +152,7 @@ function copyRows(source: Tables, copy: Tables, onProgress: CompactionOptions['o
   let copied = 0;
   for (const table of tableNames) {
     for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
-      const rows = source.range(table, { start, ...batch });
+      const rows = collectRange(source, table, { start, ...batch });
       copy.writeNow(rows.map((row) => ({ table, ...row })));
       copied += rows.length;
       onProgress(copied, total);

@@ -1,6 +1,6 @@
 import { bytesToMapKey, mapKeyToBytes } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
-import type { TableChange, Tables } from '../tables/tables.ts';
+import { scanTable, type TableChange, type Tables } from '../tables/tables.ts';
 import type { VersionCache } from './version-cache.ts';
 
 /**
@@ -15,7 +15,7 @@ export class CorruptKeys {
   /** @param corruptProposals keys whose proposals failed their checksums at startup. */
   constructor(tables: Tables, known: VersionCache, corruptProposals: readonly Uint8Array[]) {
     this.#known = known;
-    tables.scan('damaged', new Uint8Array(), ({ key }) => {
+    scanTable(tables, 'damaged', new Uint8Array(), ({ key }) => {
       this.#keys.add(bytesToMapKey(key));
       return true;
     });

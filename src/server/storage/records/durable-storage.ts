@@ -22,7 +22,7 @@ import {
 } from '../../../model/versioned-value.ts';
 import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import type { KeyedProposal, Proposal } from '../../protocol/paxos-messages.ts';
-import type { Entry, RangeSlice, Tables } from '../tables/tables.ts';
+import { type Entry, type RangeSlice, scanTable, type Tables } from '../tables/tables.ts';
 import { CorruptKeys } from './corrupt-keys.ts';
 import { NewestClock } from './newest-clock.ts';
 import { Proposals } from './proposals.ts';
@@ -104,7 +104,7 @@ export class DurableStorage implements Storage {
     const corrupt: Uint8Array[] = [];
     let bytes = 0;
     if (slice.limit <= 0) return found;
-    this.#tables.scan('data', slice.start, ({ key, value }: Entry) => {
+    scanTable(this.#tables, 'data', slice.start, ({ key, value }: Entry) => {
       const record = decodeRecord(key, value);
       if (record === undefined) corrupt.push(key);
       else if (!this.corrupt.has(key)) {

@@ -3,7 +3,6 @@ import { dirname } from 'node:path';
 import type { Database, RootDatabase } from 'lmdb';
 import { assert } from '../../../base/assert.ts';
 import { asBuffer, compareBytes, encodeText } from '../../../base/bytes.ts';
-import type { Latencies } from '../../../base/latencies.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -21,11 +20,8 @@ import {
 } from './system-file-access.ts';
 import {
   checkChanges,
-  collectRange,
   type Entry,
-  type RangeSlice,
   type StateListener,
-  scanByVisits,
   type TableChange,
   type TableName,
   type Tables,
@@ -97,11 +93,6 @@ export class LmdbTables implements Tables {
     return this.#commits.state;
   }
 
-  /** Latencies of successful transactions. */
-  get commits(): Latencies {
-    return this.#commits.commits;
-  }
-
   onState(listener: StateListener): void {
     this.#commits.onState(listener);
   }
@@ -122,14 +113,6 @@ export class LmdbTables implements Tables {
     } catch (thrown: unknown) {
       throw this.#readFailed(thrown);
     }
-  }
-
-  range(table: TableName, slice: RangeSlice): readonly Entry[] {
-    return collectRange(this, table, slice);
-  }
-
-  scan(table: TableName, start: Uint8Array, visit: (entry: Entry) => boolean): void {
-    scanByVisits(this, table, start, visit);
   }
 
   visit(

@@ -7,11 +7,7 @@ import { emptySortedMap, entriesWithin, type SortedMap } from './sorted-map.ts';
 import {
   checkChanges,
   collectKeys,
-  collectRange,
-  type Entry,
-  type RangeSlice,
   type StateListener,
-  scanByVisits,
   type TableChange,
   type TableName,
   type Tables,
@@ -63,14 +59,6 @@ export class MemoryTables implements Tables {
 
   view(table: TableName, key: Uint8Array): Uint8Array | undefined {
     return this.#map(table).get(bytesToMapKey(key));
-  }
-
-  range(table: TableName, slice: RangeSlice): readonly Entry[] {
-    return collectRange(this, table, slice);
-  }
-
-  scan(table: TableName, start: Uint8Array, visit: (entry: Entry) => boolean): void {
-    scanByVisits(this, table, start, visit);
   }
 
   visit(

@@ -10,7 +10,7 @@
 import { asBuffer, encodeText } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { recordChecksum } from './checksum.ts';
-import type { Entry, TableChange, Tables } from './tables.ts';
+import { collectRange, type Entry, type TableChange, type Tables } from './tables.ts';
 
 const checksumLength = 32;
 const checkpointRow = 'moved from the journal';
@@ -57,9 +57,8 @@ export function readMeta(tables: Pick<Tables, 'get'>, key: Uint8Array): Uint8Arr
 }
 
 /** Returns every row of the table as stored. */
-export function metaRows(tables: Pick<Tables, 'range'>): readonly Entry[] {
-  const unlimited = Number.POSITIVE_INFINITY;
-  return tables.range('meta', { start: new Uint8Array(), limit: unlimited, bytesMax: unlimited });
+export function metaRows(tables: Pick<Tables, 'visit'>): readonly Entry[] {
+  return collectRange(tables, 'meta', { start: Buffer.of(), limit: Infinity, bytesMax: Infinity });
 }
 
 /** Returns the name of a corrupt row that the node cannot safely start with, if there is one. */

@@ -18,13 +18,6 @@ export interface Tables {
   get(table: TableName, key: Uint8Array): Uint8Array | undefined;
   /** Like {@link get}, but zero-copy: read-only and valid until the next call of any method. */
   view(table: TableName, key: Uint8Array): Uint8Array | undefined;
-  /** Returns a copy of one slice of a scan, in key order. */
-  range(table: TableName, slice: RangeSlice): readonly Entry[];
-  /**
-   * Visits copies of the entries from `start`, inclusive, until `visit` returns false. The visitor
-   * must not write or run long, because its read transaction pins old pages.
-   */
-  scan(table: TableName, start: Uint8Array, visit: (entry: Entry) => boolean): void;
   /**
    * Visits a range without copying values, until `visit` returns false. The visitor must not retain
    * the values or call other methods.
@@ -126,8 +119,11 @@ export function checkChanges(changes: readonly TableChange[]): void {
   }
 }
 
-/** Implements {@link Tables.scan} with `visit`. */
-export function scanByVisits(
+/**
+ * Visits copies of the entries from `start`, inclusive, until `visit` returns false. The visitor
+ * must not write or run long, because its read transaction pins old pages.
+ */
+export function scanTable(
   tables: Pick<Tables, 'visit'>,
   table: TableName,
   start: Uint8Array,
@@ -155,16 +151,16 @@ interface KeySlice {
   readonly isReverse: boolean;
 }
 
-/** Implements {@link Tables.range} with `scan`. */
+/** Returns a copy of one slice of a scan, in key order. */
 export function collectRange(
-  tables: Pick<Tables, 'scan'>,
+  tables: Pick<Tables, 'visit'>,
   table: TableName,
   slice: RangeSlice,
 ): readonly Entry[] {
   const found: Entry[] = [];
   let bytes = 0;
   if (slice.limit <= 0) return found;
-  tables.scan(table, slice.start, (entry) => {
+  scanTable(tables, table, slice.start, (entry) => {
     found.push(entry);
     bytes += entry.key.length + entry.value.length;
     return found.length < slice.limit && bytes <= slice.bytesMax;

@@ -62,7 +62,7 @@ describe('a snapshot', () => {
       return { table: 'data', key, value: encodeRecord(key, textRecord(versionAt(1))) } as const;
     });
     await opened.tables.write(changes);
-    const reads = (['get', 'view', 'range', 'scan', 'keys'] as const).map((method) =>
+    const reads = (['get', 'view', 'visit', 'keys'] as const).map((method) =>
       context.mock.method(LmdbTables.prototype, method),
     );
     const tablesRead = () =>
