@@ -4,24 +4,32 @@ import { distantMark } from '../peers/identity/data-history.ts';
 import { oldCopyAdvice } from '../peers/identity/founding-advice.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { withReplaced } from '../storage/state/node-state.ts';
+import { OptionalRow } from '../storage/state/text-row.ts';
 import type { OpenDirectory } from './disk.ts';
 
 /**
  * Refuses a directory that a peer has refused as outdated, unless the operator accepts the loss. See rule 8 in
- * `peers/identity/data-history.ts`.
+ * `peers/identity/data-history.ts`. A setting that the previous start had too is no answer to the refusal: it
+ * may be left over from an earlier repair.
  *
  * @throws QuorateError CONFIGURATION
  */
 export async function checkSuperseded(
   { logger, node, random }: Omit<NodeContext, 'ring'>,
-  { dataId, stateFile }: OpenDirectory,
+  { dataId, stateFile, tables }: OpenDirectory,
   acceptsLoss = false,
 ): Promise<void> {
+  const setting = new OptionalRow(tables, 'accepts-loss');
+  const wasSet = setting.read() !== undefined;
+  if (wasSet !== acceptsLoss) await setting.write(acceptsLoss ? [] : undefined);
   const state = stateFile.read();
   const { clusterId, marks, replaced } = state.provenance;
   if (!replaced.includes(dataId)) return;
-  const message = `${node} has an old copy of its data directory: a peer has refused it before; ${oldCopyAdvice}`;
-  if (!acceptsLoss) throw new QuorateError('CONFIGURATION', { node }, message);
+  const leftover = acceptsLoss
+    ? '; that setting predates the refusal, so first start the node once without it'
+    : '';
+  const message = `${node} has an old copy of its data directory: a peer has refused it before; ${oldCopyAdvice}${leftover}`;
+  if (!acceptsLoss || wasSet) throw new QuorateError('CONFIGURATION', { node }, message);
   logger.warn('accepting an old copy of the data directory: acknowledged writes may be lost');
   const provenance = {
     clusterId,

@@ -188,6 +188,33 @@ describe('--accept-lost-records, which the refusal advises where no rebuild can 
     assert.equal(await cluster.get('replica1', key, 'ALL'), 'newer');
   });
 
+  it('accepts no old copy if it was left over, until it is set anew as advised', async () => {
+    const { cluster, start, revert, write, refusalOf } = await imaged();
+    const restart = (acceptsLoss: boolean) => {
+      cluster.kill('replica0');
+      cluster.exitMessages.clear();
+      if (acceptsLoss) cluster.acceptingLoss.add('replica0');
+      return start('replica0');
+    };
+    await write('ALL');
+    revert('replica0');
+    await restart(true);
+    assert.match(refusalOf('replica0'), /has seen a newer one/);
+    for (let count = 0; count < 2; count++) {
+      await restart(true);
+      assert.match(
+        refusalOf('replica0'),
+        /a peer has refused it.*first start the node once without it/,
+      );
+    }
+    await restart(false);
+    assert.match(refusalOf('replica0'), /a peer has refused it.*missing writes$/);
+    for (let count = 0; count < 2; count++) {
+      await restart(true);
+      assert.equal(await cluster.get('replica0', key, 'ALL'), 'new');
+    }
+  });
+
   it('brings back the only replica of a key, and the next old copy is refused again', async () => {
     const { cluster, start, revert, write, refusalOf } = await imaged({ replicationFactor: 1 });
     await write('ALL');
