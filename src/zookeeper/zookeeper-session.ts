@@ -59,9 +59,11 @@ export class ZookeeperSession {
     this.root = options.root;
     this.hasPassword = options.hasPassword ?? false;
     const [server] = options.servers.map(formatHostPort);
+    // One znode per transaction, so that a root which only an administrator may delete is still emptied.
+    const command = `deleteall ${this.root} -b 1`;
     this.deleteCommand = options.hasPassword
-      ? `printf 'addauth digest USER:PASSWORD\\ndeleteall ${this.root}\\n' | zkCli.sh -server ${server}`
-      : `zkCli.sh -server ${server} deleteall ${this.root}`;
+      ? `printf 'addauth digest USER:PASSWORD\\n${command}\\n' | zkCli.sh -server ${server}`
+      : `zkCli.sh -server ${server} ${command}`;
     this.#keeper = new SessionKeeper(components, options, {
       onState: (state) => {
         for (const listener of [...this.#listeners]) listener(state);

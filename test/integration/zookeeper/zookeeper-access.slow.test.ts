@@ -1,7 +1,8 @@
 /** ACLs on a real ZooKeeper: other clients can read the cluster's znodes but not modify them. */
 
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { after, before, describe, it } from 'node:test';
@@ -191,13 +192,22 @@ it('reports a root that predates the password, until the printed commands close 
   await restart('replica1');
   await cluster.client('replica1').increment('count', 1n);
 
-  // The command that a refusal prints also deletes a root that has the password.
-  const owner = createSession(cluster.zookeeper, { root: '/closed', auth });
-  context.after(() => owner.stop());
-  owner.start();
-  await until('connected', () => owner.state === 'connected');
-  await owner.ensure('/members');
-  const line = owner.deleteCommand.replace('USER:PASSWORD', auth).replace('zkCli.sh', '"$@"');
-  spawnSync('sh', ['-c', line, 'sh', java, ...zkCli]);
-  assert.equal(await owner.get('/members'), undefined);
+  // The command that a refusal prints deletes a root that has the password, or empties one whose parent is closed.
+  const acl = 'x world:anyone:r,auth::cdrwa';
+  spawnSync(java, [...zkCli, '-server', cluster.zookeeper.address], {
+    input: `addauth digest admin:a\ncreate /apps ${acl}\naddauth digest ${auth}\ncreate /apps/own ${acl}\n`,
+  });
+  for (const [root, remaining] of [
+    ['/closed', undefined],
+    ['/apps/own', []],
+  ] as const) {
+    const owner = createSession(cluster.zookeeper, { root, auth });
+    context.after(() => owner.stop());
+    owner.start();
+    await until('connected', () => owner.state === 'connected');
+    await owner.ensure('/founding/replica0');
+    const line = owner.deleteCommand.replace('USER:PASSWORD', auth).replace('zkCli.sh', '"$@"');
+    await once(spawn('sh', ['-c', line, 'sh', java, ...zkCli], { stdio: 'ignore' }), 'exit');
+    assert.deepEqual(await owner.children('/'), remaining);
+  }
 });
