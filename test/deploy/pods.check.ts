@@ -85,6 +85,50 @@ describe("the chart's pods without users", () => {
   });
 });
 
+describe("the chart's only founder", () => {
+  const grown = new Release([...openValues, 'founders=1']);
+  const run = async (ordinal: number, ...args: readonly string[]) => {
+    const { code, stdout, stderr } = await grown.pod(ordinal).exec(['quorate', ...args]);
+    assert.equal(code, 0, stderr);
+    return stdout;
+  };
+  after(() => grown.uninstall());
+
+  it('creates a cluster only as the only pod', async () => {
+    rmSync(join(scratch, 'volumes'), { recursive: true });
+    await grown.apply('replicas=3');
+    await grown.start(0).expectExit(2);
+    assert.match(grown.pod(0).log, /if this is a new cluster, set replicas=1/);
+    await grown.apply('replicas=1');
+    grown.start(0);
+    await grown.untilReady(0);
+    await run(0, 'put', 'greeting', 'hello');
+    await grown.apply('replicas=3');
+    for (const ordinal of [1, 2]) {
+      grown.start(ordinal);
+      await grown.untilReady(ordinal);
+      const join = ['ring', 'join', `quorate-${ordinal}`, '--json'];
+      await run(0, ...join, '--commit', JSON.parse(await run(0, ...join)).planId);
+      await run(0, 'ring', 'status', '--watch');
+    }
+    await grown.stop(0);
+    grown.start(0);
+    await grown.untilReady(0);
+  });
+
+  it('creates no second cluster on an empty volume, and rebuilds as advised', async () => {
+    await grown.stop(0);
+    rmSync(volume('data-quorate-0'), { recursive: true });
+    await grown.start(0).expectExit(2);
+    assert.match(grown.pod(0).log, /set rebuild.quorate-0=LABEL/);
+    await grown.apply('replicas=3,rebuild.quorate-0=disk-2');
+    grown.start(0);
+    await grown.untilReady(0);
+    assert.match(await run(0, 'get', 'greeting'), /hello/);
+    await Promise.all([0, 1, 2].map((ordinal) => grown.stop(ordinal)));
+  });
+});
+
 let client: QuorateClient;
 
 async function expectEveryKey(): Promise<void> {

@@ -2,8 +2,13 @@
 set -eu
 config=/run/quorate/config
 
+is_outgrown=false
 if grep -q "^$POD_NAME " $config/replicas.txt; then
   set -- $config/replicas.txt "$@"
+  # A sole founder has no peer in the replicas file, so only its volume knows of the later pods.
+  if [ "$(grep -c . $config/replicas.txt)" = 1 ] && [ "$(cat $config/pods)" != 1 ]; then
+    is_outgrown=true
+  fi
 else
   set -- --join "$SEED" --host "$POD_HOST" "$@"
 fi
@@ -20,11 +25,15 @@ if [ -f "$config/rebuild-$POD_NAME" ]; then
   else
     echo "rebuild label $label was already used; to start another rebuild, set a new label" >&2
   fi
-  # A sole founder has no peer in the replicas file, so it needs a seed even to resume a rebuild.
-  if [ "$(grep -c . $config/replicas.txt)" = 1 ] && [ "$(cat $config/pods)" != 1 ] &&
-    grep -q "^$POD_NAME " $config/replicas.txt; then
+  # A seed is needed even to resume a rebuild.
+  if $is_outgrown; then
     set -- "$@" --join "$SEED" --host "$POD_HOST"
   fi
+elif $is_outgrown && [ ! -e "$QUORATE_DATA_DIR/state" ]; then
+  echo "$POD_NAME has no data, and as the only founder it would create a new cluster:" \
+    "if its volume is lost, set rebuild.$POD_NAME=LABEL, so that it starts with --rebuild;" \
+    "if this is a new cluster, set replicas=1, and raise that once the pod is ready" >&2
+  exit 2
 fi
 
 # Compaction needs a stopped node, so the operator requests it for the next start. The request is
