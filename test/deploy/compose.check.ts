@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { QuorateClient } from '../../src/client/index.ts';
 import { checkout, execute, outputOf } from '../support/cli/installation.ts';
@@ -72,6 +73,14 @@ describe('the image and the compose file', () => {
     await untilHealthy(second);
     assert.equal((await second.exec(['quorate', 'get', 'greeting'])).stdout.trim(), 'hello');
     await second.terminate();
+  });
+
+  it('listens only on the host of a config file', async () => {
+    writeFileSync(join(volume('configured'), 'node.json'), '{ "host": "127.0.0.1" }');
+    const node = startAlone('configured', CMD, { QUORATE_CONFIG: '/var/lib/quorate/node.json' });
+    await untilHealthy(node);
+    await assert.rejects(fetch(`http://${node.address}:9090/healthz`));
+    await node.terminate();
   });
 
   it('is unhealthy and stops on SIGTERM while it waits to join', async () => {
