@@ -89,7 +89,11 @@ async function createOnce(
   if (skipsIfHeld && !replaced && current.value === undefined) {
     const message =
       'a lease has expired, but a fault or a clock step has left its replicas unsure of its holder: retry later';
-    throw new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }, message);
+    throw new QuorateError(
+      'WRITE_TIMEOUT',
+      { mayHaveApplied: false, isHolderUnknown: true },
+      message,
+    );
   }
   if (!isHeldBy(holder, current)) return { isCreated: false, current };
   return { isCreated: true, holder, version: current.version, since };

@@ -1,8 +1,10 @@
 /** A lease is proposed, its caller gives up, and the proposal is completed after the lease has expired. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { durationToWire } from '../../../src/wire/version-proto.ts';
 import { connectClient } from '../../support/simulated-client.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
+import { startSharedLock } from '../../support/workloads/shared-lock.ts';
 
 async function start() {
   const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
@@ -51,6 +53,20 @@ describe('a lease that nobody ever held', () => {
       assert.equal(await time.settle(recipes[recipe]('job', 30_000)), true);
     });
   }
+
+  it('fails only the call that may not wait, and not the waiter behind it', async () => {
+    const { cluster, time, first, at, acquire } = await startSharedLock();
+    const ttl = durationToWire(30_000);
+    await time.settle(acquire(first, { ttl }));
+    for (const node of cluster.names) cluster.kill(node);
+    await time.advance(40_000);
+    await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+    await time.advance(3_000);
+    const refused = assert.rejects(acquire(first, { noWait: true }), /unsure of its holder/);
+    await time.advance(30);
+    const [grant] = await time.settle(Promise.all([acquire(first), refused]), 60_000);
+    assert.equal((await time.settle(at(first).release(grant.lease))).released, true);
+  });
 
   for (const slowMs of [0, 20]) {
     it(`is free if only one replica had accepted it, which responds ${slowMs} ms later`, async () => {
