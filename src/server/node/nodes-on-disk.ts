@@ -37,10 +37,11 @@ export function hasStoredAddress(directory: string, node: string): boolean {
   return changedRing(storedRingIn(directory))?.addresses.some(({ name }) => name === node) ?? false;
 }
 
-/** The ring file of a data directory that is not open; `undefined` if it is missing or corrupt. */
+/** The ring file of a data directory that is not open; `undefined` if it is missing, corrupt or denied. */
 export function storedRingIn(
   directory: string,
   files: FileAccess = systemFileAccess,
 ): StoredRing | undefined {
-  return DiskStateFile.salvage(files, ringFormat, join(directory, ringFileName))?.state;
+  const path = join(directory, ringFileName);
+  return files.isDenied(path) ? undefined : DiskStateFile.salvage(files, ringFormat, path)?.state;
 }

@@ -161,7 +161,7 @@ describe('quorate replica with a data directory', () => {
     const first = startAs();
     await first.until('ready', () => first.isReady);
     await first.kill();
-    for (const name of ['data.mdb', 'data.mdb-lock', 'state']) {
+    for (const name of ['data.mdb', 'data.mdb-lock', 'state', 'ring']) {
       const { mode } = statSync(join(data, name));
       chmodSync(join(data, name), 0);
       const refused = startAs();
