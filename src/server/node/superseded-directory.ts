@@ -25,10 +25,7 @@ export async function checkSuperseded(
   const state = stateFile.read();
   const { clusterId, marks, replaced } = state.provenance;
   if (!replaced.includes(dataId)) return;
-  const leftover = acceptsLoss
-    ? '; that setting predates the refusal, so first start the node once without it'
-    : '';
-  const message = `${node} has an old copy of its data directory: a peer has refused it before; ${oldCopyAdvice}${leftover}`;
+  const message = `${node} has an old copy of its data directory: a peer has refused it before; if ${node} now runs elsewhere, disable this service; otherwise ${oldCopyAdvice}; for quorate cluster, that flag is QUORATE_ACCEPT_LOST_RECORDS=true`;
   if (!acceptsLoss || wasSet) throw new QuorateError('CONFIGURATION', { node }, message);
   logger.warn('accepting an old copy of the data directory: acknowledged writes may be lost');
   const provenance = {

@@ -138,7 +138,7 @@ describe('a refused directory', () => {
     assert.match(refusalOf('replica0'), /has been replaced/);
     cluster.kill('replica1');
     await start('replica2', 'replica0');
-    assert.match(refusalOf('replica0'), /a peer has refused it/);
+    assert.match(refusalOf('replica0'), /a peer has refused it.*disable this service/);
   });
 
   it('is discarded by --rebuild, even if it holds an unfinished rebuild', async () => {
@@ -199,16 +199,13 @@ describe('--accept-lost-records, which the refusal advises where no rebuild can 
     await write('ALL');
     revert('replica0');
     await restart(true);
-    assert.match(refusalOf('replica0'), /has seen a newer one/);
+    assert.match(refusalOf('replica0'), /has seen a newer one.*first start without it/);
     for (let count = 0; count < 2; count++) {
       await restart(true);
-      assert.match(
-        refusalOf('replica0'),
-        /a peer has refused it.*first start the node once without it/,
-      );
+      assert.match(refusalOf('replica0'), /a peer has refused it.*first start without it/);
     }
     await restart(false);
-    assert.match(refusalOf('replica0'), /a peer has refused it.*missing writes$/);
+    assert.match(refusalOf('replica0'), /a peer has refused it/);
     for (let count = 0; count < 2; count++) {
       await restart(true);
       assert.equal(await cluster.get('replica0', key, 'ALL'), 'new');
