@@ -2,7 +2,7 @@ import { parseKey } from '../../config/key-spelling.ts';
 import { formatDuration, parseDuration } from '../../model/duration.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
-import { clientFlags, keyArgument, required } from '../framework/flags.ts';
+import { clientFlags, consistencyFlag, keyArgument, required } from '../framework/flags.ts';
 import { printGet } from '../framework/key-value-output.ts';
 
 /** `quorate expire`: sets or removes a TTL. `-o json` prints `{key, version, ttlMs}`. */
@@ -15,18 +15,19 @@ export const expireCommand = defineCommand({
       text.toLowerCase() === 'never' ? undefined : parseDuration(text),
     ),
   },
-  flags: clientFlags,
+  flags: { ...clientFlags, consistency: consistencyFlag },
   examples: [
     ['$0 expire session:7 30m', 'expires 30 minutes from now'],
     ['$0 expire session:7 never', 'removes the TTL'],
   ],
   notes:
-    'The value is unchanged and gets a new version, and concurrent writes are kept. The level is always QUORUM, also in a console. The exit code is 1 if the key does not exist or has expired.',
+    'The value is unchanged and gets a new version, and concurrent writes are kept. The level is QUORUM or ALL; ONE and TWO are raised to QUORUM. The exit code is 1 if the key does not exist or has expired.',
   writes: () => true,
   run: async (args, session) => {
     const { key, ttl: ttlMs, output } = args;
+    const consistency = ['ONE', 'TWO'].includes(args.consistency) ? 'QUORUM' : args.consistency;
     const { version } = await session.ask(args, (client) =>
-      client.expire(parseKey(key), { ttlMs }),
+      client.expire(parseKey(key), { consistency, ttlMs }),
     );
     if (version === '') {
       // The report says whether the key was deleted or has expired.

@@ -46,6 +46,7 @@ function startSession(told: Partial<NodeClient> = {}, target = '127.0.0.1:9090',
       get: answering('get', absent),
       put: answering('put', stored),
       delete: answering('delete', stored),
+      expire: answering('expire', stored),
       describeCluster: async () => describedCluster({ node: name, nodes }),
       close: () => undefined,
       ...told,
@@ -462,6 +463,18 @@ it('put --json keeps the spelling of numbers', async () => {
     const { session, calls } = startSession();
     await runLine(session, `put k --json ${json.replaceAll(',', ', ')}`);
     assert.deepEqual(outgoingValue(calls[0]?.[2] as PlainValue), { field: 16, text: json });
+  }
+});
+
+it('expire writes at the level of the console, but at least at QUORUM', async () => {
+  for (const [level, consistency] of [
+    ['ALL', 'ALL'],
+    ['QUORUM', 'QUORUM'],
+    ['ONE', 'QUORUM'],
+  ]) {
+    const { session, calls } = startSession();
+    for (const line of [`level ${level}`, 'expire k 1s']) await runLine(session, line);
+    assert.deepEqual(calls, [['expire', 'k', { consistency, ttlMs: 1_000 }]]);
   }
 });
 
