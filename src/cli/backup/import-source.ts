@@ -75,6 +75,7 @@ export class ImportSource {
       nowMs: options.nowMs,
       dropsUnknownExpiry: options.dropUnknownExpiry === true,
       allowsIncomplete: options.allowIncomplete === true,
+      isDetected: options.format === undefined,
       warn: (message, topic) => report.warn(message, topic),
       omit: (name) => report.omit(name),
     };
@@ -160,7 +161,7 @@ export class ImportSource {
 
   async #readerOf(format: ImportFormat): Promise<Reader> {
     const [input, options, report] = [this.#input, this.#options, this.#report];
-    const isDetected = options.format === undefined;
+    const { isDetected } = this.#context;
     if (format === 'jsonl') {
       const mapLegacy = await legacyMapperFor(input, options);
       return (context) => readJsonLines(input.chunks(), mapLegacy, context);
@@ -174,11 +175,11 @@ export class ImportSource {
     if (delimitedFormats.has(format)) {
       const layout = chooseLayout(input, options, options.format, (line) => report.print(line));
       const dialect = await chooseDialect(input, layout, options.format);
-      return (context) => readCsv(input.chunks(), { ...layout, dialect, isDetected }, context);
+      return (context) => readCsv(input.chunks(), { ...layout, dialect }, context);
     }
     const bytes = await input.readAll(documentMebibytesMax);
-    if (format === 'json') return (context) => [readJson(bytes, isDetected, context)];
-    return (context) => [(format === 'etcd' ? readEtcd : readConsul)(bytes, context, isDetected)];
+    const read = format === 'json' ? readJson : format === 'etcd' ? readEtcd : readConsul;
+    return (context) => [read(bytes, context)];
   }
 
   *#select(items: Iterable<ImportItem>): Iterable<ImportItem> {

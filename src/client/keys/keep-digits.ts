@@ -34,14 +34,22 @@ export function keepDigits<T>(codec: Codec<T>): Codec<ReadValue<T>> {
       if (codec === anyKind && encoded.kind === 'text' && /^\s*"/.test(text))
         return { kind: 'json', json: value };
       if (encoded.kind !== 'json' || encoded.text !== undefined) return encoded;
+      if (/\d{16}/.test(text)) rejectConverted(encoded.json, text);
       const exact = parseIfRounded(text);
       if (exact === undefined) return encoded;
-      return {
-        kind: 'json',
-        json: withStoredDigits(encoded.json, { exact, read: parseExact(text) }),
-      };
+      const json = withStoredDigits(encoded.json, { exact, read: parseExact(text) });
+      return { kind: 'json', json };
     },
   };
+}
+
+/** Refuses `BigInt(id)` of a long integer that was read as a `number`, if that has changed its digits. */
+function rejectConverted(json: unknown, text: string): void {
+  mapParts(json, (part) => rejectConverted(part, text));
+  if (typeof json !== 'bigint' || text.includes(String(json))) return;
+  const read = Number(json);
+  if (read.toFixed() !== String(json) || !text.includes(String(read))) return;
+  throw invalidValue(`BigInt() has changed the stored ${read}: convert it with BigInt(String(n))`);
 }
 
 /** A stored value or a part of it, with its `LongNumber`s and as the application has read it. */

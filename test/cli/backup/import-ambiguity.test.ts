@@ -61,6 +61,7 @@ const unambiguous: readonly (readonly [name: string, text: string, values: Value
   ['in', `${longKey}=1  # note\n`, { [longKey]: '1' }],
   ['in.env', 'A=1 # note\n', { A: '1' }],
   ['in', '# note\nA="x #1" # note\nB=5$\nC=a b=c\n', { A: 'x #1', B: '5$', C: 'a b=c' }],
+  ['in', '[{"key":"a","value":"1","base64":false,"meta":{"ttl":null,"by":"ada"}}]', { a: '1' }],
   ['in', 'key,type,value\na,key,value\n', { a: 'value' }],
   ['in', '[{"Key":"a","Value":"1","format":"pdf","total":3}]', { a: '1' }],
   ['in.env', "B=`a\\`b`\nC='$\x7bD}'\n", { B: 'a\\`b', C: '$\x7bD}' }],
@@ -164,6 +165,10 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   ...['$HOME/bin', '$S3_BUCKET', 'x$db_host', '$(cat token)', '$A'].map(
     (A) => ['in.env', `A=${A}\n`, [env, { A }]] as const,
   ),
+  ...['{"ttlInSeconds":"120"}', '{"a": {"expiresAt": "2030-01-01T00:00:00Z"}}'].map(
+    (meta) => ['in', `[{"key":"a","value":"1","meta":${meta}}]`, [drop, { a: '1' }]] as const,
+  ),
+  ['in', '[{"key":"a","value":"MQ==","base64":true}]'],
   ['in.env', 'export A=1 B=2\n', [env, { A: '1 B=2' }]],
   ['in.env', 'A=1; export A\n', [env, { A: '1; export A' }]],
   ['in', 'a=Order #42\n', [env, { a: 'Order' }], [properties, { a: 'Order #42' }]],

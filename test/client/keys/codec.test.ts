@@ -185,3 +185,22 @@ it('an update without a codec keeps the kind of a string', () => {
   for (const text of [undefined, '{}'])
     assert.deepEqual(codec.encode({ value: 'ab', text }), { kind: 'text', text: 'ab' });
 });
+
+it('an update refuses a long integer whose digits BigInt() has changed', () => {
+  const codec = keepDigits(anyKind);
+  const text = '{"ids":[1234567890123456800],"exact":1152921504606846976}';
+  const [read] = JSON.parse(text).ids;
+  assert.throws(() => codec.encode({ value: { ids: [BigInt(read)] }, text }), /BigInt\(String/);
+  for (const id of [
+    read,
+    BigInt(String(read)),
+    BigInt(String(read)) + 1n,
+    2n ** 60n,
+    2n ** 61n,
+    8n,
+  ])
+    assert.deepEqual(codec.encode({ value: { ids: [id] }, text }), {
+      kind: 'json',
+      json: { ids: [id] },
+    });
+});

@@ -25,6 +25,8 @@ export interface ReadContext {
   /** Whether a key whose expiry cannot be read is imported without one. */
   readonly dropsUnknownExpiry: boolean;
   readonly allowsIncomplete: boolean;
+  /** Whether the user has named no format, so that input with a second reading must be refused. */
+  readonly isDetected: boolean;
   /** Describes the state of an export, once for each topic. The message is its own topic by default. */
   readonly warn: (message: string, topic?: string) => void;
   /** Records that a field or column is not part of the key, the value or the expiry. */

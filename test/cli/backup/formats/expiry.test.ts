@@ -11,6 +11,7 @@ function read(field: string, text: string, dropsUnknownExpiry = false) {
       totals: new ExportTotals(),
       acceptsEdits: false,
       allowsIncomplete: false,
+      isDetected: true,
       dropsUnknownExpiry,
       nowMs: 0,
       warn: ignore,
