@@ -45,6 +45,10 @@ export interface CapacityLimits {
   readonly promisedBallotsMax: number;
   /** Outcomes of proposals that a replica remembers, in about 10 MiB. */
   readonly cachedOutcomesMax: number;
+  /** Exports of one instant that a replica serves at once. Each adds work to its writes. */
+  readonly viewsMax: number;
+  /** The memory of the earlier records that a replica saves for those exports. */
+  readonly savedRecordBytesMax: number;
   /** Concurrent calls of one client. */
   readonly clientCallsMax: number;
   /** Failed retries that a client may make in one burst. */
@@ -71,6 +75,8 @@ export const defaultCapacity: CapacityLimits = {
   grantorBallotsMax: 1_024,
   promisedBallotsMax: 32 * 1024,
   cachedOutcomesMax: 32 * 1024,
+  viewsMax: 8,
+  savedRecordBytesMax: 256 * 1024 * 1024,
   clientCallsMax: 65_536,
   retryReserve: 200,
 };

@@ -32,6 +32,8 @@ const minimums: Record<keyof CapacityLimits, readonly [atStart: number, inOverlo
   grantorBallotsMax: [1],
   promisedBallotsMax: [2],
   cachedOutcomesMax: [4],
+  viewsMax: [2, 1],
+  savedRecordBytesMax: [1_024 * kibibyte, 512],
   clientCallsMax: [256],
   retryReserve: [16],
 };

@@ -706,7 +706,7 @@ export interface SnapshotResponse {
 
 /** Starts or resumes an export. */
 export interface ExportEntriesRequest {
-  /** The key to resume after; unset to start at the first key. */
+  /** The key to resume after; unset to start at the first key. A resumed export is live. */
   keyForm:
     | //
     /** A number, treated as its decimal text: 7 is the key "7". */
@@ -718,12 +718,16 @@ export interface ExportEntriesRequest {
     /** A binary key. */
     { $case: "rawKey"; value: Buffer }
     | undefined;
+  /** Read each key when the scan reaches it, instead of all keys at one instant. */
+  live?: boolean | undefined;
 }
 
 /** One batch of an export. */
 export interface ExportEntriesResponse {
-  /** The next entries, in key order. */
+  /** The next entries, in key order. An export of one instant of an empty cluster has one empty batch. */
   entries: Entry[];
+  /** Whether the export holds one instant. Check it: nodes up to 1.0.2 omit it, and always export live. */
+  oneInstant?: boolean | undefined;
 }
 
 /** A batch of records to import. */
@@ -3973,7 +3977,7 @@ export const SnapshotResponse: MessageFns<SnapshotResponse> = {
 };
 
 function createBaseExportEntriesRequest(): ExportEntriesRequest {
-  return { keyForm: undefined };
+  return { keyForm: undefined, live: undefined };
 }
 
 export const ExportEntriesRequest: MessageFns<ExportEntriesRequest> = {
@@ -3988,6 +3992,9 @@ export const ExportEntriesRequest: MessageFns<ExportEntriesRequest> = {
       case "rawKey":
         writer.uint32(26).bytes(message.keyForm.value);
         break;
+    }
+    if (message.live !== undefined) {
+      writer.uint32(32).bool(message.live);
     }
     return writer;
   },
@@ -4029,6 +4036,14 @@ export const ExportEntriesRequest: MessageFns<ExportEntriesRequest> = {
             message.keyForm = { $case: "rawKey", value: Buffer.from(reader.bytes()) };
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.live = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4066,18 +4081,22 @@ export const ExportEntriesRequest: MessageFns<ExportEntriesRequest> = {
         break;
       }
     }
+    message.live = object.live ?? undefined;
     return message;
   },
 };
 
 function createBaseExportEntriesResponse(): ExportEntriesResponse {
-  return { entries: [] };
+  return { entries: [], oneInstant: undefined };
 }
 
 export const ExportEntriesResponse: MessageFns<ExportEntriesResponse> = {
   encode(message: ExportEntriesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.entries) {
       Entry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.oneInstant !== undefined) {
+      writer.uint32(16).bool(message.oneInstant);
     }
     return writer;
   },
@@ -4103,6 +4122,14 @@ export const ExportEntriesResponse: MessageFns<ExportEntriesResponse> = {
             message.entries.push(Entry.decode(reader, reader.uint32()));
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.oneInstant = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4121,6 +4148,7 @@ export const ExportEntriesResponse: MessageFns<ExportEntriesResponse> = {
   fromPartial(object: DeepPartial<ExportEntriesResponse>): ExportEntriesResponse {
     const message = createBaseExportEntriesResponse();
     message.entries = object.entries?.map((e) => Entry.fromPartial(e)) || [];
+    message.oneInstant = object.oneInstant ?? undefined;
     return message;
   },
 };
@@ -4387,8 +4415,10 @@ export const ClusterServiceService = {
   /**
    * Streams the newest record of every key in the cluster, in key order, including tombstones. The
    * export contains every write acknowledged by a quorum before the call, or a newer write of the
-   * same key. It is not a point-in-time snapshot: each key is read when the scan reaches it. Fails
-   * with NOT_ENOUGH_REPLICAS if a quorum is unavailable for some keys.
+   * same key. Unless it is `live`, it holds one instant: if a QUORUM write finished before another
+   * began, it never has the second without the first. An export that cannot hold one instant fails
+   * with the cause; discard its responses. Fails with NOT_ENOUGH_REPLICAS if a quorum is unavailable
+   * for some keys.
    */
   exportEntries: {
     path: "/quorate.v1.ClusterService/ExportEntries" as const,
@@ -4453,8 +4483,10 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
   /**
    * Streams the newest record of every key in the cluster, in key order, including tombstones. The
    * export contains every write acknowledged by a quorum before the call, or a newer write of the
-   * same key. It is not a point-in-time snapshot: each key is read when the scan reaches it. Fails
-   * with NOT_ENOUGH_REPLICAS if a quorum is unavailable for some keys.
+   * same key. Unless it is `live`, it holds one instant: if a QUORUM write finished before another
+   * began, it never has the second without the first. An export that cannot hold one instant fails
+   * with the cause; discard its responses. Fails with NOT_ENOUGH_REPLICAS if a quorum is unavailable
+   * for some keys.
    */
   exportEntries: handleServerStreamingCall<ExportEntriesRequest, ExportEntriesResponse>;
   /**
@@ -4559,8 +4591,10 @@ export interface ClusterServiceClient extends Client {
   /**
    * Streams the newest record of every key in the cluster, in key order, including tombstones. The
    * export contains every write acknowledged by a quorum before the call, or a newer write of the
-   * same key. It is not a point-in-time snapshot: each key is read when the scan reaches it. Fails
-   * with NOT_ENOUGH_REPLICAS if a quorum is unavailable for some keys.
+   * same key. Unless it is `live`, it holds one instant: if a QUORUM write finished before another
+   * began, it never has the second without the first. An export that cannot hold one instant fails
+   * with the cause; discard its responses. Fails with NOT_ENOUGH_REPLICAS if a quorum is unavailable
+   * for some keys.
    */
   exportEntries(
     request: ExportEntriesRequest,

@@ -1,9 +1,11 @@
 import { appendFileSync, fstatSync, statSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
+import { QuorateError } from '../../base/quorate-error.ts';
 import { credentialsOf } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
 import type { Warn } from '../../config/source-line.ts';
 import { formatHostPort } from '../../model/node-address.ts';
+import { sleep } from '../../runtime/clock.ts';
 import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import { isStream, replaceFile, syncFile } from '../../runtime/replace-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
@@ -18,6 +20,9 @@ import { countOf, ProgressLine } from '../framework/progress-line.ts';
 import { readOutputPath } from '../framework/readers.ts';
 import { type ClientArgs, type Session, warnTo } from '../framework/session.ts';
 
+const attemptsMax = 3;
+const retryDelayMs = 1_000;
+
 /**
  * `quorate export`: the newest record of every key of the cluster in key order, one line of JSON
  * each. See `export-format.ts`.
@@ -30,17 +35,18 @@ export const exportCommand = defineCommand({
   },
   flags: {
     ...targetFlags,
-    resume: toggle('continue an interrupted export after its last complete line'),
+    live: toggle('read each key when the scan reaches it, instead of all keys at one instant'),
+    resume: toggle('continue an interrupted export after its last complete line; implies --live'),
     discardPartial: toggle('delete the partial file if the export fails, but not if it is killed'),
     metricsFile: optional('record a successful export in this Prometheus text file', String),
   },
   examples: [
     ['$0 export cluster.ndjson', 'the whole cluster, through any node'],
-    ['$0 export cluster.ndjson --resume', 'after an interruption'],
+    ['$0 export cluster.ndjson --resume', 'after an interruption, if one instant is not needed'],
     ['$0 export - | gzip > all.ndjson.gz', 'compressed'],
   ],
   notes:
-    'The export contains every write that a quorum acknowledged before it began. Until it is complete, the file is named <file>.partial. The export fails if any token has too few reachable replicas; continue it later with --resume.',
+    'The export holds one instant, and contains every write that a quorum acknowledged before it began. It fails if it cannot hold one instant, or if any token has too few reachable replicas; an export to a file first tries again from the start. Until it is complete, the file is named <file>.partial.',
   writes: ({ file = '-' }) => file !== '-',
   run: async (args, session) => {
     limitYoungGeneration();
@@ -54,11 +60,11 @@ export const exportCommand = defineCommand({
       session.say(`quorate: ${file} is already complete; nothing was exported`);
       return exitCodes.ok;
     }
-    const isComplete = await session.askOne(args, async (client) => {
-      if (file === '-') return session.list(paced(exportLines(client.exportEntries())));
-      await exportToFile(client, { ...args, file }, session);
-      return true;
-    });
+    const live = args.live || resume;
+    const toStdout = (client: NodeClient): Promise<boolean> =>
+      session.list(paced(exportLines(client.exportEntries(undefined, live), !live)));
+    if (file !== '-') await exportWithRetries({ ...args, file, live }, session);
+    const isComplete = file !== '-' || (await session.askOne(args, toStdout));
     if (!isComplete && closedOutput.signal.aborted) closedOutput.unfinished = 'export';
     if (file === '-') syncFile(process.stdout.fd);
     if (isComplete && metricsFile !== undefined) recordSuccess(metricsFile, warn);
@@ -68,22 +74,37 @@ export const exportCommand = defineCommand({
 
 interface FileArgs extends ClientArgs {
   readonly file: string;
+  readonly live: boolean;
   readonly resume: boolean;
   readonly discardPartial: boolean;
 }
 
+/** A live export resumes by itself. An export of one instant must start again, perhaps on another node. */
+async function exportWithRetries(args: FileArgs, session: Session): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await session.askOne(args, (client) => exportToFile(client, args, session));
+    } catch (error: unknown) {
+      const { retryable, message } = QuorateError.from(error);
+      if (args.live || !retryable || attempt === attemptsMax) throw error;
+      session.say(`quorate: starting the export again after this failure: ${message}`);
+    }
+    await sleep(new SystemClock(), retryDelayMs);
+  }
+}
+
 async function exportToFile(client: NodeClient, args: FileArgs, session: Session): Promise<void> {
-  const { file, resume, discardPartial } = args;
+  const { file, live, resume, discardPartial } = args;
   const clusterId = resume ? (await client.describeCluster()).clusterId : undefined;
   const output = await ExportFile.open(file, resume, { clusterId, mayDiscard: discardPartial });
   try {
-    await exportTo(output, client, await countKeys(client, args.timeout), session.interruption);
-    output.finish(warnTo(session));
+    await exportTo(output, client, args, session.interruption);
+    output.finish(warnTo(session), !live);
     session.say(`quorate: exported ${countOf(output.lines, 'key')} to ${file}`);
   } catch (error: unknown) {
     const kept = `${partialOf(file)} has ${countOf(output.lines, 'key')}`;
     if (discardPartial) output.discard();
-    else session.say(`quorate: ${kept}; run the same command with --resume to continue`);
+    else if (live) session.say(`quorate: ${kept}; run the same command with --resume to continue`);
     throw error;
   } finally {
     output.close();
@@ -116,13 +137,14 @@ function isExport(path: string, exportPath: string): boolean {
 async function exportTo(
   output: ExportFile,
   client: NodeClient,
-  total: number,
+  { live, timeout }: FileArgs,
   interruption: AbortSignal,
 ): Promise<void> {
+  const total = await countKeys(client, timeout);
   const components = { clock: new SystemClock(), stream: process.stderr };
   const progress = new ProgressLine(components, 'export');
   try {
-    for await (const entries of client.exportEntries(output.lastKey)) {
+    for await (const entries of client.exportEntries(output.lastKey, live)) {
       interruption.throwIfAborted();
       output.append(entries);
       progress.show(output.lines, 'keys', Math.min(1, output.lines / Math.max(total, 1)));

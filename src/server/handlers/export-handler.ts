@@ -16,20 +16,24 @@ interface ExportComponents {
   readonly ring: RingView;
 }
 
-/** Streams the newest record of every key. */
+/** Streams the newest record of every key, as of one instant unless the request is live. */
 export async function* exportEntries(
   { ring, coordinator }: ExportComponents,
-  { keyForm }: ExportEntriesRequest,
+  { keyForm, live = keyForm !== undefined }: ExportEntriesRequest,
   clusterId?: string,
   context: StreamContext = {},
   afterSnapshotMs?: number,
 ): AsyncIterable<ExportEntriesResponse> {
   const start = keyForm === undefined ? new Uint8Array() : keyAfter(keyFromWire(keyForm));
-  for await (const records of coordinator.records({ start, end: undefined })) {
+  const pages = live ? coordinator.records({ start, end: undefined }) : coordinator.instant();
+  let isEmpty = true;
+  for await (const records of pages) {
+    isEmpty = false;
     for (const sent of splitPage(records, context)) {
-      yield withLazyEntries({}, () =>
+      yield withLazyEntries({ oneInstant: !live }, () =>
         sent.map((keyed) => entryToWire(keyed, ring.current, clusterId, afterSnapshotMs)),
       );
     }
   }
+  if (isEmpty && !live) yield { entries: [], oneInstant: true };
 }

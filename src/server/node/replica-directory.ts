@@ -1,4 +1,5 @@
 import type { CapacityLimits } from '../../base/capacity-limits.ts';
+import { viewsCapability } from '../peers/identity/handshake.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { ReplicaService } from '../peers/peer-session.ts';
 import type { ReplicaClient, ReplicaDirectory } from '../protocol/ports.ts';
@@ -33,6 +34,11 @@ export class NodeReplicaDirectory implements ReplicaDirectory {
   distanceMs(node: string): number {
     if (node === this.#node) return -1;
     return this.#links.linkTo(node)?.roundTripMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  opensViews(node: string): boolean {
+    const capabilities = this.#links.linkTo(node)?.welcome?.release.capabilities ?? [];
+    return node === this.#node || capabilities.includes(viewsCapability);
   }
 }
 

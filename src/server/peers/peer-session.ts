@@ -1,11 +1,10 @@
 import { type CapacityLimits, capacityOf } from '../../base/capacity-limits.ts';
 import { valueBytesMax } from '../../base/limits.ts';
 import type { RingKeeper } from '../../model/ring.ts';
-import { trafficLists } from '../../model/traffic.ts';
-import { recordBytes, type VersionedValue } from '../../model/versioned-value.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { ReplicaReply, ReplicaRequest, ReplicaStatus } from '../protocol/replica-messages.ts';
+import { replyBytes } from '../protocol/reply-bytes.ts';
 import {
   type FrameChannel,
   type FrameHandlers,
@@ -248,34 +247,6 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
 
 function mayBeLarge({ request }: LinkRequest): boolean {
   const { operation } = request;
-  return operation === 'read-value' || operation === 'read-slice' || operation === 'list';
+  const isSlice = operation === 'read-slice' || operation === 'read-view';
+  return operation === 'read-value' || operation === 'list' || isSlice;
 }
-
-function replyBytes(reply: ReplicaReply): number {
-  switch (reply.outcome) {
-    case 'ok':
-      return recordBytes(noKey, reply.record);
-    case 'prepared':
-      return recordBytes(noKey, reply.record) + recordBytes(noKey, reply.proposal?.record);
-    case 'slice':
-      return reply.records.bytes.length;
-    case 'listed':
-      return sumOf(reply.keys) + sumOf(reply.corrupt.map((key) => ({ key })));
-    case 'changes':
-      return sumOf(reply.changes);
-    case 'proposals':
-      return sumOf(reply.proposals);
-    case 'sample':
-      return sumOf(
-        trafficLists.flatMap((list) => reply[list].counts.map(({ name }) => ({ key: name }))),
-      );
-    default:
-      return recordBytes(noKey, undefined);
-  }
-}
-
-function sumOf(items: readonly { readonly key: Uint8Array; readonly record?: VersionedValue }[]) {
-  return items.reduce((bytes, { key, record }) => bytes + recordBytes(key, record), 0);
-}
-
-const noKey = new Uint8Array();

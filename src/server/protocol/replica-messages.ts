@@ -7,6 +7,7 @@ import type { RepairReply, RepairRequest } from './repair-messages.ts';
 import type { SliceReply, SliceRequest } from './slice-messages.ts';
 import type { TopologyReply, TopologyRequest } from './topology-messages.ts';
 import type { SampleReply, SampleRequest } from './traffic-messages.ts';
+import type { ViewReply, ViewRequest } from './view-messages.ts';
 import type { ChangesReply, WatchPoll } from './watch-messages.ts';
 
 /** Any request to a replica, local or remote. The `*-messages.ts` files define them by feature. */
@@ -33,6 +34,7 @@ type RequestBody =
   | GcRequest
   | LockRequest
   | SampleRequest
+  | ViewRequest
   | {
       /** A placeholder for a request that could not be decoded or encoded. It is always refused. */
       readonly operation: 'unreadable';
@@ -61,6 +63,7 @@ export type ReplicaReply =
   | GcReply
   | LockReply
   | SampleReply
+  | ViewReply
   | {
       /** Certainly nothing was stored. */
       readonly outcome: 'refused';

@@ -17,6 +17,7 @@ import { KeyAcceptor, type StoreRequest } from './key-acceptor.ts';
 import { queueForDisk, type Respond } from './queue-for-disk.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import { ReplicaReads } from './replica-reads.ts';
+import { ReplicaViews } from './replica-views.ts';
 import { heldBytes, ReplicaWrites } from './replica-writes.ts';
 import { RequestRouter, type RouteResult } from './request-router.ts';
 import { isFencedOff, tokensOf } from './ring-fence.ts';
@@ -36,6 +37,7 @@ export class Replica {
   readonly #router: RequestRouter;
   readonly #leases: AdvisoryLeaseTable;
   readonly #waitingKeys: WaitingKeys;
+  readonly #views: ReplicaViews;
   /** Resolves when the writes that were in flight at the last token move are durable. */
   #flushBarrier: Promise<void> | undefined;
   #status: ReplicaStatus = { servesReads: true, takesWrites: true };
@@ -48,7 +50,9 @@ export class Replica {
     const acceptor = new KeyAcceptor(context, reads, admission, (store) => this.#handleOne(store));
     this.#context = context;
     this.#writes = writes;
-    this.#router = new RequestRouter(context, { reads, writes, acceptor }, status);
+    const views = new ReplicaViews(context);
+    this.#views = views;
+    this.#router = new RequestRouter(context, { reads, writes, acceptor, views }, status);
     this.#leases = new AdvisoryLeaseTable(context.clock, context.failures, context.capacity);
     this.#waitingKeys = new WaitingKeys(context.diskQueue);
     context.ring.onChange((ring, before) => {
@@ -65,12 +69,14 @@ export class Replica {
   }
 
   /**
-   * Handles requests that arrived together. Calls `respond` once for each, with its index:
+   * Handles requests that arrived together. Calls `send` once for each, with its index:
    * synchronously for single-key reads that are not deferred, and for writes once they are durable.
+   * The start of an export delays all replies; see {@link ReplicaViews}.
    *
    * @param deadlineMs the latest deadline of the requests, in monotonic time.
    */
-  handle(requests: readonly ReplicaRequest[], respond: Respond, deadlineMs = Infinity): void {
+  handle(requests: readonly ReplicaRequest[], send: Respond, deadlineMs = Infinity): void {
+    const respond: Respond = (index, reply) => this.#views.send(send, index, reply);
     if (!this.#context.diskQueue.isFull) return this.#handleNow(requests, respond);
     const batch = { requests, deadlineMs };
     queueForDisk(this.#context, this.#waitingKeys, batch, respond, this.#handleNow.bind(this));

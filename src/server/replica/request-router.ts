@@ -16,6 +16,7 @@ import type { KeyAcceptor } from './key-acceptor.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import { isCorruptionError, type ReplicaReadRequest, type ReplicaReads } from './replica-reads.ts';
 import { ReplicaSlices } from './replica-slices.ts';
+import type { ReplicaViews } from './replica-views.ts';
 import type { ReplicaWrites } from './replica-writes.ts';
 
 /** A reply, now or later; `undefined` for an admitted write, which the caller applies in a batch. */
@@ -29,6 +30,7 @@ interface Handlers {
   readonly reads: ReplicaReads;
   readonly writes: ReplicaWrites;
   readonly acceptor: KeyAcceptor;
+  readonly views: ReplicaViews;
 }
 
 /**
@@ -64,7 +66,7 @@ export class RequestRouter {
 
   #dispatch(request: FencedRequest): RouteResult {
     const context = this.#context;
-    const { reads, writes, acceptor } = this.#handlers;
+    const { reads, writes, acceptor, views } = this.#handlers;
     switch (request.operation) {
       case 'read-value':
       case 'read-version':
@@ -90,6 +92,12 @@ export class RequestRouter {
         return this.#slices.list(request);
       case 'read-slice':
         return this.#slices.read(request);
+      case 'read-view':
+        return this.#slices.read(request, views);
+      case 'open-view':
+      case 'keep-view':
+      case 'close-view':
+        return views.handle(request);
       case 'digest':
         return context.sharedDigests.handle(request);
       case 'watch':

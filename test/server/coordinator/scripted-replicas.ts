@@ -61,6 +61,7 @@ export class ScriptedReplicas {
     };
     const dirty = { mark: async (target: string) => void this.marked.push(target) };
     this.coordinator = new Coordinator({
+      opensViews: () => true,
       failures: neverFailing,
       ...contextOf(this.host),
       mode,

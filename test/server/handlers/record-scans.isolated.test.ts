@@ -15,7 +15,7 @@ for (const method of ['exportEntries', 'listEntries'] as const) {
       const value = { kind: 'json', bytes: Buffer.from(JSON.stringify(json)) } as const;
       await cluster.time.settle(cluster.startWrite('replica0', 7, value, 'ALL', 2_000));
       const handle = handlersOf(cluster, 'replica0')[method];
-      const request = { keyForm: undefined, limit: 0, pageToken: Buffer.alloc(0) };
+      const request = { keyForm: undefined, live: true, limit: 0, pageToken: Buffer.alloc(0) };
       return async (context: StreamContext = {}) => {
         const scan = (async function* (): AsyncGenerator<{ readonly entries: Entry[] }> {
           yield* handle(request, context);

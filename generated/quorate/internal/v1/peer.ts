@@ -437,7 +437,10 @@ export interface PeerRequest {
     | undefined;
   /** A set of tokens as a 256-bit bitmap. Token 0 is the lowest bit of the first byte. */
   tokens: Buffer;
-  /** Identifies a copy request, a GC round, an advisory lease, a forwarded lock call or a sample. */
+  /**
+   * Identifies a copy request, a GC round, an advisory lease, a forwarded lock call, a sample or a
+   * view.
+   */
   round: bigint;
   /** The GC round's new threshold as an HLC timestamp, or a ballot for the round's outcome. */
   clock: bigint;
@@ -604,6 +607,17 @@ export const PeerRequest_Operation = {
   POLL_SAMPLE: 44,
   /** END_SAMPLE - End the traffic sample `round`, and return its counts. */
   END_SAMPLE: 45,
+  /**
+   * OPEN_VIEW - Open the view `round` of the current records, and hold back all other replies for up to
+   * 500 ms. The view operations need the capability `views`; see docs/adr/0033-export-instant.md.
+   */
+  OPEN_VIEW: 46,
+  /** KEEP_VIEW - Release the held replies, and keep the view `round` from `key` on for another 30 s. */
+  KEEP_VIEW: 47,
+  /** CLOSE_VIEW - Drop the view `round`. */
+  CLOSE_VIEW: 48,
+  /** READ_VIEW - Like OPERATION_READ_SLICE, but read the view `round`. */
+  READ_VIEW: 49,
 } as const;
 
 export type PeerRequest_Operation = typeof PeerRequest_Operation[keyof typeof PeerRequest_Operation];
@@ -653,6 +667,10 @@ export namespace PeerRequest_Operation {
   export type RELEASE_LOCK = typeof PeerRequest_Operation.RELEASE_LOCK;
   export type POLL_SAMPLE = typeof PeerRequest_Operation.POLL_SAMPLE;
   export type END_SAMPLE = typeof PeerRequest_Operation.END_SAMPLE;
+  export type OPEN_VIEW = typeof PeerRequest_Operation.OPEN_VIEW;
+  export type KEEP_VIEW = typeof PeerRequest_Operation.KEEP_VIEW;
+  export type CLOSE_VIEW = typeof PeerRequest_Operation.CLOSE_VIEW;
+  export type READ_VIEW = typeof PeerRequest_Operation.READ_VIEW;
 }
 
 /** The result of a LockService call. */
@@ -945,7 +963,11 @@ export interface PeerReply {
     | LockResult
     | undefined;
   /** The counts of a traffic sample. */
-  sample: TrafficSample | undefined;
+  sample:
+    | TrafficSample
+    | undefined;
+  /** `open`, or the reason why the replica does not have the view. */
+  viewState?: string | undefined;
 }
 
 /** Reply types. */
@@ -1012,6 +1034,8 @@ export const PeerReply_Outcome = {
   LOCK: 29,
   /** SAMPLE - The counts of a traffic sample are in `sample`. */
   SAMPLE: 30,
+  /** VIEW - The state of a view is in `view_state`. */
+  VIEW: 31,
 } as const;
 
 export type PeerReply_Outcome = typeof PeerReply_Outcome[keyof typeof PeerReply_Outcome];
@@ -1048,6 +1072,7 @@ export namespace PeerReply_Outcome {
   export type BATCH = typeof PeerReply_Outcome.BATCH;
   export type LOCK = typeof PeerReply_Outcome.LOCK;
   export type SAMPLE = typeof PeerReply_Outcome.SAMPLE;
+  export type VIEW = typeof PeerReply_Outcome.VIEW;
 }
 
 /** The client requests that one node has received during a sample. */
@@ -5018,6 +5043,7 @@ function createBasePeerReply(): PeerReply {
     succeeded: Buffer.alloc(0),
     lock: undefined,
     sample: undefined,
+    viewState: undefined,
   };
 }
 
@@ -5091,6 +5117,9 @@ export const PeerReply: MessageFns<PeerReply> = {
     }
     if (message.sample !== undefined) {
       TrafficSample.encode(message.sample, writer.uint32(170).fork()).join();
+    }
+    if (message.viewState !== undefined) {
+      writer.uint32(178).string(message.viewState);
     }
     return writer;
   },
@@ -5276,6 +5305,14 @@ export const PeerReply: MessageFns<PeerReply> = {
             message.sample = TrafficSample.decode(reader, reader.uint32());
             continue;
           }
+          case 22: {
+            if (tag !== 178) {
+              break;
+            }
+
+            message.viewState = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5330,6 +5367,7 @@ export const PeerReply: MessageFns<PeerReply> = {
     message.sample = (object.sample !== undefined && object.sample !== null)
       ? TrafficSample.fromPartial(object.sample)
       : undefined;
+    message.viewState = object.viewState ?? undefined;
     return message;
   },
 };

@@ -11,7 +11,8 @@
  *
  * `total.afterSnapshot` is the time of the exporting node's latest snapshot, hashed in the same way.
  * It shows that the export is newer than that snapshot. Unlike the time of the export itself, it
- * leaves repeated exports of the same data identical.
+ * leaves repeated exports of the same data identical. `total.oneInstant` says whether all records
+ * were read as of one instant.
  */
 import { hash } from 'node:crypto';
 import type { EntryResult } from '../../../client/transport/responses.ts';
@@ -131,18 +132,19 @@ export class ExportTotals {
   }
 
   /** Adds the total to the last line; `line` is `undefined` for an empty export. */
-  formatLastLine(line: string | undefined): string {
+  formatLastLine(line: string | undefined, oneInstant: boolean): string {
     const { records, sum } = this.#found;
     const checksum = BigInt.asUintN(64, sum).toString(16).padStart(checksumDigits, '0');
     const fields: Fields = line === undefined ? { format: exportFormat } : JSON.parse(line);
     const afterSnapshot = this.#afterSnapshotMs && formatHashed(String(this.#afterSnapshotMs));
-    return JSON.stringify({ ...fields, total: { records, checksum, afterSnapshot } });
+    return JSON.stringify({ ...fields, total: { records, checksum, afterSnapshot, oneInstant } });
   }
 }
 
 /** The lines of a complete export. */
 export async function* exportLines(
   batches: AsyncIterable<readonly EntryResult[]> | Iterable<readonly EntryResult[]>,
+  isInstant = false,
 ): AsyncIterable<string> {
   const totals = new ExportTotals();
   let last: string | undefined;
@@ -152,7 +154,7 @@ export async function* exportLines(
       last = totals.formatLine(entry);
     }
   }
-  yield totals.formatLastLine(last);
+  yield totals.formatLastLine(last, isInstant);
 }
 
 function parseChecksum(text: unknown): bigint {

@@ -34,8 +34,10 @@ const bounds: Partial<Record<keyof Handlers, (request: never) => unknown>> = {
     pageToken: Buffer.from(request.pageToken.subarray(0, keyBytesMax + 1)),
   }),
   exportEntries: (request: ExportEntriesRequest): ExportEntriesRequest => {
-    if (request.keyForm !== undefined) keyFromWire(request.keyForm);
-    return request;
+    if (request.keyForm === undefined) return request;
+    keyFromWire(request.keyForm);
+    if (request.live !== false) return request;
+    throw QuorateError.invalid('live', 'a resumed export is always live: omit the key, or live');
   },
   snapshot: (request: SnapshotRequest): SnapshotRequest => {
     if (request.directory.length <= pathLengthMax) return request;

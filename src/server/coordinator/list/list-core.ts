@@ -122,6 +122,8 @@ export interface ComparedKey {
   readonly key: Uint8Array;
   /** Set only if all of them hold this version. */
   readonly record: PackedRecord | undefined;
+  /** The record with the highest version. It lacks its value if it came from an outline. */
+  readonly newest: PackedRecord | undefined;
   /** By node. Omits replicas whose record is missing or corrupt. */
   readonly versions: ReadonlyMap<string, Version>;
   /** The replicas whose record is corrupt. */
@@ -160,6 +162,7 @@ export function compareSlices(
     .map(([mapKey, holders]) => {
       const versions = new Map([...holders].map(([node, { version }]) => [node, version]));
       const [record] = holders.values();
+      const [newest] = [...holders.values()].sort((a, b) => compareVersions(b.version, a.version));
       const [first, ...others] = versions.values();
       const isUnanimous =
         holders.size === slices.size && others.every((one) => compareVersions(one, first) === 0);
@@ -167,6 +170,7 @@ export function compareSlices(
       return {
         key,
         record: isUnanimous ? record : undefined,
+        newest,
         versions,
         corrupt: corrupt.get(mapKey) ?? [],
       };

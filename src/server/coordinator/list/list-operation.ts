@@ -85,10 +85,10 @@ export class ListOperation {
 
   /** Reads the next page, coalescing identical reads. Errors are returned, not thrown. */
   #read(range: KeyRange): Promise<Page | QuorateError> {
-    const { isKeysOnly, isReverse, level, omits } = this.#query;
+    const { isKeysOnly, isReverse, level, omits, view } = this.#query;
     const keys = this.#pageKeys;
     const bounds = [range.start, range.end].map((key) => key && bytesToMapKey(key));
-    const name = JSON.stringify([...bounds, keys, isKeysOnly, isReverse, level, omits]);
+    const name = JSON.stringify([...bounds, keys, isKeysOnly, isReverse, level, omits, `${view}`]);
     return this.#context.openLists.joined.run(name, () => this.#reader.read(range, keys));
   }
 }

@@ -52,6 +52,7 @@ export const replyTags = {
   succeeded: bytes(19),
   lock: bytes(20),
   sample: bytes(21),
+  viewState: bytes(22),
 } as const;
 
 export const recordTags = {

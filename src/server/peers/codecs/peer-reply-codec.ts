@@ -18,6 +18,7 @@ import {
 import type { SliceReply } from '../../protocol/slice-messages.ts';
 import type { RingVote } from '../../protocol/topology-messages.ts';
 import type { SampleReply } from '../../protocol/traffic-messages.ts';
+import type { ViewReply } from '../../protocol/view-messages.ts';
 import { replyTags } from './field-tags.ts';
 import type { LinkReply } from './frames.ts';
 import { readLockResult, writeLockResult } from './lock-codec.ts';
@@ -87,6 +88,7 @@ function writeRare(writer: BinaryWriter, reply: ReplicaReply): void {
   else if (reply.outcome === 'gc-vote') writer.uint32(replyTags.versionClock).fixed64(reply.ballot);
   else if (reply.outcome === 'digested') writeDigests(writer, reply.digests);
   else if (reply.outcome === 'sample') writeSample(writer.uint32(replyTags.sample), reply);
+  else if (reply.outcome === 'view') writer.uint32(replyTags.viewState).string(reply.state);
   else if (reply.outcome === 'lock') {
     writeLockResult(writer.uint32(replyTags.lock), reply);
   } else if (reply.outcome === 'batch') {
@@ -220,6 +222,7 @@ interface RareReply {
   succeeded: Uint8Array;
   lock: LockReply | undefined;
   sample: SampleReply | undefined;
+  viewState: ViewReply['state'];
   readonly digests: RangeDigest[];
 }
 
@@ -239,6 +242,7 @@ function noRareReply(): RareReply {
     succeeded: noBytes,
     lock: undefined,
     sample: undefined,
+    viewState: 'unknown',
     digests: [],
   };
 }
@@ -263,6 +267,7 @@ function readFeaturePart(tag: number, reader: PeerReader, rare: RareReply): void
   else if (tag === replyTags.succeeded) rare.succeeded = reader.bytes();
   else if (tag === replyTags.lock) rare.lock = readLockResult(reader);
   else if (tag === replyTags.sample) rare.sample = readSample(reader);
+  else if (tag === replyTags.viewState) rare.viewState = reader.string() as ViewReply['state'];
   else if (tag === replyTags.digests) rare.digests.push(readDigest(reader));
   else reader.skip(tag & 7, tag >>> 3);
 }
@@ -285,6 +290,8 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
     case PeerReply_Outcome.SAMPLE:
       check(rare.sample !== undefined, 'a sample reply without counts');
       return rare.sample;
+    case PeerReply_Outcome.VIEW:
+      return { outcome: 'view', state: rare.viewState };
     case PeerReply_Outcome.COMPARED:
       return { outcome: 'compared', differences };
     case PeerReply_Outcome.CHANGES:
@@ -340,6 +347,7 @@ const outcomes = {
   batch: PeerReply_Outcome.BATCH,
   lock: PeerReply_Outcome.LOCK,
   sample: PeerReply_Outcome.SAMPLE,
+  view: PeerReply_Outcome.VIEW,
 } as const;
 
 function outcomeOf(reply: ReplicaReply): number {

@@ -22,6 +22,7 @@ import {
 } from '../../../model/versioned-value.ts';
 import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import type { KeyedProposal, Proposal } from '../../protocol/paxos-messages.ts';
+import { visitMerged } from '../tables/merged-visit.ts';
 import { type Entry, type RangeSlice, scanTable, type Tables } from '../tables/tables.ts';
 import { CorruptKeys } from './corrupt-keys.ts';
 import { NewestClock } from './newest-clock.ts';
@@ -30,13 +31,14 @@ import { decodeRecord, decodeVersion, encodeRecord, isIntact } from './record-fo
 import { RecordWriter } from './record-writer.ts';
 import type { RecordWalk, Storage } from './storage.ts';
 import { VersionCache } from './version-cache.ts';
-import { visitRecords } from './visit-records.ts';
+import { noRecord, savedRows, visitRecords } from './visit-records.ts';
 
 /**
  * Implements {@link Storage} on top of {@link Tables}. Every change to a record goes through
  * {@link RecordWriter}.
  */
 export class DurableStorage implements Storage {
+  beforeChange: Storage['beforeChange'];
   readonly #tables: Tables;
   readonly #known = new VersionCache(knownKeysMax);
   readonly #newestClock: NewestClock;
@@ -96,6 +98,7 @@ export class DurableStorage implements Storage {
   }
 
   applyBatch(records: readonly KeyedRecord[], isFlushed = false): Promise<readonly Version[]> {
+    if (this.beforeChange) for (const { key } of records) this.beforeChange?.(key);
     return this.#writer.applyBatch(records, isFlushed);
   }
 
@@ -142,7 +145,7 @@ export class DurableStorage implements Storage {
   }
 
   visit(
-    { range, isReverse, keysMax }: RecordWalk,
+    { range, isReverse, keysMax, saved }: RecordWalk,
     isWanted: (key: Uint8Array, unverified: Uint8Array) => boolean,
     visit: (key: Uint8Array, record: Uint8Array) => boolean,
   ): Uint8Array | undefined {
@@ -150,14 +153,17 @@ export class DurableStorage implements Storage {
     let [keysLeft, last]: [number, Uint8Array | undefined] = [keysMax, undefined];
     const visitRow = (key: Uint8Array, record: Uint8Array) => {
       let isDone = --keysLeft <= 0;
-      if (isWanted(key, record) && !this.corrupt.has(key)) {
+      if (record !== noRecord && isWanted(key, record) && !this.corrupt.has(key)) {
         if (!isIntact(key, record)) corrupt.push(key);
         else if (!visit(key, record)) isDone = true;
       }
       if (isDone) last = key;
       return !isDone;
     };
-    visitRecords(this.#tables, this.#writer.unapplied, range, isReverse, visitRow);
+    const visitCurrent = (visitOne: typeof visit) =>
+      visitRecords(this.#tables, this.#writer.unapplied, range, isReverse, visitOne);
+    if (saved === undefined) visitCurrent(visitRow);
+    else visitMerged(savedRows(saved, range, isReverse), visitCurrent, isReverse, visitRow);
     for (const key of corrupt) this.corrupt.report(key);
     return last;
   }
@@ -207,6 +213,7 @@ export class DurableStorage implements Storage {
   }
 
   remove(keyed: readonly KeyedVersion[]): Promise<void> {
+    for (const { key } of keyed) this.beforeChange?.(key);
     return this.#writer.replace(keyed, () => undefined);
   }
 

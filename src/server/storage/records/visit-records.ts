@@ -2,6 +2,7 @@ import { compareBytes, mapKeyToBytes } from '../../../base/bytes.ts';
 import { isWithin, type KeyRange } from '../../../model/key-range.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { type NewerEntry, visitMerged } from '../tables/merged-visit.ts';
+import { entriesWithin, type SortedMap } from '../tables/sorted-map.ts';
 import type { Tables } from '../tables/tables.ts';
 import { encodeRecord } from './record-format.ts';
 
@@ -24,4 +25,17 @@ export function visitRecords(
     .map(({ key, record }): NewerEntry => [key, encodeRecord(key, record)]);
   const visitOlder = (visitRow: typeof visit) => tables.visit('data', range, isReverse, visitRow);
   visitMerged(newer.values(), visitOlder, isReverse, visit);
+}
+
+/** The row of a key that was absent. Unlike a deletion, it counts against the limit of a scan. */
+export const noRecord: Uint8Array = new Uint8Array();
+
+/** The rows of `RecordWalk.saved`, as an overlay. */
+export function* savedRows(
+  saved: SortedMap<string>,
+  range: KeyRange,
+  isReverse: boolean,
+): Iterator<NewerEntry> {
+  for (const [key, row] of entriesWithin(saved, range, isReverse))
+    yield [key, row === '' ? noRecord : mapKeyToBytes(row)];
 }

@@ -1,0 +1,33 @@
+import { trafficLists } from '../../model/traffic.ts';
+import { recordBytes, type VersionedValue } from '../../model/versioned-value.ts';
+import type { ReplicaReply } from './replica-messages.ts';
+
+const noKey = new Uint8Array();
+
+/** The size of the keys and records that a reply carries. */
+export function replyBytes(reply: ReplicaReply): number {
+  switch (reply.outcome) {
+    case 'ok':
+      return recordBytes(noKey, reply.record);
+    case 'prepared':
+      return recordBytes(noKey, reply.record) + recordBytes(noKey, reply.proposal?.record);
+    case 'slice':
+      return reply.records.bytes.length;
+    case 'listed':
+      return sumOf(reply.keys) + sumOf(reply.corrupt.map((key) => ({ key })));
+    case 'changes':
+      return sumOf(reply.changes);
+    case 'proposals':
+      return sumOf(reply.proposals);
+    case 'sample':
+      return sumOf(
+        trafficLists.flatMap((list) => reply[list].counts.map(({ name }) => ({ key: name }))),
+      );
+    default:
+      return recordBytes(noKey, undefined);
+  }
+}
+
+function sumOf(items: readonly { readonly key: Uint8Array; readonly record?: VersionedValue }[]) {
+  return items.reduce((bytes, { key, record }) => bytes + recordBytes(key, record), 0);
+}

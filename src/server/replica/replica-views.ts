@@ -1,0 +1,198 @@
+/**
+ * The replica's side of an export. A **view** is the replica's records as they were when the view
+ * opened: the current records, overlaid with the earlier record of each key that has changed since.
+ *
+ * Views alone do not make one instant, because they open at different times. A client could finish a
+ * write on replicas whose views are open, and then start another on replicas whose views are not. So
+ * a replica also holds back its replies until the coordinator has stopped waiting for views. It keeps
+ * executing requests, so to every other protocol this **hold** is only a network delay.
+ *
+ * Invariant: a view has every record that the replica reported before the view opened, and no record
+ * that arrived later. Dropping a view is always safe: the export reads other replicas, or
+ * fails. See docs/adr/0033-export-instant.md.
+ */
+import { bytesToMapKey } from '../../base/bytes.ts';
+import { capacityOf } from '../../base/capacity-limits.ts';
+import { RecentMap } from '../../base/recent-map.ts';
+import { readClock, type Timer } from '../../runtime/clock.ts';
+import { memoryBudget } from '../../runtime/resource-limits.ts';
+import type { GcThresholds } from '../protocol/gc-thresholds.ts';
+import type { ReplicaReply } from '../protocol/replica-messages.ts';
+import { replyBytes } from '../protocol/reply-bytes.ts';
+import {
+  type ViewFault,
+  type ViewReply,
+  type ViewRequest,
+  viewFaults,
+} from '../protocol/view-messages.ts';
+import { encodeRecord } from '../storage/records/record-format.ts';
+import { emptySortedMap, type SortedMap } from '../storage/tables/sorted-map.ts';
+import type { Respond } from './queue-for-disk.ts';
+import type { ReplicaContext } from './replica-context.ts';
+
+export interface View {
+  /** The earlier records of the changed keys from `start` on; see `RecordWalk.saved`. */
+  readonly saved: SortedMap<string>;
+  /** Later thresholds could hide a tombstone, and let another view's older value win. */
+  readonly thresholds: GcThresholds;
+  /** The map key up to which the export has read. */
+  start: string;
+  savedBytes: number;
+  expiry: Timer;
+}
+
+interface Hold {
+  readonly id: bigint;
+  readonly sinceMs: number;
+  readonly replies: (readonly [respond: Respond, index: number, reply: ReplicaReply])[];
+  bytes: number;
+}
+
+const holdMsMax = 500;
+/** After a hold, replies flow for this many times its duration, however often exports start. */
+const restFactor = 9;
+/** How long a view lasts without a `keep-view`. */
+const idleMsMax = 30_000;
+/** The heap that a saved record takes besides the characters of its two strings. */
+const savedOverheadBytes = 96;
+
+export class ReplicaViews {
+  readonly #context: ReplicaContext;
+  readonly #views = new Map<bigint, View>();
+  readonly #faults = new RecentMap<ViewFault>(64);
+  #hold: Hold | undefined;
+  #restUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: ReplicaContext) {
+    this.#context = context;
+    context.storage.corrupt.onFound(() => this.#dropAll('corrupt'));
+    context.ring.onChange((ring, before) => {
+      if (ring.lastMove !== before.lastMove) this.#dropAll('moved');
+    });
+  }
+
+  /** The view, unless it was dropped or has freed the saved records of keys from `start` on. */
+  get(id: bigint, start: Uint8Array): View | undefined {
+    const view = this.#views.get(id);
+    return view && bytesToMapKey(start) >= view.start ? view : undefined;
+  }
+
+  /** The reply that says why there is no such view. */
+  refusal(id: bigint): ViewReply {
+    return { outcome: 'view', state: this.#faults.get(`${id}`) ?? 'unknown' };
+  }
+
+  /** Passes a reply on, now or at the end of the hold. */
+  send(respond: Respond, index: number, reply: ReplicaReply): void {
+    const hold = this.#hold;
+    if (hold === undefined || reply.outcome === 'view') return respond(index, reply);
+    hold.replies.push([respond, index, reply]);
+    hold.bytes += replyBytes(reply);
+    // The backpressure of peer links cannot see held replies.
+    if (hold.bytes > capacityOf(this.#context).linkBytesMax) this.#drop(hold.id, 'slow');
+  }
+
+  handle({ operation, round: id, key }: ViewRequest): ViewReply {
+    if (operation === 'open-view') return { outcome: 'view', state: this.#open(id) };
+    if (operation === 'close-view') this.#close(id);
+    const view = this.#views.get(id);
+    if (view === undefined) return this.refusal(id);
+    this.#release(id);
+    view.expiry.cancel();
+    view.expiry = this.#context.clock.schedule(idleMsMax, () => this.#drop(id, 'abandoned'));
+    const start = bytesToMapKey(key);
+    if (start > view.start) view.start = start;
+    view.saved.editRange('', start, false, (mapKey, row) => {
+      view.savedBytes -= bytesOf(mapKey, row);
+      return { delete: true };
+    });
+    return { outcome: 'view', state: 'open' };
+  }
+
+  #open(id: bigint): ViewReply['state'] {
+    const { bootstrap, clock, gcThresholds, storage } = this.#context;
+    // In these states, the stored records may be older than some that the replica has reported.
+    if (storage.corrupt.size > 0) return 'corrupt';
+    if (storage.proposals.doubtedCount > 0 || bootstrap.hasBlockedTokens) return 'recovering';
+    const sinceMs = clock.monotonicMs();
+    const isResting = this.#hold !== undefined || sinceMs < this.#restUntilMs;
+    if (isResting || this.#views.size >= capacityOf(this.#context).viewsMax) return 'busy';
+    this.#hold = { id, sinceMs, replies: [], bytes: 0 };
+    this.#views.set(id, {
+      saved: emptySortedMap(),
+      thresholds: gcThresholds.durable,
+      start: '',
+      savedBytes: 0,
+      expiry: clock.schedule(holdMsMax, () => this.#drop(id, 'slow')),
+    });
+    storage.beforeChange = (key) => this.#save(key);
+    return 'open';
+  }
+
+  /** Ends the view's hold asynchronously, because a call into the replica must deliver no earlier reply. */
+  #release(id: bigint): void {
+    void Promise.resolve().then(() => {
+      const hold = this.#hold;
+      if (hold?.id !== id) return;
+      const { monotonicMs: nowMs, realtimeMs: clockMs } = readClock(this.#context.clock);
+      this.#hold = undefined;
+      this.#restUntilMs = nowMs + restFactor * Math.min(nowMs - hold.sinceMs, holdMsMax);
+      // A batch of replies carries the clock of its first, so an old reading would look like clock skew.
+      for (const [respond, index, reply] of hold.replies)
+        respond(index, reply.outcome === 'ok' ? { ...reply, clockMs } : reply);
+    });
+  }
+
+  #save(key: Uint8Array): void {
+    const mapKey = bytesToMapKey(key);
+    let row: string | undefined;
+    let totalBytes = 0;
+    for (const view of this.#views.values()) {
+      if (mapKey >= view.start && !view.saved.has(mapKey)) {
+        row ??= this.#rowOf(key);
+        if (row === undefined) return this.#dropAll('corrupt');
+        view.saved.set(mapKey, row);
+        view.savedBytes += bytesOf(mapKey, row);
+      }
+      totalBytes += view.savedBytes;
+    }
+    const { savedRecordBytesMax } = capacityOf(this.#context);
+    if (totalBytes <= memoryBudget(savedRecordBytesMax, this.#context.memoryBytes)) return;
+    const [largest] = [...this.#views].sort(
+      ([, left], [, right]) => right.savedBytes - left.savedBytes,
+    );
+    if (largest !== undefined) this.#drop(largest[0], 'too-large');
+  }
+
+  /** `undefined` if the record cannot be read. The write that follows reports that itself. */
+  #rowOf(key: Uint8Array): string | undefined {
+    try {
+      const record = this.#context.storage.view(key);
+      return record === undefined ? '' : bytesToMapKey(encodeRecord(key, record));
+    } catch {
+      return undefined;
+    }
+  }
+
+  #dropAll(fault: ViewFault): void {
+    for (const id of this.#views.keys()) this.#drop(id, fault);
+  }
+
+  #drop(id: bigint, fault: ViewFault): void {
+    if (!this.#views.has(id)) return;
+    this.#close(id);
+    this.#faults.set(`${id}`, fault);
+    this.#context.logger.info('this node left an export', { reason: viewFaults[fault] });
+  }
+
+  #close(id: bigint): void {
+    this.#release(id);
+    this.#views.get(id)?.expiry.cancel();
+    this.#views.delete(id);
+    if (this.#views.size === 0) this.#context.storage.beforeChange = undefined;
+  }
+}
+
+function bytesOf(mapKey: string, row: string): number {
+  return savedOverheadBytes + mapKey.length + row.length;
+}
