@@ -21,6 +21,7 @@ import {
   stepsToRun,
   summarizeSteps,
 } from './scenarios/backup-plan.ts';
+import { overwriteKeys } from './scenarios/overwrite-keys.ts';
 import { type Cluster, requireBuild, startCluster, thisBuild } from './servers/cluster.ts';
 import { usageOf } from './servers/node-usage.ts';
 
@@ -32,6 +33,7 @@ new cluster. Values have 100 bytes, and the CLI has a 256 MB heap. Memory is pea
   --keys N[,N]    numbers of keys; 100000,1000000
   --steps A,B     ${stepNames.join(', ')}; all of these. A step that only produces the
                   input of a chosen step runs as rarely as possible and is not reported.
+  --writers N     callers that overwrite random keys during the export; 0
   --rounds N      measurements per row, each on new clusters; 1
   --baseline DIR  also measure the built checkout in DIR, with its own CLI and nodes; repeatable
   --json          print the result as JSON
@@ -44,6 +46,7 @@ Builds take turns, in reverse order every second round. Figures are medians over
 interface BuildRun extends Pick<StepSample, 'keys' | 'build' | 'round'> {
   readonly csv: string;
   readonly backup: string;
+  readonly writers: number;
 }
 
 const nameOf = (build: string) => (build === thisBuild ? 'this build' : basename(build));
@@ -57,6 +60,7 @@ const columns: readonly Column<StepResult>[] = [
   { head: 'server CPU s', cell: ({ serverCpuSeconds }) => serverCpuSeconds, digits: 1 },
   { head: 'CLI MB', cell: ({ cliBytes }) => cliBytes / 1e6 },
   { head: 'largest node MB', cell: ({ nodeBytes }) => nodeBytes / 1e6 },
+  { head: 'slowest put ms', cell: ({ slowestPutMs }) => slowestPutMs },
 ];
 
 /** The field of a step's JSON output that counts the keys. */
@@ -67,6 +71,7 @@ const sampleEveryMs = 100;
 const options = {
   keys: { type: 'string', default: '100000,1000000' },
   steps: { type: 'string', default: stepNames.join(',') },
+  writers: { type: 'string', default: '0' },
   rounds: { type: 'string', default: '1' },
   baseline: { type: 'string', multiple: true },
   json: { type: 'boolean' },
@@ -76,6 +81,7 @@ await runMain(help, options, async (values, { signal }) => {
   const sizes = readNumbers(values.keys, '--keys', 100_000_000);
   const chosen = readChoices(values.steps, stepNames, '--steps');
   const rounds = readWholeNumber(values.rounds, '--rounds', 1, 20);
+  const writers = readWholeNumber(values.writers, '--writers', 0, 4_096);
   const builds = [thisBuild, ...new Set(values.baseline?.map((path) => resolve(path)))];
   for (const build of builds) requireBuild(build);
   const samples: StepSample[] = [];
@@ -84,7 +90,7 @@ await runMain(help, options, async (values, { signal }) => {
     await pipeline(csvLines(keys), createWriteStream(csv), { signal });
     const runs = builds.map((build) => {
       const backup = join(mkdtempSync(join(folder, 'export-')), 'backup.ndjson');
-      return { keys, build, csv, backup };
+      return { keys, build, csv, backup, writers };
     });
     for (let round = 1; round <= rounds; round++) {
       for (const run of round % 2 === 0 ? [...runs].reverse() : runs) {
@@ -124,11 +130,15 @@ async function measureBuild(
 }
 
 async function measureStep(
-  { clock, signal }: RunScope,
+  scope: RunScope,
   cluster: Cluster,
-  { keys, build, round, csv, backup }: BuildRun,
+  { keys, build, round, csv, backup, writers }: BuildRun,
   step: StepName,
 ): Promise<StepSample> {
+  const { clock, signal } = scope;
+  const load = { writers, keys, value: 'y'.repeat(valueBytes) };
+  const isLoaded = step === 'export' && writers > 0;
+  const stopLoad = isLoaded ? await overwriteKeys(scope, cluster, load) : undefined;
   const command = {
     import: ['import', csv],
     export: ['export', backup],
@@ -160,7 +170,8 @@ async function measureStep(
   }
   const seconds = (clock.monotonicMs() - startMs) / 1_000;
   const serverCpuSeconds = (serverCpuMs() - startCpuMs) / 1_000;
-  return { step, keys, build, round, seconds, serverCpuSeconds, ...peak };
+  const slowestPutMs = await stopLoad?.();
+  return { step, keys, build, round, seconds, serverCpuSeconds, slowestPutMs, ...peak };
 }
 
 function* csvLines(keys: number): Iterable<string> {

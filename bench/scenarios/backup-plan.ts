@@ -16,6 +16,8 @@ export interface StepSample {
   readonly serverCpuSeconds: number;
   readonly cliBytes: number;
   readonly nodeBytes: number;
+  /** The slowest put during the step, if it ran under load. */
+  readonly slowestPutMs?: number | undefined;
 }
 
 export interface StepResult extends Omit<StepSample, 'round'> {
@@ -57,6 +59,7 @@ export function summarizeSteps(
       serverCpuSeconds: median(ofBuild.map(({ serverCpuSeconds }) => serverCpuSeconds)),
       cliBytes: median(ofBuild.map(({ cliBytes }) => cliBytes)),
       nodeBytes: median(ofBuild.map(({ nodeBytes }) => nodeBytes)),
+      slowestPutMs: medianOf(ofBuild.flatMap(({ slowestPutMs }) => slowestPutMs ?? [])),
     };
   });
 }
