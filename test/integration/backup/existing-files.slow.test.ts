@@ -30,7 +30,8 @@ describe('export and salvage among existing files', () => {
   before(async () => {
     cluster = await TestCluster.start({ nodes: 1 });
     for (const key of ['a', 'b']) await run(`put ${key} value`);
-    await run(`export ${path('whole')}`);
+    // A resumed export is live, and must equal this one.
+    await run(`export ${path('whole')} --live`);
     whole = read('whole');
     firstLine = whole.slice(0, whole.indexOf('\n') + 1);
   });
