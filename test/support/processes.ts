@@ -123,6 +123,16 @@ export class CliProcess {
     this.#child.stdout?.destroy();
   }
 
+  /** Stops reading its stdout after the next chunk, as a slow reader does. */
+  async pauseOutput(): Promise<void> {
+    this.#child.stdout?.once('data', () => this.#child.stdout?.pause());
+    await this.until('it prints', () => this.#child.stdout?.isPaused() === true);
+  }
+
+  resumeOutput(): void {
+    this.#child.stdout?.resume();
+  }
+
   /** Stops reading its stderr, as a blocked log collector does. */
   pauseLog(): void {
     this.#child.stderr?.pause();
