@@ -1,6 +1,6 @@
 /** Checks what the chart's backup script deletes. `pods.check.ts` runs it against real nodes. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { it } from 'node:test';
 import { temporaryFolder } from '../support/processes.ts';
@@ -22,5 +22,19 @@ for (const [days, expired] of [
       execFileSync('sh', ['-ec', script], { cwd: folder.path }),
     );
     assert.deepEqual(deleted, [...expired, `${oldExport}.partial`]);
+  });
+}
+
+for (const command of ['export', 'import']) {
+  it(`fails and keeps every complete export if quorate ${command} fails`, async (context) => {
+    const folder = temporaryFolder();
+    context.after(() => folder.remove());
+    const pod = podSpecOf((await render(secureValues)).find(({ kind }) => kind === 'CronJob'));
+    const [shell = '', flags = '', body] = pod?.containers[0].command ?? [];
+    const script = `quorate() { [ $1 != ${command} ] || return 3; }\n${body}`;
+    const deleted = deletedBy(join(folder.path, 'quorate-exports'), () =>
+      assert.equal(spawnSync(shell, [flags, script], { cwd: folder.path }).status, 3),
+    );
+    assert.deepEqual(deleted, [`${oldExport}.partial`]);
   });
 }
