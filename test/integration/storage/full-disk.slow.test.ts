@@ -110,6 +110,17 @@ describe('a cluster whose disks are all full', async () => {
     await untilPutIs('ok');
   });
 
+  it('exports one instant', { skip }, async () => {
+    for (const directory of directories) fill(join(directory, 'other'));
+    await untilPutIs('DISK_FULL');
+    const { code, stdout, stderr } = await runCli(['export', '-s', cluster.address('replica0')]);
+    for (const directory of directories) rmSync(join(directory, 'other'));
+    await untilPutIs('ok');
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /^\{"key":"kept",.*"value":"value"/m);
+    assert.match(stdout, /"oneInstant":true\}\}\n$/);
+  });
+
   for (const [valueBytes, batchSize] of [
     [200_000, 1],
     [900, 100],
