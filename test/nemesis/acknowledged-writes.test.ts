@@ -30,6 +30,15 @@ describe('the check of an export', () => {
     );
   });
 
+  it('requires a write that finished before an exported put began', () => {
+    const seat = put('1', { key: 'seat', startMs: 0, endMs: 2 });
+    const implied = (startMs: number, exportedVersion: string) => {
+      const writes = new AcknowledgedWrites([[seat, put('3', { startMs, endMs: 4 })]]);
+      return [...writes.impliedBy(new Map([['k', put(exportedVersion)]])).keys()];
+    };
+    assert.deepEqual([implied(3, '3'), implied(1, '3'), implied(3, '2')], [['seat'], [], []]);
+  });
+
   it('requires a write only of exports that begin after it', () => {
     const calls = [put('1')];
     const writes = new AcknowledgedWrites([calls]);

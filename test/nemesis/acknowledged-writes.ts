@@ -26,6 +26,22 @@ export class AcknowledgedWrites {
     }
     return new Map(this.#newest);
   }
+
+  /**
+   * The further writes that a backup of one instant must have, if it began after the last {@link now}:
+   * those that were acknowledged before any of its puts began.
+   */
+  impliedBy(backup: ReadonlyMap<string, KeyState>): ReadonlyMap<string, KeyState> {
+    const recent = [...this.#cursors].flatMap(([calls, cursor]) => calls.slice(cursor));
+    const lastStartMs = recent
+      .filter(({ key, kind, text, version }) => {
+        const found = backup.get(key);
+        return kind === 'put' && found?.version === version && found.text === text;
+      })
+      .reduce((latestMs, { startMs }) => Math.max(latestMs, startMs), Number.NEGATIVE_INFINITY);
+    const earlier = recent.filter(({ endMs }) => endMs !== undefined && endMs < lastStartMs);
+    return new AcknowledgedWrites([earlier]).now();
+  }
 }
 
 /** One message for each acknowledged write that a backup neither contains nor supersedes. */

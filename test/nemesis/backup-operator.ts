@@ -99,6 +99,7 @@ export class BackupOperator {
     const exported = await readExport(file);
     const omissions = [
       ...omissionsIn(exported, acknowledged),
+      ...omissionsIn(exported, this.#acknowledged.impliedBy(exported)),
       ...imported.filter((key) => exported.get(Buffer.from(key).toString('hex'))?.text !== key),
     ];
     const shown = omissions.slice(0, omissionsShown).join('; ');
