@@ -192,6 +192,7 @@ describe('the metrics of a node', () => {
   it('trigger exactly the expected alerts', { skip }, () => {
     assert.equal(promtool(['check', 'config', 'deploy/prometheus/prometheus.yml']), '');
     assert.equal(promtool(['test', 'rules', alertsTest]), '');
+    assert.equal(promtool(['test', 'rules', 'test/fixtures/backup-alerts-test.yml']), '');
   });
 });
 
