@@ -76,7 +76,9 @@ export const dataProbes: readonly Probe[] = [
     name: 'export-all',
     load: 'one export of all keys',
     run: (scope) =>
-      scanAll(scope, nodeClient(scope).exportEntries(), (entries) => entries.map(({ key }) => key)),
+      scanAll(scope, nodeClient(scope).exportEntries(undefined, false), (entries) =>
+        entries.map(({ key }) => key),
+      ),
   },
   {
     name: 'entries-all',
