@@ -95,6 +95,15 @@ export const dataProbes: readonly Probe[] = [
       await flood(scope, 256, page, 20_000);
     },
   },
+  {
+    name: 'stalled-instant-exports',
+    load: '2,048 exports of one instant whose responses are not read',
+    isOverLimit: true,
+    run: (scope) =>
+      stall(scope, 2_048, () =>
+        grpc(methods.exportEntries, ExportEntriesRequest, { keyForm: undefined }),
+      ),
+  },
   ...Object.entries(scans).flatMap(([name, scan]): readonly Probe[] => [
     {
       name: `stalled-${name}`,
