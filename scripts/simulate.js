@@ -69,6 +69,7 @@ const commit = describeCommit();
 
 const startMs = performance.now();
 const totals = { seeds: 0, operations: 0, failed: 0, withGcRound: 0, withZookeeper: 0 };
+const exportCounts = { started: 0, completed: 0 };
 const busyMs = [];
 const failures = [];
 const pathCounts = Object.fromEntries(rarePaths.map((path) => [path, 0]));
@@ -151,6 +152,8 @@ function add({ mode, seed, profile }, report) {
   if (paths['gc: round commits'] > 0) totals.withGcRound++;
   if (paths['zookeeper: node registers'] > 0) totals.withZookeeper++;
   totals.operations += operations;
+  exportCounts.started += report.exports?.started ?? 0;
+  exportCounts.completed += report.exports?.completed ?? 0;
   showProgress();
   if (problems.length === 0) return;
   totals.failed++;
@@ -176,6 +179,7 @@ function printSummary() {
   const firstRunsMs = Math.max(...busyMs, 1);
   const figures = {
     ...totals,
+    exports: exportCounts,
     seconds: Math.round((performance.now() - startMs) / 100) / 10,
     seedsPerSecond: Math.round((totals.seeds * 1_000) / firstRunsMs),
     operationsPerSecond: Math.round((totals.operations * 1_000) / firstRunsMs),

@@ -16,6 +16,7 @@ import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { callsPerSeed, DenseClients, key, mixOf } from './dense-clients.ts';
 import { denseProfileOf } from './dense-profile.ts';
+import { Exporters } from './exporters.ts';
 import { type Fault, Faults } from './faults.ts';
 import { Listers } from './listers.ts';
 import { Lockers } from './lockers.ts';
@@ -65,6 +66,7 @@ class DenseRun {
   readonly #rules: readonly Fault[];
   readonly #clients: DenseClients;
   readonly #quiet: QuietKeys;
+  readonly #exporters: Exporters;
   readonly #trace = new TraceHash();
 
   constructor(options: RunOptions) {
@@ -87,6 +89,7 @@ class DenseRun {
     });
     this.#clients = new DenseClients(cluster, random, profile, mixOf(choices, profile));
     this.#quiet = new QuietKeys(cluster, seed, profile);
+    this.#exporters = new Exporters(cluster, options, { bulkKeys: 0 });
     const phases = Array.from({ length: phasesOf(profile) }, () =>
       profile.isLossy ? planRules(choices, profile) : [],
     );
@@ -113,7 +116,7 @@ class DenseRun {
     lockers.stop();
     await this.#loadDuringRebuild(watchers);
     const problems = await this.#recover();
-    problems.push(...(await lockers.problems()));
+    problems.push(...(await this.#exporters.problems()), ...(await lockers.problems()));
     await time.settle(clients.readAll());
     if (quiet.keys.length > 0) await time.settle(quiet.readAll(), 600_000);
     if (profile.watchers > 0) await time.advance(2_000);
@@ -128,7 +131,8 @@ class DenseRun {
     );
     for (const call of calls) this.#trace.add(`${call.endMs}${call.outcome}${call.version}`);
     const faults = [...this.#triggered.fired, ...this.#rules];
-    return { problems, operations: calls.length, hash: this.#trace.hash, faults, calls };
+    const counts = { operations: calls.length, exports: this.#exporters.counts };
+    return { ...counts, problems, hash: this.#trace.hash, faults, calls };
   }
 
   async #start(): Promise<void> {
@@ -149,7 +153,8 @@ class DenseRun {
       this.#messages.noteCall(key);
     };
     const { isLossy } = this.#profile;
-    const load = () => this.#clients.run(isLossy ? callsPerPhase : callsPerSeed, onCall);
+    const load = () =>
+      this.#exporters.during(this.#clients.run(isLossy ? callsPerPhase : callsPerSeed, onCall));
     for (const rules of phases) {
       this.#messages.apply(rules);
       await time.settle(

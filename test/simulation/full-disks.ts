@@ -1,6 +1,7 @@
 import { connectClient } from '../support/simulated-client.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import type { Clients } from './clients.ts';
+import { exportAll } from './exporters.ts';
 import { FailedRequest, type Prober } from './prober.ts';
 import { statusProblems } from './status-checks.ts';
 
@@ -15,7 +16,7 @@ const noticeMs = 2_500;
 
 /**
  * Fills the disks of some nodes under load, which leaves writes and proposals on too few replicas.
- * Gets, lists and deletes must still succeed, and writes must resume once there is space.
+ * Gets, lists, exports and deletes must still succeed, and writes must resume once there is space.
  */
 export async function probeFullDisks(
   { cluster, clients, prober }: FullDisksContext,
@@ -50,6 +51,7 @@ export async function probeFullDisks(
   };
   await Promise.all([
     expect('list', list),
+    expect('export', () => exportAll(cluster, coordinator)),
     expect('delete', () => client.delete('old/put')),
     ...keys.map((key) =>
       expect(`get ${Buffer.from(key)}`, () => succeeds(clients.read(coordinator, key))),

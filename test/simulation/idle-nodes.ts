@@ -30,7 +30,8 @@ export async function idleProblems(
 /** A node does not report its reserved bytes, but they fill a limit that leaves no room for them. */
 async function workOf(cluster: SimulatedCluster, node: string): Promise<string | undefined> {
   if (!cluster.isUp(node) || cluster.host(node).isPaused) return undefined;
-  const { coordinator } = cluster.engine(node).parts;
+  const { coordinator, storage } = cluster.engine(node).parts;
+  if (storage.beforeChange !== undefined) return 'still saves records for an export';
   if (!coordinator.isIdle) return 'still counts requests or writes';
   if (within(cluster, { startedWriteBytesMax: 1 }, () => cluster.diskQueue(node).isFull))
     return 'still counts writes in its disk queue';

@@ -1,6 +1,7 @@
 import { parentPort } from 'node:worker_threads';
 import { takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { settlePromises } from '../support/simulated-time.ts';
+import type { ExportCounts } from './exporters.ts';
 import { describeFault } from './faults.ts';
 import { type Mode, modes } from './modes.ts';
 import type { Profile } from './profile.ts';
@@ -27,6 +28,7 @@ export interface SeedReport {
   /** How long the first run took, in milliseconds of real time. */
   readonly tookMs: number;
   readonly problems: readonly string[];
+  readonly exports?: ExportCounts | undefined;
   /** How often the first run took each rare path. */
   readonly paths: Readonly<Record<string, number>>;
   /** The faults needed to reproduce the failure; empty if the run passed or was not shrunk. */
@@ -56,11 +58,11 @@ async function report({
   const isToShrink = isShrunk && problems.length > 0;
   const kept = isToShrink ? await shrinkFaults(runSeed, options, first) : [];
   const needed = first.faults.filter((_, index) => kept.includes(index));
-  const { operations } = first;
+  const { operations, exports } = first;
   const faults = needed.map(describeFault);
   // An unhandled rejection must surface before the report, or the next seed would be blamed.
   await settlePromises();
-  return { seed, operations, tookMs, problems, paths, faults, keptFaults: kept };
+  return { seed, operations, exports, tookMs, problems, paths, faults, keptFaults: kept };
 }
 
 parentPort?.on('message', (task: SeedTask) => {

@@ -35,6 +35,7 @@ export class AuditedNode {
   readonly host: SimulatedHost;
   readonly #cluster: AuditedCluster;
   readonly #requestListeners = new Map<Operation, RequestListener[]>();
+  readonly #replyListeners: OnReply[] = [];
   readonly #storeListeners: StoreListener[] = [];
   /** A node that starts from an old copy of its data is at fault only if it is admitted. */
   #startProblems: string[] | undefined = [];
@@ -108,6 +109,11 @@ export class AuditedNode {
       entryOf(this.#requestListeners, operation, () => []).push(listener as RequestListener);
   }
 
+  /** Calls the listener for every reply of the replica. */
+  onReply(listener: OnReply): void {
+    this.#replyListeners.push(listener);
+  }
+
   /** Calls the listener when the replica begins to store a record, before the key lists it. */
   onStore(listener: StoreListener): void {
     this.#storeListeners.push(listener);
@@ -150,7 +156,10 @@ export class AuditedNode {
         this.#requestListeners.get(request.operation)?.map((listener) => listener(request)),
       );
       const observed: typeof respond = (index, reply) => {
-        if (!this.host.isDead) for (const onReply of onReplies[index] ?? []) onReply?.(reply);
+        if (!this.host.isDead) {
+          for (const onReply of this.#replyListeners) onReply(reply);
+          for (const onReply of onReplies[index] ?? []) onReply?.(reply);
+        }
         respond(index, reply);
       };
       handle(requests, observed, deadlineMs);

@@ -3,11 +3,13 @@ import type { Engine } from '../../../src/server/node/engine.ts';
 import type { SimulatedHost } from '../simulated-time.ts';
 import { AuditedCluster } from './audited-cluster.ts';
 import { AuditedNode } from './audited-node.ts';
+import { ExportAudit } from './export-audit.ts';
 import { GcAudit } from './gc-audit.ts';
 import { HintAudit } from './hint-audit.ts';
 import { PaxosAudit } from './paxos-audit.ts';
 import { RingAudit } from './ring-audit.ts';
 import { TtlAudit } from './ttl-audit.ts';
+import { ViewAudit } from './view-audit.ts';
 import { WatchAudit } from './watch-audit.ts';
 
 /**
@@ -30,6 +32,8 @@ export class ProtocolAudit {
       new HintAudit(cluster),
       new TtlAudit(),
       this.watches,
+      new ViewAudit(),
+      new ExportAudit(cluster),
     ];
   }
 

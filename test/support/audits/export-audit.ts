@@ -1,0 +1,144 @@
+/**
+ * Records every call that a client or a lock makes on a coordinator, and checks each completed export of one
+ * instant against that history; see {@link tearsIn}.
+ */
+import { compareBytes, formatHex } from '../../../src/base/bytes.ts';
+import { QuorateError } from '../../../src/base/quorate-error.ts';
+import { isLinearizable } from '../../../src/model/consistency-level.ts';
+import type { PackedRecord } from '../../../src/model/packed-records.ts';
+import type { ConditionalResult, ReadRequest } from '../../../src/model/request.ts';
+import { formatVersion, isThresholdVersion, laterClock } from '../../../src/model/version.ts';
+import type { Value, VersionedValue } from '../../../src/model/versioned-value.ts';
+import type { GcThresholds } from '../../../src/server/protocol/gc-thresholds.ts';
+import {
+  anyContent,
+  type Operation,
+  tearsIn,
+  type Versioned,
+  type Write,
+} from '../../checkers/export-instant.ts';
+import { contentOf } from '../../checkers/stored-records.ts';
+import { type AuditedCluster, entryOf } from './audited-cluster.ts';
+import type { AuditedNode } from './audited-node.ts';
+
+type Request = Pick<ReadRequest, 'key' | 'level'>;
+/** The record that a call reports, and whether the call wrote it. */
+type Report = readonly [record: VersionedValue | undefined, isWritten: boolean];
+
+const anyWrite: Write = { content: anyContent, isPurgeable: true };
+
+export class ExportAudit {
+  readonly #cluster: AuditedCluster;
+  /** By key in hex. */
+  readonly #history = new Map<string, Operation[]>();
+  /** The GC thresholds of each replica that was asked to open a view, in order. */
+  readonly #thresholds: GcThresholds[] = [];
+
+  constructor(cluster: AuditedCluster) {
+    this.#cluster = cluster;
+  }
+
+  observe(node: AuditedNode): void {
+    const { coordinator, gcThresholds } = node.parts;
+    node.before(coordinator, 'get', (request) =>
+      this.#record(node, request, undefined, ({ record }: { record?: VersionedValue }) => [
+        record,
+        false,
+      ]),
+    );
+    node.before(coordinator, 'write', (request) => {
+      // An import copies a record that was written earlier.
+      if (request.version !== undefined) return undefined;
+      const write = writeOf(request.value, request.ttlMs);
+      return this.#record(node, request, write, ({ version }: VersionedValue) => [
+        { version, value: request.value },
+        true,
+      ]);
+    });
+    node.before(coordinator, 'writeIf', (request) => {
+      const { change } = request;
+      const write = change.kind === 'write' ? writeOf(change.value, change.ttlMs) : anyWrite;
+      return this.#record(node, request, write, reportOf);
+    });
+    node.before(coordinator, 'expire', (request) =>
+      this.#record(node, request, anyWrite, reportOf),
+    );
+    node.onRequest(['open-view'], () => () => this.#thresholds.push(gcThresholds.durable));
+    const instant = coordinator.instant.bind(coordinator);
+    coordinator.instant = () => this.#check(node, instant());
+  }
+
+  #record<Outcome>(
+    node: AuditedNode,
+    { key, level }: Request,
+    write: Write | undefined,
+    report: (outcome: Outcome) => Report,
+  ): (call: Promise<Outcome>) => void {
+    const operations = entryOf(this.#history, formatHex(key), () => []);
+    const startAt = this.#cluster.nextSequence();
+    const index = operations.push({ startAt, write }) - 1;
+    const onOutcome = (outcome: Outcome) => {
+      if (node.host.isDead) return;
+      const [record, isWritten] = report(outcome);
+      const found = versionedOf(record);
+      const result = {
+        ...found,
+        isPurgeable: found.isPurgeable || (isWritten && write !== anyWrite && !!write?.isPurgeable),
+        endAt: this.#cluster.nextSequence(),
+        isQuorum: isLinearizable(level),
+        isThreshold: isThresholdVersion(record?.version),
+      };
+      operations[index] = { startAt, write: isWritten ? write : undefined, result };
+    };
+    const onError = (error: unknown) => {
+      if (!node.host.isDead && !QuorateError.from(error).mayHaveApplied)
+        operations[index] = { startAt };
+    };
+    return (call) => void call.then(onOutcome, onError);
+  }
+
+  async *#check(
+    node: AuditedNode,
+    pages: AsyncIterable<readonly PackedRecord[]>,
+  ): AsyncIterable<readonly PackedRecord[]> {
+    const [startAt, firstView] = [this.#cluster.nextSequence(), this.#thresholds.length];
+    const records = new Map<string, Versioned>();
+    let last: Uint8Array | undefined;
+    for await (const page of pages) {
+      for (const { key, record } of page) {
+        if (last && compareBytes(last, key) >= 0)
+          node.report(`exports key ${formatHex(key)} out of order`);
+        last = key;
+        records.set(formatHex(key), versionedOf(record));
+      }
+      yield page;
+    }
+    const thresholds = this.#thresholds.slice(firstView);
+    const purgedUpTo = (key: string) => {
+      const token = node.ring.partitioner.tokenOf(Buffer.from(key, 'hex'));
+      const clock = thresholds.map((each) => each.of(token)).reduce(laterClock, 0n);
+      return clock === 0n ? '' : formatVersion({ clock, node: '~' });
+    };
+    if (node.host.isDead) return;
+    const exported = { startAt, endAt: this.#cluster.nextSequence(), records, purgedUpTo };
+    for (const problem of tearsIn(exported, this.#history)) this.#cluster.problems.add(problem);
+  }
+}
+
+function writeOf(value: Value | undefined, ttlMs: number | undefined): Write {
+  const isPurgeable = value === undefined || (value.expireTimeMs ?? ttlMs) !== undefined;
+  return { content: value && contentOf(value.bytes), isPurgeable };
+}
+
+function reportOf(result: ConditionalResult): Report {
+  return result.isApplied ? [result.record, true] : [result.current.record, false];
+}
+
+function versionedOf(record: VersionedValue | undefined): Versioned {
+  const value = record?.value;
+  return {
+    version: formatVersion(record?.version),
+    content: value === undefined || value.isDropped ? undefined : contentOf(value.bytes),
+    isPurgeable: value === undefined || value.expireTimeMs !== undefined,
+  };
+}
