@@ -8,7 +8,7 @@ const coordinator = 'src/server/coordinator/list/export-views.js';
 const faultsTest = 'test/scenarios/backup/export-faults.test.js';
 const instantTest = 'test/scenarios/backup/export-instant.test.js';
 
-/** Ordered writes to many keys, on links so uneven that the views open far apart. */
+/** Ordered writes to many keys, which different nodes hold. */
 const exporting: Partial<Profile> = {
   ...brief,
   nodes: 6,
@@ -20,7 +20,6 @@ const exporting: Partial<Profile> = {
   deletes: 0,
   delayMsMax: 3,
   flushMsMax: 1,
-  slowFrames: 0.01,
 };
 
 const noHold: Edit = { file: replica, find: 'hold === undefined ||', replace: 'true ||' };

@@ -16,10 +16,11 @@ export interface ExportCounts {
 const finishMsMax = 120_000;
 /** How long a slow reader waits in all. A view is renewed every second. */
 const slowMsMax = 2_500;
+const openDelayMsMax = 80;
 
-/** Half of the seeds have exporters. A steered run has them only on request. */
+/** Two thirds of the seeds have exporters. A steered run has them only on request. */
 export function exportersOf({ seed, profile }: RunOptions): number {
-  const drawn = new SeededRandom(seed * 2 + 61_001).pick([0, 0, 0, 1, 1, 3]);
+  const drawn = new SeededRandom(seed * 2 + 61_001).pick([0, 0, 1, 1, 2, 3]);
   return profile?.exporters ?? (isUnsteered(profile) ? drawn : 0);
 }
 
@@ -34,9 +35,10 @@ export class Exporters {
   readonly #clients: number;
   readonly #restMsMax: number;
   readonly #sliceKeysMax: number;
-  readonly #limited = new WeakSet<Engine>();
+  readonly #disturbed = new WeakSet<Engine>();
   readonly #running = new Set<{ readonly host: SimulatedHost }>();
   readonly #problems: string[] = [];
+  #isLoaded = false;
 
   /** @param scale stretches the rests and the slices, for a long run with many keys. */
   constructor(
@@ -48,13 +50,14 @@ export class Exporters {
     this.#cluster = cluster;
     this.#random = new SeededRandom(options.seed * 2 + 61_002);
     this.#clients = Math.min(exportersOf(options), bulkKeys > 0 ? 1 : Infinity);
-    this.#restMsMax = scale * (bulkKeys > 0 ? 4_000 : this.#random.pick([300, 1_000, 2_000]));
+    this.#restMsMax = scale * (bulkKeys > 0 ? 4_000 : this.#random.pick([300, 600, 1_500]));
     this.#sliceKeysMax = bulkKeys > 0 ? Infinity : scale * this.#random.pick([1, 4, 4, Infinity]);
   }
 
   /** Starts exports until `load` settles, and then settles like it. */
   during<Result>(load: Promise<Result>): Promise<Result> {
     let isOver = false;
+    this.#isLoaded = true;
     const loop = async () => {
       const cluster = this.#cluster;
       for (;;) {
@@ -69,6 +72,7 @@ export class Exporters {
     for (let index = 0; index < this.#clients; index++) void loop();
     return load.finally(() => {
       isOver = true;
+      this.#isLoaded = false;
     });
   }
 
@@ -86,7 +90,7 @@ export class Exporters {
     const running = { host: this.#cluster.host(by) };
     const reader = this.#random.pick(['fast', 'fast', 'fast', 'slow', 'abandoning'] as const);
     const crash = new Promise<void>((resolve) => running.host.onKill(resolve));
-    this.#shortenSlices();
+    this.#disturbReplicas();
     this.#running.add(running);
     if (reader !== 'abandoning') this.counts.started++;
     const onError = (error: unknown) => {
@@ -114,15 +118,26 @@ export class Exporters {
     if (reader !== 'abandoning' && !host.isDead) this.counts.completed++;
   }
 
-  /** A replica may end a slice early. Short slices give an export of a few keys many pages. */
-  #shortenSlices(): void {
+  #disturbReplicas(): void {
     const cluster = this.#cluster;
     for (const node of cluster.names.filter((name) => cluster.isUp(name))) {
       const engine = cluster.engine(node);
-      if (this.#limited.has(engine)) continue;
-      this.#limited.add(engine);
+      if (this.#disturbed.has(engine)) continue;
+      this.#disturbed.add(engine);
       shortenSlices(engine, this.#sliceKeysMax);
+      this.#delayOpenings(engine, cluster.host(node));
     }
+  }
+
+  /** Only views that open several calls apart depend on the hold. */
+  #delayOpenings({ parts: { replica } }: Engine, host: SimulatedHost): void {
+    const handle = replica.handle.bind(replica);
+    replica.handle = (requests, ...rest) => {
+      const isOpening = requests.length === 1 && requests[0]?.operation === 'open-view';
+      if (!isOpening || !this.#isLoaded || this.#random.fraction() >= 0.25)
+        handle(requests, ...rest);
+      else host.schedule(this.#random.below(openDelayMsMax), () => handle(requests, ...rest));
+    };
   }
 }
 
@@ -133,7 +148,7 @@ export async function exportAll(cluster: SimulatedCluster, by: string): Promise<
   return records;
 }
 
-/** Limits the keys in each slice that a replica reads from a view. */
+/** Limits the keys in each slice of a view, so that an export of a few keys has many pages. */
 export function shortenSlices({ parts: { replica } }: Engine, keysMax: number): void {
   const handle = replica.handle.bind(replica);
   replica.handle = (requests, ...rest) => {
