@@ -1,10 +1,8 @@
 import { appendFileSync, fstatSync, statSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { credentialsOf } from '../../client/transport/credentials.ts';
-import { NodeClient } from '../../client/transport/node-client.ts';
+import type { NodeClient } from '../../client/transport/node-client.ts';
 import type { Warn } from '../../config/source-line.ts';
-import { formatHostPort } from '../../model/node-address.ts';
 import { sleep } from '../../runtime/clock.ts';
 import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import { isStream, replaceFile, syncFile } from '../../runtime/replace-file.ts';
@@ -98,7 +96,7 @@ async function exportToFile(client: NodeClient, args: FileArgs, session: Session
   const clusterId = resume ? (await client.describeCluster()).clusterId : undefined;
   const output = await ExportFile.open(file, resume, { clusterId, mayDiscard: discardPartial });
   try {
-    await exportTo(output, client, args, session.interruption);
+    await exportTo(output, client, live, session.interruption);
     output.finish(warnTo(session), !live);
     session.say(`quorate: exported ${countOf(output.lines, 'key')} to ${file}`);
   } catch (error: unknown) {
@@ -137,10 +135,10 @@ function isExport(path: string, exportPath: string): boolean {
 async function exportTo(
   output: ExportFile,
   client: NodeClient,
-  { live, timeout }: FileArgs,
+  live: boolean,
   interruption: AbortSignal,
 ): Promise<void> {
-  const total = await countKeys(client, timeout);
+  const total = await countKeys(client);
   const components = { clock: new SystemClock(), stream: process.stderr };
   const progress = new ProgressLine(components, 'export');
   try {
@@ -154,25 +152,11 @@ async function exportTo(
   }
 }
 
-/** Roughly how many keys there are, estimated from the nodes that can be reached. */
-async function countKeys(
-  { target: address, credentials }: NodeClient,
-  timeoutMs: number,
-): Promise<number> {
-  const describeNode = async (target: string) => {
-    const client = new NodeClient(target, { timeoutMs, ...credentialsOf(credentials) });
-    try {
-      return await client.describeCluster();
-    } finally {
-      client.close();
-    }
-  };
-  const { nodes, replicationFactor } = await describeNode(address);
-  const responses = await Promise.allSettled(
-    nodes.map((node) => describeNode(formatHostPort(node))),
-  );
-  const counts = responses.flatMap((one) => (one.status === 'fulfilled' ? one.value.entries : []));
-  const records = counts.reduce((sum, entries) => sum + entries, 0);
+/** Roughly how many keys there are, estimated from the nodes that have reported theirs. */
+async function countKeys(client: NodeClient): Promise<number> {
+  const { nodes, replicationFactor } = await client.describeCluster();
+  const counts = nodes.flatMap(({ entries }) => entries ?? []);
+  const records = counts.reduce((sum, entries) => sum + Number(entries), 0);
   const copies = Math.min(replicationFactor, nodes.length);
   return (records * nodes.length) / Math.max(counts.length, 1) / copies;
 }

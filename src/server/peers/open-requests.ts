@@ -2,8 +2,8 @@ import type { CapacityLimits } from '../../base/capacity-limits.ts';
 import { frameBytesMax } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { SequenceMap } from '../../base/sequence-map.ts';
+import { requestBytes } from '../protocol/message-bytes.ts';
 import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
-import { requestBytes } from '../protocol/request-bytes.ts';
 import type { LinkRequest } from './codecs/frames.ts';
 
 type OnReply = (reply: ReplicaReply) => void;

@@ -3,8 +3,8 @@ import { valueBytesMax } from '../../base/limits.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
+import { replyBytes } from '../protocol/message-bytes.ts';
 import type { ReplicaReply, ReplicaRequest, ReplicaStatus } from '../protocol/replica-messages.ts';
-import { replyBytes } from '../protocol/reply-bytes.ts';
 import {
   type FrameChannel,
   type FrameHandlers,
@@ -27,6 +27,8 @@ const replyBytesMax = valueBytesMax + 64;
 export interface ReplicaService {
   /** The operations that the replica currently serves. */
   readonly status: ReplicaStatus;
+  /** Set while the replica holds back its replies, and resolves when it stops. */
+  readonly held?: Promise<void> | undefined;
   /**
    * Handles a batch. Calls `respond` once per request, with the request's index.
    *
@@ -192,6 +194,8 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
     if (this.#options.isPaused?.()) return;
     const nowMs = this.#clock.monotonicMs();
     while (this.#waiting.length > 0 && this.#hasReplyCapacity()) {
+      const { held } = this.#options.service;
+      if (held !== undefined) return void held.then(() => this.resume());
       const taken = this.#waiting.splice(0, readBatchSize);
       const unexpired = taken.filter(({ untilMs }) => untilMs > nowMs);
       this.#handle(unexpired.map(({ request }) => request));

@@ -14,6 +14,10 @@ export interface ViewReply {
   readonly state: 'open' | ViewFault;
 }
 
+/** How long a replica holds back its replies before it drops the view. */
+export const holdMsMax = 500;
+/** For how long a replica refuses to open a view after a hold, which limits holds to a tenth of its time. */
+export const restAfter = (holdMs: number): number => 9 * Math.min(holdMs, holdMsMax);
 /** How long a coordinator keeps the views of an export whose client has stopped reading. */
 export const unreadMsMax = 60_000;
 
@@ -21,10 +25,10 @@ export const unreadMsMax = 60_000;
 export const viewFaults = {
   unsupported: 'the node runs an earlier release',
   unavailable: 'the node was unavailable',
-  busy: 'too many exports are running',
+  busy: 'the node is overloaded, or too many exports are running',
   recovering: 'the node was recovering conditional writes or receiving new tokens',
   slow: 'the pause at the start of the export took too long',
-  corrupt: 'a record is corrupt or unreadable',
+  corrupt: 'a record is corrupt, and has not been repaired yet',
   moved: 'the ring changed',
   abandoned: 'the node lost contact with the coordinator',
   unread: `the output was not read for ${unreadMsMax / 1_000} s`,

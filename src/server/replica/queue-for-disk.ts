@@ -1,8 +1,8 @@
 import { queuedWriteOverheadBytes } from '../../base/limits.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { TokenSet } from '../../model/token-set.ts';
+import { requestBytes } from '../protocol/message-bytes.ts';
 import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
-import { requestBytes } from '../protocol/request-bytes.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import type { WaitingKeys } from './waiting-keys.ts';
 

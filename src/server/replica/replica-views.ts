@@ -14,12 +14,14 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { capacityOf } from '../../base/capacity-limits.ts';
 import { RecentMap } from '../../base/recent-map.ts';
-import { readClock, type Timer } from '../../runtime/clock.ts';
+import type { Timer } from '../../runtime/clock.ts';
 import { memoryBudget } from '../../runtime/resource-limits.ts';
 import type { GcThresholds } from '../protocol/gc-thresholds.ts';
+import { replyBytes } from '../protocol/message-bytes.ts';
 import type { ReplicaReply } from '../protocol/replica-messages.ts';
-import { replyBytes } from '../protocol/reply-bytes.ts';
 import {
+  holdMsMax,
+  restAfter,
   type ViewFault,
   type ViewReply,
   type ViewRequest,
@@ -41,16 +43,6 @@ export interface View {
   expiry: Timer;
 }
 
-interface Hold {
-  readonly id: bigint;
-  readonly sinceMs: number;
-  readonly replies: (readonly [respond: Respond, index: number, reply: ReplicaReply])[];
-  bytes: number;
-}
-
-const holdMsMax = 500;
-/** After a hold, replies flow for this many times its duration, however often exports start. */
-const restFactor = 9;
 /** How long a view lasts without a `keep-view`. */
 const idleMsMax = 30_000;
 /** The heap that a saved record takes besides the characters of its two strings. */
@@ -60,7 +52,7 @@ export class ReplicaViews {
   readonly #context: ReplicaContext;
   readonly #views = new Map<bigint, View>();
   readonly #faults = new RecentMap<ViewFault>(64);
-  #hold: Hold | undefined;
+  #hold: { id: bigint; bytes: number; end: () => void; ended: Promise<void> } | undefined;
   #restUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: ReplicaContext) {
@@ -82,14 +74,23 @@ export class ReplicaViews {
     return { outcome: 'view', state: this.#faults.get(`${id}`) ?? 'unknown' };
   }
 
+  /** While replies are held back, resolves when that ends. */
+  get held(): Promise<void> | undefined {
+    return this.#hold?.ended;
+  }
+
   /** Passes a reply on, now or at the end of the hold. */
   send(respond: Respond, index: number, reply: ReplicaReply): void {
     const hold = this.#hold;
     if (hold === undefined || reply.outcome === 'view') return respond(index, reply);
-    hold.replies.push([respond, index, reply]);
+    void hold.ended.then(() => {
+      // A batch of replies carries the clock of its first, so an old reading would look like clock skew.
+      const clockMs = this.#context.clock.realtimeMs();
+      respond(index, reply.outcome === 'ok' ? { ...reply, clockMs } : reply);
+    });
     hold.bytes += replyBytes(reply);
-    // The backpressure of peer links cannot see held replies.
-    if (hold.bytes > capacityOf(this.#context).linkBytesMax) this.#drop(hold.id, 'slow');
+    // The quotas of coordinators and peer links cannot see held replies.
+    if (hold.bytes > capacityOf(this.#context).linkBytesMax) this.#drop(hold.id, 'busy');
   }
 
   handle({ operation, round: id, key }: ViewRequest): ViewReply {
@@ -115,9 +116,16 @@ export class ReplicaViews {
     if (storage.corrupt.size > 0) return 'corrupt';
     if (storage.proposals.doubtedCount > 0 || bootstrap.hasBlockedTokens) return 'recovering';
     const sinceMs = clock.monotonicMs();
-    const isResting = this.#hold !== undefined || sinceMs < this.#restUntilMs;
-    if (isResting || this.#views.size >= capacityOf(this.#context).viewsMax) return 'busy';
-    this.#hold = { id, sinceMs, replies: [], bytes: 0 };
+    if (sinceMs < this.#restUntilMs || this.#views.size >= capacityOf(this.#context).viewsMax)
+      return 'busy';
+    this.#restUntilMs = Number.POSITIVE_INFINITY;
+    let end = (): void => undefined;
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    }).then(() => {
+      this.#restUntilMs = clock.monotonicMs() + restAfter(clock.monotonicMs() - sinceMs);
+    });
+    this.#hold = { id, bytes: 0, end, ended };
     this.#views.set(id, {
       saved: emptySortedMap(),
       thresholds: gcThresholds.durable,
@@ -129,18 +137,10 @@ export class ReplicaViews {
     return 'open';
   }
 
-  /** Ends the view's hold asynchronously, because a call into the replica must deliver no earlier reply. */
   #release(id: bigint): void {
-    void Promise.resolve().then(() => {
-      const hold = this.#hold;
-      if (hold?.id !== id) return;
-      const { monotonicMs: nowMs, realtimeMs: clockMs } = readClock(this.#context.clock);
-      this.#hold = undefined;
-      this.#restUntilMs = nowMs + restFactor * Math.min(nowMs - hold.sinceMs, holdMsMax);
-      // A batch of replies carries the clock of its first, so an old reading would look like clock skew.
-      for (const [respond, index, reply] of hold.replies)
-        respond(index, reply.outcome === 'ok' ? { ...reply, clockMs } : reply);
-    });
+    if (this.#hold?.id !== id) return;
+    this.#hold.end();
+    this.#hold = undefined;
   }
 
   #save(key: Uint8Array): void {

@@ -64,6 +64,10 @@ export class Replica {
     return this.#status;
   }
 
+  get held(): Promise<void> | undefined {
+    return this.#views.held;
+  }
+
   setStatus(change: Partial<ReplicaStatus>): void {
     this.#status = { ...this.#status, ...change };
   }

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ConditionalChange } from '../../../src/model/request.ts';
 import type { Version } from '../../../src/model/version.ts';
+import { requestBytes } from '../../../src/server/protocol/message-bytes.ts';
 import {
   type ReplicaReply,
   type ReplicaRequest,
   refused,
 } from '../../../src/server/protocol/replica-messages.ts';
-import { requestBytes } from '../../../src/server/protocol/request-bytes.ts';
 import { retainedBytes } from '../../support/runtime/heap-growth.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 

@@ -6,12 +6,15 @@ import { type ViewFault, type ViewRequest, viewFaults } from '../../protocol/vie
 import type { CoordinatorContext } from '../plan/context.ts';
 import { planList } from './list-plan.ts';
 
-/** How long the other replicas stay paused for a slow one. Their own limit is 500 ms. */
-const openWaitMs = 200;
+/** How long replicas stay paused for a slow one, beyond the round trip to the nearest. They stop at 500 ms. */
+const slackMs = 200;
+const openWaitMsMax = 450;
 const timeoutMs = 1_000;
 
-/** The range of an export. */
-export const everyKey: KeyRange = { start: new Uint8Array(), end: undefined };
+const range: KeyRange = { start: new Uint8Array(), end: undefined };
+const order = { isReverse: false, isKeysOnly: false };
+/** The list that an export runs. */
+export const exportQuery = { range, ...order, level: 'QUORUM', omits: 'none' } as const;
 
 /** The views that the replicas hold for one export, and why the other nodes hold none. */
 export class ExportViews {
@@ -52,8 +55,10 @@ export class ExportViews {
     // An export that cannot succeed must pause no replica.
     this.requireQuorums();
     const waiting = new Set(this.#nodes);
+    const roundTripsMs = [...waiting].map(this.replicas.distanceMs).filter((ms) => ms >= 0);
+    const waitMs = Math.min(slackMs + Math.min(...roundTripsMs), openWaitMsMax);
     await new Promise<void>((resolve) => {
-      const timer = clock.schedule(openWaitMs, resolve);
+      const timer = clock.schedule(waitMs, resolve);
       const replies = [...waiting].map(async (node) => {
         const reply = await this.#ask(node, 'open-view');
         waiting.delete(node);
@@ -63,7 +68,7 @@ export class ExportViews {
     });
     // A view that opens later may hold writes that began after the instant.
     for (const node of waiting) this.#drop(node, 'slow');
-    await this.keep(everyKey.start);
+    await this.keep(range.start);
     this.requireQuorums();
   }
 
@@ -85,7 +90,7 @@ export class ExportViews {
   requireQuorums(): void {
     const { replicas, ring } = this.#context;
     const plan = (readable: ReplicaDirectory) =>
-      planList(ring.current, readable, { range: everyKey, level: 'QUORUM' }, new Set());
+      planList(ring.current, readable, exportQuery, new Set());
     plan(replicas);
     try {
       plan(this.replicas);
@@ -95,7 +100,7 @@ export class ExportViews {
     }
   }
 
-  async #ask(node: string, operation: ViewRequest['operation'], key = everyKey.start) {
+  async #ask(node: string, operation: ViewRequest['operation'], key = range.start) {
     const epoch = operation === 'open-view' ? this.#context.ring.current.epoch : undefined;
     const request = { operation, round: this.id, key, epoch };
     const reply = await askReplica(this.#context, node, request, 'urgent', timeoutMs);
@@ -118,7 +123,9 @@ function noInstant(lost: readonly (readonly [node: string, fault: ViewFault])[])
   });
   const isUnsupported = faults.every((fault) => fault === 'unsupported');
   const code = isUnsupported ? 'UNIMPLEMENTED' : 'REPLICA_FAILURE';
-  const remedy = faults.includes('unsupported') ? 'Finish the upgrade' : 'Export again';
-  const message = `The export cannot hold one instant: ${causes.join('; ')}. ${remedy}, or use --live to read each key when the scan reaches it`;
+  const remedy = faults.includes('unsupported')
+    ? "Finish the upgrade, or use --live; with an earlier release's command, name such a node with -s"
+    : 'Export again, perhaps to a file or through another node, or use --live';
+  const message = `The export cannot hold one instant: ${causes.join('; ')}. ${remedy}`;
   return new QuorateError(code, { causes: faults.join(' '), mayHaveApplied: false }, message);
 }

@@ -7,24 +7,21 @@
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { PackedRecord } from '../../../model/packed-records.ts';
 import { sleep } from '../../../runtime/clock.ts';
-import { unreadMsMax } from '../../protocol/view-messages.ts';
-import { ExportViews, everyKey } from './export-views.ts';
+import { restAfter, unreadMsMax } from '../../protocol/view-messages.ts';
+import { ExportViews, exportQuery } from './export-views.ts';
 import { type ListContext, ListOperation } from './list-operation.ts';
 
-/** Longer than a replica rests after its longest hold. */
-const openRetryMsMax = 10_000;
-/** Random delays let exports that start together open their views one after the other. */
-const retryDelayMsMax = 500;
+const openRetryMsMax = 20_000;
+const retryJitterMs = 500;
 const keepEveryMs = 1_000;
-const query = { isReverse: false, isKeysOnly: false, level: 'QUORUM', omits: 'none' } as const;
 
 /** @throws QuorateError as a list, or as {@link ExportViews.requireQuorums}. */
 export async function* readInstant(context: ListContext): AsyncIterable<readonly PackedRecord[]> {
   const { clock } = context;
   const views = await openViews(context);
   const { replicas, id: view } = views;
-  const list = new ListOperation({ ...context, replicas }, { ...query, range: everyKey, view });
-  let key = everyKey.start;
+  const list = new ListOperation({ ...context, replicas }, { ...exportQuery, view });
+  let key = exportQuery.range.start;
   let unreadSinceMs = Number.POSITIVE_INFINITY;
   const keep = () => {
     if (clock.monotonicMs() - unreadSinceMs > unreadMsMax) return views.close('unread');
@@ -53,7 +50,8 @@ export async function* readInstant(context: ListContext): AsyncIterable<readonly
 async function openViews(context: ListContext): Promise<ExportViews> {
   const { clock, random, refusal } = context;
   const untilMs = clock.monotonicMs() + openRetryMsMax;
-  for (;;) {
+  for (let attempt = 1; ; attempt++) {
+    const startMs = clock.monotonicMs();
     const problem = refusal();
     if (problem !== undefined) throw problem;
     const views = new ExportViews(context);
@@ -65,6 +63,8 @@ async function openViews(context: ListContext): Promise<ExportViews> {
       const isTemporary = QuorateError.from(error).code === 'REPLICA_FAILURE';
       if (!isTemporary || clock.monotonicMs() > untilMs) throw error;
     }
-    await sleep(clock, random.fraction() * retryDelayMsMax);
+    // The replicas rest after a hold. The jitter separates exports that have started together.
+    const restMs = restAfter(clock.monotonicMs() - startMs);
+    await sleep(clock, restMs + random.fraction() * attempt * retryJitterMs);
   }
 }
