@@ -48,7 +48,7 @@ export const exportMutants: readonly Mutant[] = [
     name: 'exports from a minority of the views',
     edits: [
       {
-        file: 'src/server/coordinator/list/read-instant.js',
+        file: coordinator,
         find: "level: 'QUORUM'",
         replace: "level: 'ONE'",
       },
@@ -116,7 +116,7 @@ export const exportScenarioMutants: readonly ScenarioMutant[] = [
   },
   {
     name: 'pauses for one export right after another',
-    edits: [{ file: replica, find: 'restFactor = 9', replace: 'restFactor = 0' }],
+    edits: [{ file: 'src/server/protocol/view-messages.js', find: '9 * ', replace: '0 * ' }],
     test: [instantTest, 'takes under a tenth of the time'],
   },
   {

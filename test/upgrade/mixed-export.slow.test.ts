@@ -61,7 +61,8 @@ describe(`an export in a cluster with nodes of ${release.version}`, { skip }, ()
   });
   after(() => cluster.stop());
 
-  const oldMajority = /earlier release \(replica1, replica2\)\. Finish the upgrade, or use --live/;
+  const oldMajority =
+    /earlier release \(replica1, replica2\)\. Finish the upgrade, or use --live;.* with -s/;
   const oldCoordinator = /runs an earlier release.*name an upgraded node with -s, or pass --live/;
 
   it('needs --live through any node while two of three are old', async () => {

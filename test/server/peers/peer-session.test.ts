@@ -34,6 +34,7 @@ describe('PeerSession', () => {
   let respond: (index: number, reply: ReplicaReply) => void;
   let onHello: PeerSessionOptions['onHello'];
   let ended: number;
+  let held: Promise<void> | undefined;
 
   beforeEach(() => {
     time = new SimulatedTime();
@@ -44,6 +45,9 @@ describe('PeerSession', () => {
     onHello = (_hello, _stream, greeted) => greeted.welcome(helloOf('b'), []);
     const service = {
       status: healthyStatus,
+      get held() {
+        return held;
+      },
       handle: (requests: readonly ReplicaRequest[], onReply: typeof respond) => {
         batches.push(requests);
         respond = onReply;
@@ -66,6 +70,18 @@ describe('PeerSession', () => {
   const greet = () => session.onFrame({ kind: 'hello', hello: helloOf('a'), stream: 1n });
   const ask = (...requests: LinkRequest[]) => session.onFrame({ kind: 'requests', requests });
   const turn = () => time.advance(0);
+
+  it('postpones reads of values, but no other request, while the replica holds back its replies', async () => {
+    greet();
+    held = time.sleep(10).then(() => {
+      held = undefined;
+    });
+    ask(reading(1), { id: 2, timeoutMs: 1_000, request: { operation: 'query-clock' } });
+    const operations = () => batches.flat().map(({ operation }) => operation);
+    assert.deepEqual(operations(), ['query-clock']);
+    await time.advance(20);
+    assert.deepEqual(operations(), ['query-clock', 'read-value']);
+  });
 
   it('responds to a hello with a welcome and records the peer', () => {
     assert.equal(session.peer, undefined);
