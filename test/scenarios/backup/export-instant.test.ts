@@ -84,6 +84,14 @@ describe('an export', () => {
     assert.deepEqual(await new ExportReader(cluster).readAll(), oldValues);
   });
 
+  it('succeeds if one peer is near and the others are far', async () => {
+    const cluster = await startCluster({ nodes: 5 });
+    const isNear = (node: string) => node === 'replica0' || node === 'replica1';
+    cluster.network.delayMs = (from, to) => (isNear(from) === isNear(to) ? 1 : 150);
+    await cluster.time.advance(10_000);
+    assert.deepEqual(await new ExportReader(cluster).readAll(), oldValues);
+  });
+
   it('of an empty cluster says that it holds one instant', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3 });
     const parts = exportEntries(cluster.engine('replica0').parts, { keyForm: undefined });
