@@ -38,3 +38,11 @@ for (const command of ['export', 'import']) {
     assert.deepEqual(deleted, [`${oldExport}.partial`]);
   });
 }
+
+it('exports live only with backup.live', async () => {
+  for (const isLive of [false, true]) {
+    const manifests = await render([...secureValues, `backup.live=${isLive}`]);
+    const pod = podSpecOf(manifests.find(({ kind }) => kind === 'CronJob'));
+    assert.equal(/quorate export .* --live\n/.test(`${pod?.containers[0].command.at(-1)}`), isLive);
+  }
+});

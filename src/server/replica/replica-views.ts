@@ -37,7 +37,7 @@ export interface View {
   readonly saved: SortedMap<string>;
   /** Later thresholds could hide a tombstone, and let another view's older value win. */
   readonly thresholds: GcThresholds;
-  /** The map key up to which the export has read. */
+  /** The export reads no map key before this one again. */
   start: string;
   savedBytes: number;
   expiry: Timer;
@@ -144,6 +144,9 @@ export class ReplicaViews {
   }
 
   #save(key: Uint8Array): void {
+    const { memoryBytes, node, ring } = this.#context;
+    // The cleanup after a ring change deletes many records that no view serves.
+    if (!ring.current.holds(node, ring.current.partitioner.tokenOf(key))) return;
     const mapKey = bytesToMapKey(key);
     let row: string | undefined;
     let totalBytes = 0;
@@ -157,7 +160,7 @@ export class ReplicaViews {
       totalBytes += view.savedBytes;
     }
     const { savedRecordBytesMax } = capacityOf(this.#context);
-    if (totalBytes <= memoryBudget(savedRecordBytesMax, this.#context.memoryBytes)) return;
+    if (totalBytes <= memoryBudget(savedRecordBytesMax, memoryBytes)) return;
     const [largest] = [...this.#views].sort(
       ([, left], [, right]) => right.savedBytes - left.savedBytes,
     );

@@ -99,6 +99,18 @@ describe('an export', () => {
     assert.deepEqual(responses, [{ entries: [], oneInstant: true }]);
   });
 
+  it('saves nothing for the tokens that a node has handed off', async () => {
+    const cluster = await startCluster({ nodes: 4 });
+    Object.assign(cluster.capacity, { savedRecordBytesMax: 1 });
+    await ExportReader.start(cluster);
+    const { ring, storage } = cluster.engine('replica0').parts;
+    const others = keys.filter((token) => !ring.current.holds('replica0', token));
+    const version = { clock: 1n, node: 'replica1' };
+    await storage.remove(others.map((token) => ({ key: Uint8Array.of(token), version })));
+    assert.ok(others.length > 0);
+    assert.deepEqual(nodesWithViews(cluster), cluster.names);
+  });
+
   it('frees the saved records that its scan has passed', async () => {
     const cluster = await startCluster();
     // Too little for the earlier records of all keys.

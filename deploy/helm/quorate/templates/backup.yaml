@@ -32,7 +32,7 @@ spec:
                   pattern='[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]-[0-9][0-9][0-9][0-9][0-9][0-9].ndjson'
                   find $folder -maxdepth 1 -name "$pattern.partial" -mmin +720 -delete
                   file=$folder/$(date -u +%F-%H%M%S).ndjson
-                  quorate export $file --discard-partial
+                  quorate export $file --discard-partial{{ if .Values.backup.live }} --live{{ end }}
                   quorate import $file --verify
                   {{- with .Values.backup.retentionDays }}
                   find $folder -maxdepth 1 -name "$pattern" -mtime +{{ sub . 1 }} -delete

@@ -6,8 +6,9 @@ import { type ViewFault, type ViewRequest, viewFaults } from '../../protocol/vie
 import type { CoordinatorContext } from '../plan/context.ts';
 import { planList } from './list-plan.ts';
 
-/** How long replicas stay paused for a slow one, beyond the round trip to the nearest. They stop at 500 ms. */
+/** How long replicas stay paused for a slow one, beyond the longest round trip. */
 const slackMs = 200;
+/** Leaves time to release the replicas before `holdMsMax`. */
 const openWaitMsMax = 450;
 const timeoutMs = 1_000;
 
@@ -55,8 +56,8 @@ export class ExportViews {
     // An export that cannot succeed must pause no replica.
     this.requireQuorums();
     const waiting = new Set(this.#nodes);
-    const roundTripsMs = [...waiting].map(this.replicas.distanceMs).filter((ms) => ms >= 0);
-    const waitMs = Math.min(slackMs + Math.min(...roundTripsMs), openWaitMsMax);
+    const roundTripsMs = [...waiting].map(this.replicas.distanceMs).filter(Number.isFinite);
+    const waitMs = Math.min(slackMs + Math.max(0, ...roundTripsMs), openWaitMsMax);
     await new Promise<void>((resolve) => {
       const timer = clock.schedule(waitMs, resolve);
       const replies = [...waiting].map(async (node) => {
