@@ -88,6 +88,7 @@ async function exportWithRetries(args: FileArgs, session: Session): Promise<void
       session.say(`quorate: starting the export again after this failure: ${message}`);
     }
     await sleep(new SystemClock(), retryDelayMs);
+    session.interruption.throwIfAborted();
   }
 }
 

@@ -10,8 +10,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { allCommands } from '../../../src/cli/all-commands.ts';
 import { ExportFile } from '../../../src/cli/backup/export-file.ts';
+import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 import { runLine } from '../../support/cli/run-line.ts';
@@ -100,6 +102,19 @@ describe('export and salvage among existing files', () => {
     const record = { key: 'a', tombstone: true, version: '0000019b00000000-replica0' };
     writeFileSync(path('old'), `${JSON.stringify(record)}\n`);
     assert.match((await run(`export ${path('old')} --resume`)).stderr, /has no checksums/);
+  });
+
+  it('does not open the partial file again after Ctrl-C', async (t) => {
+    const interruption = new AbortController();
+    const { interruption: original } = commandLineSession;
+    Object.assign(commandLineSession, { interruption: interruption.signal });
+    t.after(() => Object.assign(commandLineSession, { interruption: original }));
+    const scans = t.mock.method(NodeClient.prototype, 'exportEntries', () => {
+      interruption.abort();
+      throw new QuorateError('REPLICA_FAILURE');
+    });
+    await assert.rejects(run(`export ${path('interrupted')}`), { name: 'AbortError' });
+    assert.equal(scans.mock.callCount(), 1);
   });
 
   it('--discard-partial keeps the backup that a failed export resumed', async ({ mock }) => {
