@@ -19,7 +19,7 @@ const slowMsMax = 2_500;
 const openDelayMsMax = 80;
 
 /** Two thirds of the seeds have exporters. A steered run has them only on request. */
-export function exportersOf({ seed, profile }: RunOptions): number {
+function exportersOf({ seed, profile }: RunOptions): number {
   const drawn = new SeededRandom(seed * 2 + 61_001).pick([0, 0, 1, 1, 2, 3]);
   return profile?.exporters ?? (isUnsteered(profile) ? drawn : 0);
 }
