@@ -165,7 +165,7 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   ...['$HOME/bin', '$S3_BUCKET', 'x$db_host', '$(cat token)', '$A'].map(
     (A) => ['in.env', `A=${A}\n`, [env, { A }]] as const,
   ),
-  ...['{"ttlInSeconds":"120"}', '{"a": {"expiresAt": "2030-01-01T00:00:00Z"}}'].map(
+  ...['{"ttlInSeconds":"120"}', '[{"a": {"expiresAt": {"$date": "2030-01-01T00:00:00Z"}}}]'].map(
     (meta) => ['in', `[{"key":"a","value":"1","meta":${meta}}]`, [drop, { a: '1' }]] as const,
   ),
   ['in', '[{"key":"a","value":"MQ==","base64":true}]'],
