@@ -46,6 +46,9 @@ export function hasChecksum(fields: Fields): boolean {
 
 /** Whether a record differs from what was exported. */
 export function isEdited(fields: Fields): boolean {
+  // A total without `oneInstant` is from an earlier release, whose members are all known.
+  const members = Object.keys(Object(fields['total'])).join();
+  if (!/oneInstant|^((records|checksum|afterSnapshot),?)*$/.test(members)) return true;
   if (hasChecksum(fields) && 'cluster' in fields && clusterIdOf(fields) === undefined) return true;
   try {
     return hasChecksum(fields) && fields['checksum'] !== checksumOf(fields);
