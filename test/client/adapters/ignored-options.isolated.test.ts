@@ -47,7 +47,7 @@ const hosts: Record<
   storage: {
     minute: '60',
     write: (client, id, ttl) =>
-      createStorage({ driver: unstorageDriver(client) }).setItem(id, 1, { ttl }),
+      createStorage({ driver: unstorageDriver(client, 'storage:') }).setItem(id, 1, { ttl }),
   },
   limit: {
     minute: '60000',
@@ -268,4 +268,12 @@ it('refuses a lifetime in place of the options of unstorage, and a TTL of -1', a
     );
   }
   assert.equal(await time.settle(storage.getItem('a')), 'old');
+});
+
+it('a second unstorage driver of one client needs a prefix', () => {
+  const client = {} as never;
+  unstorageDriver(client);
+  assert.throws(() => unstorageDriver(client), { code: 'INVALID_ARGUMENT', message: /own prefix/ });
+  for (const prefix of ['cache:', 'storage:']) unstorageDriver(client, prefix);
+  rateLimitStore(client);
 });

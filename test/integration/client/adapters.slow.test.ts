@@ -211,7 +211,7 @@ describe('a storage of unstorage', () => {
     await client.put('no-storage', 'stays');
     await storage.setItem('c:one', 1);
     // A storage clears only whole drivers.
-    await unstorageDriver(client).clear('a:');
+    await unstorageDriver(client, 'storage:').clear('a:');
     assert.deepEqual(await storage.getKeys(), ['b', 'c:one']);
     await storage.clear();
     assert.deepEqual(await storage.getKeys(), []);
@@ -240,7 +240,7 @@ describe('a storage of unstorage', () => {
   it('keeps reporting changes after a binary key or a throwing listener', async () => {
     const seen: string[] = [];
     const thrown = new RangeError('no');
-    const unwatch = await unstorageDriver(client).watch((_event, key) => {
+    const unwatch = await unstorageDriver(client, 'storage:').watch((_event, key) => {
       seen.push(key);
       if (key === 'x') throw thrown;
     });

@@ -153,7 +153,7 @@ export const adapters: Record<string, readonly Scenario[]> = {
     {
       keys: ['storage:*'],
       run: async ({ client, key }) => {
-        const storage = createStorage({ driver: unstorageDriver(client) });
+        const storage = createStorage({ driver: unstorageDriver(client, 'storage:') });
         await storage.setItem(key, 'new', { ttl: 60 });
         await storage.setItemRaw(`${key}:b`, Buffer.from('new'));
         await storage.removeItem(`${key}:a`, { removeMeta: true });

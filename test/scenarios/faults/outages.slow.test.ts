@@ -101,7 +101,7 @@ const prompt: Record<string, Caller> = {
     ];
   },
   unstorage: (client) => {
-    const storage = createStorage({ driver: unstorageDriver(client) });
+    const storage = createStorage({ driver: unstorageDriver(client, 'storage:') });
     return (key) =>
       repeat(5, () => [
         storage.setItem(key, 1),
@@ -205,7 +205,7 @@ for (const [state, { codes, begin }] of Object.entries(outages)) {
     })();
     const mirror = client.mirror('');
     const registration = await time.settle(client.register('service', 'up', { ttlMs: 3_000 }));
-    await time.settle(unstorageDriver(client).watch((event) => seen.add(event)));
+    await time.settle(unstorageDriver(client, 'storage:').watch((event) => seen.add(event)));
     await time.settle(mirror.ready);
     const problems = () => [
       mirror.problem,

@@ -53,8 +53,8 @@ async function useClient(target) {
 
     await keyvStore(client).set(id, 'keyv');
     assert.equal(await keyvStore(client).get(id), 'keyv');
-    await unstorageDriver(client).setItem(id, 'item');
-    assert.equal(await unstorageDriver(client).getItem(id), 'item');
+    await unstorageDriver(client, 'storage:').setItem(id, 'item');
+    assert.equal(await unstorageDriver(client, 'storage:').getItem(id), 'item');
     assert.equal((await rateLimitStore(client).increment(id)).totalHits, 1);
     const sessions = sessionStore({ Store: class {} }, client);
     await new Promise((done) => sessions.set(id, { cookie: {}, user: 'ada' }, done));
