@@ -1,5 +1,5 @@
 import { QuorateError } from '../../../base/quorate-error.ts';
-import type { KeyRange } from '../../../model/key-range.ts';
+import { everything } from '../../../model/key-range.ts';
 import { askReplica } from '../../protocol/ask-replica.ts';
 import type { ReplicaDirectory } from '../../protocol/ports.ts';
 import { type ViewFault, type ViewRequest, viewFaults } from '../../protocol/view-messages.ts';
@@ -12,10 +12,9 @@ const slackMs = 200;
 const openWaitMsMax = 450;
 const timeoutMs = 1_000;
 
-const range: KeyRange = { start: new Uint8Array(), end: undefined };
 const order = { isReverse: false, isKeysOnly: false };
 /** The list that an export runs. */
-export const exportQuery = { range, ...order, level: 'QUORUM', omits: 'none' } as const;
+export const exportQuery = { range: everything, ...order, level: 'QUORUM', omits: 'none' } as const;
 
 /** The views that the replicas hold for one export, and why the other nodes hold none. */
 export class ExportViews {
@@ -69,7 +68,7 @@ export class ExportViews {
     });
     // A view that opens later may hold writes that began after the instant.
     for (const node of waiting) this.#drop(node, 'slow');
-    await this.keep(range.start);
+    await this.keep(everything.start);
     this.requireQuorums();
   }
 
@@ -101,7 +100,7 @@ export class ExportViews {
     }
   }
 
-  async #ask(node: string, operation: ViewRequest['operation'], key = range.start) {
+  async #ask(node: string, operation: ViewRequest['operation'], key = everything.start) {
     const epoch = operation === 'open-view' ? this.#context.ring.current.epoch : undefined;
     const request = { operation, round: this.id, key, epoch };
     const reply = await askReplica(this.#context, node, request, 'urgent', timeoutMs);
