@@ -1,6 +1,6 @@
 import { QuorateError } from '../base/quorate-error.ts';
 import { quote } from '../base/quote.ts';
-import { builtInRoles, type Grant, type KeyVerb, parseRole } from './role-line.ts';
+import { builtInRoles, type KeyVerb, parseRole } from './role-line.ts';
 import { errorAt, type SourceLine } from './source-line.ts';
 
 /**
@@ -19,11 +19,14 @@ export interface User {
   readonly name: string;
   readonly roles: readonly string[];
   readonly isAdmin: boolean;
-  /** The key prefixes that the user may read and write. */
-  readonly prefixes: Readonly<Record<KeyVerb, readonly Uint8Array[]>>;
+  /** The key prefixes that the user may read and write, in one list for each role that grants any. */
+  readonly prefixes: Readonly<Record<KeyVerb, readonly RolePrefixes[]>>;
   /** The SHA-256 of the user's API token in hexadecimal, if the user has one. */
   readonly secretHash: string | undefined;
 }
+
+/** The prefixes on which a role grants one verb, in file order. All users of the role share the list. */
+export type RolePrefixes = readonly Uint8Array[];
 
 const hashPattern = /^sha256:([0-9a-f]{64})$/;
 
@@ -41,7 +44,7 @@ interface UserLine extends Pick<User, 'name' | 'roles' | 'secretHash'> {
   readonly source: SourceLine;
 }
 
-type Roles = ReadonlyMap<string, readonly Grant[]>;
+type Roles = Map<string, Record<KeyVerb, Uint8Array[]>>;
 
 /**
  * Parses a users file.
@@ -50,7 +53,7 @@ type Roles = ReadonlyMap<string, readonly Grant[]>;
  * @throws QuorateError CONFIGURATION naming file and line.
  */
 export function parseUsers(text: string, path: string): readonly User[] {
-  const roles = new Map<string, Grant[]>(builtInRoles.map((role) => [role, []]));
+  const roles: Roles = new Map(builtInRoles.map((role) => [role, { read: [], write: [] }]));
   const users: UserLine[] = [];
   for (const [index, line] of text.split(/\r?\n/).entries()) {
     const { words, comment } = splitLine(line);
@@ -58,17 +61,15 @@ export function parseUsers(text: string, path: string): readonly User[] {
     const source = { path, line: index + 1 };
     if (kind?.toLowerCase() === 'role') {
       const grant = parseRole(rest, comment, source);
-      if (!roles.has(grant.role)) roles.set(grant.role, []);
-      roles.get(grant.role)?.push(grant);
+      const granted = roles.get(grant.role) ?? { read: [], write: [] };
+      roles.set(grant.role, granted);
+      for (const verb of new Set(grant.verbs)) granted[verb].push(grant.prefix);
     } else if (kind?.toLowerCase() === 'user') users.push(parseUser(rest, source));
     else if (kind !== undefined) throw errorAt(source, `${quote(kind)} is neither role nor user`);
   }
   rejectDuplicates(users);
-  // Users with the same roles share their prefix lists.
-  const shared = new Map<string, User['prefixes']>();
   return users.map(({ source, ...user }) => {
-    const prefixes = shared.get(user.roles.join()) ?? prefixesOf(user.roles, roles, source);
-    shared.set(user.roles.join(), prefixes);
+    const prefixes = prefixesOf(user.roles, roles, source);
     return { ...user, isAdmin: user.roles.includes('admin'), prefixes };
   });
 }
@@ -98,14 +99,14 @@ function rejectDuplicates(users: readonly UserLine[]): void {
 const listedRolesMax = 20;
 
 function prefixesOf(names: readonly string[], roles: Roles, source: SourceLine): User['prefixes'] {
-  const grants = [...new Set(names)].flatMap((name) => {
+  const grants = [...new Set(names)].map((name) => {
     const found = roles.get(name);
     if (found !== undefined) return found;
     const known = [...roles.keys()].slice(0, listedRolesMax).join(', ');
     throw errorAt(source, `unknown role ${quote(name)}: use one of ${known}`);
   });
-  const granted = (verb: KeyVerb): readonly Uint8Array[] =>
-    grants.filter(({ verbs }) => verbs.includes(verb)).map(({ prefix }) => prefix);
+  const granted = (verb: KeyVerb): readonly RolePrefixes[] =>
+    grants.map((role) => role[verb]).filter(({ length }) => length > 0);
   return { read: granted('read'), write: granted('write') };
 }
 

@@ -46,6 +46,7 @@ export function areSameRanges(left: readonly KeyRange[], right: readonly KeyRang
     other !== undefined &&
     compareBytes(one.start, other.start) === 0 &&
     isSameEnd(one.end, other.end);
+  if (left === right) return true;
   return left.length === right.length && left.every((range, index) => isSame(range, right[index]));
 }
 

@@ -18,9 +18,9 @@ describe('a users file', () => {
       user eve   all
       user ops   admin`;
     const seen = parseUsers(text, 'users.txt').map(({ name, isAdmin, prefixes, secretHash }) => {
-      const shown = [...prefixes.read, ...prefixes.write].map((prefix) =>
-        Buffer.from(prefix).toString('latin1'),
-      );
+      const shown = [...prefixes.read, ...prefixes.write]
+        .flat()
+        .map((prefix) => Buffer.from(prefix).toString('latin1'));
       return [name, isAdmin, shown.join('|'), secretHash];
     });
     assert.deepEqual(seen, [
@@ -33,7 +33,7 @@ describe('a users file', () => {
   const granted = (prefix: string): Buffer => {
     const text = `#comment\nrole r read ${prefix}\nuser ada+ops@example.com r`;
     const [user] = parseUsers(text, 'users.txt');
-    return Buffer.from(user?.prefixes.read[0] ?? assert.fail());
+    return Buffer.from(user?.prefixes.read[0]?.[0] ?? assert.fail());
   };
 
   it('takes its keywords in any case', () => {

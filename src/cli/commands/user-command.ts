@@ -170,6 +170,6 @@ function rowsOf(users: readonly User[]): Rows {
 
 /** The distinct prefixes of all the user's roles. The empty prefix stands for all keys. */
 function effectivePrefixes({ isAdmin, prefixes }: User, verb: KeyVerb): readonly Uint8Array[] {
-  const distinct = new Map(prefixes[verb].map((prefix) => [formatKey(prefix), prefix]));
+  const distinct = new Map(prefixes[verb].flat().map((prefix) => [formatKey(prefix), prefix]));
   return isAdmin || distinct.has('') ? [new Uint8Array()] : [...distinct.values()];
 }

@@ -121,15 +121,24 @@ export class Authorizer {
     return (request, context) => {
       const credentials = this.#credentialsOf(context);
       const { peer, proof } = credentials;
+      // A stream repeats its check for each response, but a user changes only with the users file.
+      let permitted: User | undefined;
+      let parts: readonly KeyRange[] | undefined;
       const authorize = () =>
-        this.#authorize(method, credentials, (user) => requirePermission(user, verb, request));
+        this.#authorize(method, credentials, (user) => {
+          if (user === permitted) return;
+          requirePermission(user, verb, request);
+          permitted = user;
+          parts = undefined;
+        });
       const user = authorize()?.name;
       for (const event of eventsOf?.(request) ?? []) audit.done({ user, peer, method }, event);
       if (user === undefined || !responseStream) return handle(request, context);
       const readable = (): readonly KeyRange[] => {
         const current = authorize();
         const { range }: { readonly range: KeyRange } = request;
-        return current === undefined ? [] : readableParts(current, range);
+        parts ??= current === undefined ? [] : readableParts(current, range);
+        return parts;
       };
       const start = (guarded: StreamContext): AsyncIterable<unknown> => {
         if (name === 'list') return restrictList(handlers.list, request, guarded, readable);

@@ -1,14 +1,22 @@
-import { compareBytes, startsWith } from '../../../base/bytes.ts';
+import { Memo } from '../../../base/memo.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { formatKey } from '../../../config/key-spelling.ts';
 import type { KeyVerb } from '../../../config/role-line.ts';
-import type { User } from '../../../config/users-file.ts';
+import type { RolePrefixes, User } from '../../../config/users-file.ts';
 import { commonRange, type KeyRange, rangeOfPrefix } from '../../../model/key-range.ts';
+import { firstEndingAfter, isWithinAny, outermostRanges } from '../../../model/sorted-ranges.ts';
 import type { Verb } from '../../../wire/schema/methods.ts';
+
+const roleRanges = new Memo<RolePrefixes, readonly KeyRange[]>();
+
+/** The ranges of a role, sorted and disjoint. Merging them per user would take users times grants. */
+function rangesOf(role: RolePrefixes): readonly KeyRange[] {
+  return roleRanges.of(role, () => outermostRanges(role.map(rangeOfPrefix)));
+}
 
 /** Whether a user's prefix permissions allow `verb` on a key. */
 function mayUse({ isAdmin, prefixes }: User, verb: KeyVerb, key: Uint8Array): boolean {
-  return isAdmin || prefixes[verb].some((prefix) => startsWith(key, prefix));
+  return isAdmin || prefixes[verb].some((role) => isWithinAny(key, rangesOf(role)));
 }
 
 /** @throws QuorateError PERMISSION_DENIED naming the missing permission. */
@@ -26,8 +34,7 @@ export function requirePermission(user: User, verb: Verb, request: KeyAccess): v
   if (verb === 'status' || user.isAdmin) return;
   if (verb !== 'read' && verb !== 'write') throw permissionDenied(user, 'admin');
   if ('range' in request) {
-    const isReadable = (prefix: Uint8Array) => commonRange(request.range, rangeOfPrefix(prefix));
-    if (user.prefixes.read.some(isReadable)) return;
+    if (user.prefixes.read.some((role) => !overlapping(role, request.range).next().done)) return;
     throw permissionDenied(user, 'read', request.range.start);
   }
   const { kind, key } = request;
@@ -41,16 +48,18 @@ export function requirePermission(user: User, verb: Verb, request: KeyAccess): v
 /** The readable subranges of `range`, sorted and disjoint. */
 export function readableParts({ isAdmin, prefixes }: User, range: KeyRange): readonly KeyRange[] {
   if (isAdmin) return [range];
-  const widest = prefixes.read.filter(
-    (prefix, index, all) =>
-      !all.some((other, at) => {
-        const isSame = compareBytes(other, prefix) === 0;
-        return isSame ? at < index : startsWith(prefix, other);
-      }),
-  );
-  return [...widest]
-    .sort(compareBytes)
-    .flatMap((prefix) => commonRange(range, rangeOfPrefix(prefix)) ?? []);
+  const granted = prefixes.read.flatMap((role) => [...overlapping(role, range)]);
+  return outermostRanges(granted).flatMap((part) => commonRange(range, part) ?? []);
+}
+
+/** The ranges of a role that have a key in common with `range`. */
+function* overlapping(role: RolePrefixes, range: KeyRange): Generator<KeyRange> {
+  const ranges = rangesOf(role);
+  for (let at = firstEndingAfter(range.start, ranges); ; at++) {
+    const granted = ranges[at];
+    if (granted === undefined || commonRange(range, granted) === undefined) return;
+    yield granted;
+  }
 }
 
 /** The PERMISSION_DENIED error for a missing role, or a missing permission on `prefix`. */

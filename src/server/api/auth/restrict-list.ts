@@ -1,11 +1,13 @@
-import { areSameRanges, isWithin, type KeyRange } from '../../../model/key-range.ts';
+import type { KeyRange } from '../../../model/key-range.ts';
 import type { ListPart, ListQuery } from '../../../model/range-request.ts';
+import { isWithinAny } from '../../../model/sorted-ranges.ts';
 import type { StreamContext, StreamHandler } from '../request/engine.ts';
 
 /**
  * Lists only readable ranges, so that other keys do not count toward the limit.
  *
- * @param readableRanges returns the parts of the listed range that the caller may read now.
+ * @param readableRanges returns the parts of the listed range that the caller may read now, as the same
+ * array until the users file changes.
  */
 export async function* restrictList(
   handle: StreamHandler<ListQuery, ListPart>,
@@ -20,13 +22,8 @@ export async function* restrictList(
       if (limit !== undefined) limit -= part.entries.length;
       const readable = readableRanges();
       // Coalesced lists share the encoding of an unchanged part.
-      if (areSameRanges(readable, ranges)) yield part;
-      else {
-        const entries = part.entries.filter(({ key }) =>
-          readable.some((each) => isWithin(key, each)),
-        );
-        yield { ...part, entries };
-      }
+      if (readable === ranges) yield part;
+      else yield { ...part, entries: part.entries.filter(({ key }) => isWithinAny(key, readable)) };
     }
     if (limit === 0) return;
   }

@@ -1,5 +1,6 @@
-import { areSameRanges, isWithin, type KeyRange } from '../../../model/key-range.ts';
+import { areSameRanges, type KeyRange } from '../../../model/key-range.ts';
 import type { WatchEvents, WatchQuery } from '../../../model/range-request.ts';
+import { isWithinAny } from '../../../model/sorted-ranges.ts';
 import type { StreamContext, StreamHandler } from '../request/engine.ts';
 
 type Responses = ReturnType<StreamHandler<WatchQuery, WatchEvents>>;
@@ -45,13 +46,13 @@ async function* forward(
 ): AsyncIterable<WatchEvents> {
   let [responses, readable] = [firstResponses, firstReadable];
   for (let isRestartDue = false; ; isRestartDue = true) {
-    const before = readable;
+    let before = readable;
     for await (const events of responses) {
       readable = readableRanges();
       if (!areSameRanges(before, readable)) break;
-      const changes = events.changes.filter(({ key }) =>
-        before.some((part) => isWithin(key, part)),
-      );
+      // After a reload of the users file, the next comparison is again one of identical arrays.
+      before = readable;
+      const changes = events.changes.filter(({ key }) => isWithinAny(key, before));
       yield { ...events, changes, isRestart: events.isRestart || isRestartDue };
       isRestartDue = false;
     }

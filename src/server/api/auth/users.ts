@@ -1,5 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
-import { formatHex } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
 import { Revocations } from '../../../config/revocations.ts';
@@ -7,6 +5,7 @@ import type { User } from '../../../config/users-file.ts';
 import type { Proof, VerifiedCertificate } from '../../../model/proof.ts';
 import { hasExpired } from '../../../tls/proof.ts';
 import { hashOf } from '../../../tls/secret.ts';
+import { digestOfUsers, isSameUser } from './users-digest.ts';
 
 /** The credentials of a call. */
 export interface CallerCredentials {
@@ -27,7 +26,6 @@ export interface UsersView {
 /** One version of the users file, indexed by credentials. */
 export class Users {
   readonly revocations: Revocations;
-  /** Equal for files that grant the same access, whatever their comments and order. */
   readonly digest: string;
   readonly #cluster: string;
   readonly #byName: ReadonlyMap<string, User>;
@@ -37,10 +35,7 @@ export class Users {
 
   constructor(users: readonly User[], cluster: string, revocations = new Revocations()) {
     this.revocations = revocations;
-    this.digest = hashOf([...users.map(canonical).sort(), ...revocations.lines].join('\n')).slice(
-      0,
-      16,
-    );
+    this.digest = digestOfUsers(users, revocations.lines);
     this.#cluster = cluster;
     this.#byName = new Map(users.map((user) => [user.name, user]));
     this.#byHash = new Map(
@@ -50,14 +45,14 @@ export class Users {
 
   /** Comma-separated names of the users and revocations that differ from an earlier version of the file. */
   changesSince(before: Users): Record<string, string> {
-    const differs = (user: User) => !isDeepStrictEqual(user, before.#byName.get(user.name));
+    const differs = (user: User) => !isSameUser(user, before.#byName.get(user.name) ?? user);
     const isKnown = ({ name }: User) => before.#byName.has(name);
     const all = [...this.#byName.values()];
     const names = (users: readonly User[]) => users.map(({ name }) => name).join();
     return {
       added: names(all.filter((user) => !isKnown(user))),
       removed: names([...before.#byName.values()].filter(({ name }) => !this.#byName.has(name))),
-      changed: names(all.filter((user) => isKnown(user) && differs(user))),
+      changed: names(all.filter(differs)),
       revoked: this.revocations.holdersBeyond(before.revocations).join(),
       reinstated: before.revocations.holdersBeyond(this.revocations).join(),
     };
@@ -119,12 +114,6 @@ export class Users {
       throw unauthenticated(`${name} is not in the users file: run quorate user add ${name}`);
     return user;
   }
-}
-
-/** Peers of other releases compare digests of this text, so its format must not change. */
-function canonical({ name, isAdmin, prefixes, secretHash }: User): string {
-  const spell = (list: readonly Uint8Array[]): readonly string[] => list.map(formatHex).sort();
-  return JSON.stringify([name, isAdmin, spell(prefixes.read), spell(prefixes.write), secretHash]);
 }
 
 function unauthenticated(message: string): QuorateError {
