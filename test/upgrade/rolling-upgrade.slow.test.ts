@@ -184,7 +184,8 @@ async function upgradeUnderTraffic(
   await traffic.progress();
   for (const [index, [node, release]] of steps.entries()) {
     traffic.phase = `step ${index + 1}: ${node} to ${release}`;
-    assert.equal((await cluster.stopNode(node)).code, 0);
+    const { code } = await cluster.stopNode(node);
+    assert.equal(code, 0, `${traffic.phase}: ${cluster.node(node).stderr.slice(-2_000)}`);
     await traffic.progress();
     await cluster.restartAs(node, release);
     await cluster.untilMet();
