@@ -12,7 +12,7 @@ it('keeps any 64-bit integer, and formats the rest like JSON.stringify', () => {
   const id = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n });
   fc.assert(
     fc.property(id, fc.jsonValue(), (id, json) => {
-      const rest = [json, `"${id}\\`, `#number${id}`, { [`"#number#number${id}`]: 0 }];
+      const rest = [json, `"${id}\\`, `#0#${id}`, { [`"#1#2#${id}`]: 0 }];
       const text = `[ ${id}, ${JSON.stringify(rest, undefined, 2)}, {"${id}": ${id}} ]`;
       assert.equal(compactJson(text), `[${id},${JSON.stringify(rest)},{"${id}":${id}}]`);
       assert.equal(compactJson(`${id}`), `${id}`);
@@ -20,6 +20,13 @@ it('keeps any 64-bit integer, and formats the rest like JSON.stringify', () => {
       assert.equal(stringifyExact(parseExact(text)), compactJson(text));
     }),
   );
+});
+
+it('serializes many long numbers beside a long string of its own marks', () => {
+  const marks = Array.from({ length: 30_000 }, (_, index) => `#number#${index}#`).join('');
+  const numbers = Array<bigint>(20_000).fill(2n ** 64n);
+  const strings = [marks, '#0#'.repeat(100_000), '#number'.repeat(50_000)];
+  assert.equal(stringifyExact([strings, numbers]), `[${JSON.stringify(strings)},[${numbers}]]`);
 });
 
 it('leaves numbers that lose no digit to JSON.parse', () => {
