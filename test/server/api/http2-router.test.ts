@@ -125,3 +125,24 @@ it('accepts HTTP/1.1 headers up to 64 KiB', async (context) => {
   assert.equal(await statusWith(65_000), 200);
   assert.equal(await statusWith(65_536), 431);
 });
+
+it('accepts HTTP/2 headers up to 64 KiB, also before the client has seen the settings', async (context) => {
+  const { port } = await setUp(context);
+  const responseTo = async (bytes: number, type: string) => {
+    const session = connect(`http://127.0.0.1:${port}`, { maxSendHeaderBlockLength: 1e6 });
+    context.after(() => session.destroy());
+    const headers = { ':method': 'POST', 'content-type': type, cookie: 'a'.repeat(bytes) };
+    const [response] = await once(
+      session.request(headers, { endStream: true }).resume(),
+      'response',
+    );
+    return response;
+  };
+  assert.equal((await responseTo(65_000, 'text/plain'))[':status'], 200);
+  assert.equal((await responseTo(65_536, 'text/plain'))[':status'], 431);
+  const { 'grpc-status': status, 'grpc-message': message } = await responseTo(
+    100_000,
+    'application/grpc',
+  );
+  assert.deepEqual([status, message], ['3', 'the headers exceed the limit of 65536 bytes']);
+});
