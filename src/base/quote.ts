@@ -2,6 +2,16 @@ import { redact } from './redact.ts';
 
 const lengthMax = 80;
 
+/**
+ * Bounds a text that may repeat a caller's input. It keeps the end, where messages give their advice.
+ * By default, the longest key fits in hexadecimal.
+ */
+export function shorten(text: string, keptMax = 2_100): string {
+  if (text.length <= keptMax) return text.toWellFormed();
+  const half = Math.floor(keptMax / 2);
+  return `${text.slice(0, half)}…${text.slice(text.length - half)}`.toWellFormed();
+}
+
 /** Quotes user input for an error message: redacted, truncated, with invisible characters escaped. */
 export function quote(input: string): string {
   return quoteUnredacted(redact(input));

@@ -183,3 +183,8 @@ describe('trailers', () => {
     }
   });
 });
+
+it('keeps the cause and the advice of an error that repeats long input', () => {
+  const error = QuorateError.invalid('node', `no node "${'x'.repeat(4e6)}": use one of a, b`);
+  assert.match(errorToWire(error).message, /^no node "x+…x+": use one of a, b$/);
+});

@@ -5,6 +5,7 @@ import {
   type ImportEntriesRequest,
 } from '../../../../generated/quorate/v1/cluster.ts';
 import { startsWith } from '../../../base/bytes.ts';
+import { keyBytesMax } from '../../../base/limits.ts';
 import { formatKey } from '../../../config/key-spelling.ts';
 import { type KeySpelling, keyBytes } from '../../../model/key-bytes.ts';
 import type { LogData } from '../../../runtime/logger.ts';
@@ -30,7 +31,9 @@ export function auditPolicy(
   const { verb } = methods[name];
   const encoded = prefixes.map(keyBytes);
   const writeEvents = (key: Uint8Array): LogData[] =>
-    encoded.some((prefix) => startsWith(key, prefix)) ? [{ key: formatKey(key) }] : [];
+    encoded.some((prefix) => startsWith(key, prefix))
+      ? [{ key: formatKey(key.subarray(0, keyBytesMax)) }]
+      : [];
   if (prefixes.length > 0 && verb === 'write') {
     return ({ key }: { readonly key: Uint8Array }) => writeEvents(key);
   }

@@ -1,6 +1,6 @@
 import { RecentMap } from '../../../base/recent-map.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import type { LogData, Logger } from '../../../runtime/logger.ts';
+import { type LogData, type Logger, shortened } from '../../../runtime/logger.ts';
 
 /** The subject of an audit entry. */
 export interface AuditedCall {
@@ -32,7 +32,7 @@ export class Audit {
 
   /** Records an authorized call. */
   done(call: AuditedCall, details: LogData = {}): void {
-    this.#logger.info('audit', { outcome: 'allowed', ...call, ...details });
+    this.#logger.info('audit', shortened({ outcome: 'allowed', ...call, ...details }));
   }
 
   /** Records a denied call. */
@@ -43,7 +43,7 @@ export class Audit {
     const lastMs = this.#refusedAtMs.get(kind);
     if (lastMs !== undefined && nowMs - lastMs < repeatMs) return;
     this.#refusedAtMs.set(kind, nowMs);
-    this.#logger.warn('audit', { outcome: 'refused', ...call, reason });
+    this.#logger.warn('audit', shortened({ outcome: 'refused', ...call, reason }));
   }
 
   /** Records a reload of the users file. */

@@ -1,4 +1,5 @@
 import type { QuorateError } from '../../../../base/quorate-error.ts';
+import { shorten } from '../../../../base/quote.ts';
 import { errorToConnect } from './connect-error.ts';
 import { type HttpResponse, jsonResponse } from './route.ts';
 
@@ -32,7 +33,7 @@ export function refusal(
     ...more
   }: { readonly headers?: HttpResponse['headers'] } & Record<string, unknown> = {},
 ): HttpResponse {
-  const body = { code: codes[status], message, ...more };
+  const body = { code: codes[status], message: shorten(message), ...more };
   const response = errorJson(status, reason, body, { mayHaveApplied: false });
   return { ...response, headers: { ...response.headers, ...headers } };
 }
