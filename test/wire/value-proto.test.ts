@@ -3,6 +3,9 @@ import { describe, it } from 'node:test';
 import { Value as JsonValue } from '../../generated/google/protobuf/struct.ts';
 import { valueBytesMax } from '../../src/base/limits.ts';
 import {
+  encodeStoredJson,
+  exactFromWire,
+  exactToWire,
   plainFromWire,
   plainToWire,
   type ValueForm,
@@ -92,6 +95,41 @@ describe('a value on the wire', () => {
     assert.ok(valueFromWire({ $case: 'json', value: nested(30) }));
     refused({ $case: 'json', value: nested(31) }, 'json');
     refused({ $case: 'json', value: nested(50_000) }, 'json');
+  });
+});
+
+describe('JSON text that repeats a member', () => {
+  const hiding = (json: string) =>
+    ({ $case: 'jsonText', value: `{"a":${json},"\\u0061":1}` }) as const;
+  const nested = (levels: number) => `${'['.repeat(levels)}${']'.repeat(levels)}`;
+  const invalid = [
+    [nested(30), /nested deeper than 30 levels/],
+    [nested(500_000), /nested deeper than 30 levels/],
+    [`${'{"b":'.repeat(30)}1${'}'.repeat(30)}`, /nested deeper than 30 levels/],
+    ['1e999', /Infinity/],
+    ['{"\\ud800":1}', /unpaired surrogate/],
+  ] as const;
+
+  it('is stored as it was sent if every member is valid', () => {
+    const texts = ['"{:["', '"\\\\"', `"${'\\"['.repeat(300_000)}"`];
+    for (const form of [nested(29), '{}', ...texts].map(hiding)) {
+      assert.equal(Buffer.from(valueFromWire(form).bytes).toString(), form.value);
+    }
+  });
+
+  it('is refused if the earlier member is invalid', () => {
+    for (const [json, message] of invalid) {
+      assert.throws(() => valueFromWire(hiding(json)), { code: 'INVALID_VALUE', message });
+    }
+  });
+
+  it('is restored, read and exported even then, because earlier releases stored it', () => {
+    for (const form of invalid.map(([json]) => hiding(json))) {
+      const stored = exactFromWire(form);
+      assert.deepEqual(exactToWire(stored), form);
+      const encoded = encodeStoredJson(stored) ?? assert.fail();
+      assert.deepEqual(JsonValue.unwrap(JsonValue.decode(encoded)), { a: 1 });
+    }
   });
 });
 

@@ -1,7 +1,9 @@
+import { encodeText } from '../../base/bytes.ts';
 import { keyBytesMax, valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { entryFromWire } from '../../wire/codecs/entry-proto.ts';
 import { checkEncodedJson } from '../../wire/json/value-size.ts';
+import { checkRepeatedMembers } from '../../wire/value-proto.ts';
 import { type ImportedEntry, importedEntry } from './responses.ts';
 
 /**
@@ -19,7 +21,9 @@ export function checkEntry(entry: ImportedEntry, isNewValue: boolean): string | 
   if (isPlainlyValid(entry)) return undefined;
   try {
     entryFromWire(importedEntry(entry));
-    if (isNewValue && value?.kind === 'json') checkEncodedJson(value.json);
+    if (!isNewValue || value?.kind !== 'json') return undefined;
+    checkEncodedJson(value.json);
+    if (value.text !== undefined) checkRepeatedMembers(encodeText(value.text));
     return undefined;
   } catch (error: unknown) {
     return QuorateError.from(error).message;

@@ -105,9 +105,7 @@ export function decodeImport(message: Buffer): ImportEntriesRequest {
       while (reader.pos < reader.len) {
         const [field, wireType] = reader.tag();
         reader.skip(wireType, field);
-        if (field === 1 && ++entries > requestsInFlightMax) {
-          throw new RangeError(`an import request is limited to ${requestsInFlightMax} entries`);
-        }
+        if (field === 1) checkEntryCount(++entries);
       }
       reader.pos = 0;
       return ImportEntriesRequest.decode(reader);
@@ -115,6 +113,12 @@ export function decodeImport(message: Buffer): ImportEntriesRequest {
     message,
     requestShapes.importEntries,
   );
+}
+
+/** @throws RangeError if an import request has too many entries. */
+export function checkEntryCount(entries: number): void {
+  if (entries <= requestsInFlightMax) return;
+  throw new RangeError(`an import request is limited to ${requestsInFlightMax} entries`);
 }
 
 function recordValue({ tombstone, valueForm, expireTime }: Entry): Value | undefined {

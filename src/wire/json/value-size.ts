@@ -11,6 +11,12 @@ import { QuorateError } from '../../base/quorate-error.ts';
  */
 export const jsonDepthMax = 30;
 
+/** The error for JSON that exceeds {@link jsonDepthMax}. */
+export function nestedTooDeeply(): QuorateError {
+  const message = `json is nested deeper than ${jsonDepthMax} levels`;
+  return QuorateError.invalid('json', message, 'INVALID_VALUE');
+}
+
 /** Leaves room in a request for the key and the other fields. */
 export const encodedJsonBytesMax = requestBytesMax - 2 * 1024;
 

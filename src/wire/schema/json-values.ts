@@ -9,6 +9,7 @@ import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { Value } from '../../../generated/google/protobuf/struct.ts';
 import { LongNumber } from '../../base/exact-json.ts';
 import { parseZonedTime } from '../../runtime/format-time.ts';
+import { checkEntryCount } from '../codecs/entry-proto.ts';
 import { exactJsonText, valueFromWire } from '../value-proto.ts';
 
 const valueType = 'google.protobuf.Value';
@@ -23,6 +24,8 @@ export function encodeAroundValues(
   json: unknown,
   convert: (json: unknown) => Uint8Array,
 ): Uint8Array {
+  const { entries } = Object(json);
+  if (Array.isArray(entries) && 'entries' in type.field) checkEntryCount(entries.length);
   const values: unknown[] = [];
   const indexed = replaceInJson(type, json, (value) => {
     valueFromWire({ $case: 'json', value });

@@ -264,6 +264,7 @@ describe('import formats', () => {
     ['{"key":"a","value":"\\ud800"}', /line 1 .* unpaired surrogate/],
     ['{"key":"a","tombstone":true,"format":3}', /needs a newer release/],
     [`{"key":"a","value":${'['.repeat(1e5)}${']'.repeat(1e5)}}`, /line 1 .* nested deeper/],
+    [`{"key":"a","value":{"b":${'['.repeat(30)}${']'.repeat(30)},"b":1}}`, /line 1 .* 30 levels/],
     [`{"key":"a","value":[${'{},'.repeat(2e6)}1]}`, /line 1 .* limit of 1048576 bytes/],
     [`{"key":"a","value":"${'x'.repeat(9e6)}"}`, /line 1 .* limit of 8 MiB/],
     [`{"a":["${'\\n'.repeat(4e6)}"]}`, /line 1 .* value exceeds the limit/],
@@ -277,6 +278,13 @@ describe('import formats', () => {
       assert.equal(code, 4);
     });
   }
+});
+
+it('accepts an exported value whose repeated member is nested too deeply for a put', async () => {
+  const text = `{"b":${'['.repeat(99)}${']'.repeat(99)},"b":1}`;
+  const record = { key: 'a', token: 97, tombstone: false, kind: 'json', value: { b: 1 }, text };
+  const { code } = await read(JSON.stringify({ ...record, version: '01a2831266d10000-replica0' }));
+  assert.equal(code, 0);
 });
 
 describe('an export without checksums', () => {

@@ -74,3 +74,16 @@ describe('a JSON value with no kind', () => {
     }
   });
 });
+
+it('names the limit on nesting, however deep a JSON value is', () => {
+  for (const wrap of [list, struct]) {
+    const nested = (levels: number) =>
+      withJson(Array.from({ length: levels }).reduce<Buffer>((inner) => wrap(inner), nullValue));
+    assert.match(storedText(nested(30)), /null/);
+    for (const levels of [31, 34, 50, 1_000]) {
+      const refusal = { code: 'INVALID_VALUE', message: 'json is nested deeper than 30 levels' };
+      assert.throws(() => storedText(nested(levels)), refusal);
+      if (levels >= 50) assert.throws(() => decodeImport(field(1, nested(levels))), refusal);
+    }
+  }
+});

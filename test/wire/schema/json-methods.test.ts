@@ -72,3 +72,11 @@ describe('a method in JSON', () => {
     }
   });
 });
+
+it('counts the entries of an import before it converts any', () => {
+  const { prepare } =
+    jsonMethods().find(({ name }) => name.endsWith('/ImportEntries')) ?? assert.fail();
+  assert.ok(prepare({ entries: Array(8_192).fill({}) }).request.length > 8_192);
+  const entries = Array(8_193).fill({ json: Number.NaN });
+  assert.throws(() => prepare({ entries }), { message: /limited to 8192 entries/ });
+});
