@@ -89,6 +89,14 @@ function describeRefusals(): void {
     });
   }
 
+  it("listens on its listed host if an empty QUORATE_HOST cancels the image's default", async () => {
+    const image = { DEFAULT_QUORATE_HOST: '0.0.0.0' };
+    listNode('127.0.0.1');
+    await assertRefused(launch('replica n0', image));
+    await start('replica n0', { ...image, QUORATE_HOST: '' });
+    await assertServes('127.0.0.1');
+  });
+
   it('starts if it listens on loopback, whatever the replicas file lists', async () => {
     await start('replica n0 --host=127.0.0.1');
     await assertServes('127.0.0.1');
