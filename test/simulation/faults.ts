@@ -1,3 +1,4 @@
+import { rethrowIfBug } from '../../src/base/assert.ts';
 import { evenOwners, type Ring } from '../../src/model/ring.ts';
 import { abortChange, areTokensSettled, isRollback } from '../../src/server/ring/ring-change.ts';
 import { planJoin } from '../../src/server/ring/ring-plan.ts';
@@ -324,8 +325,10 @@ export class Faults {
       if (!host.isDead && this.#cluster.host(node) === host) this.#cluster.kill(node);
       this.boot(node);
     });
-    const boot = () => this.boot(node);
-    this.#cluster.stopNode(node).then(boot, boot);
+    void this.#cluster
+      .stopNode(node)
+      .catch(rethrowIfBug)
+      .then(() => this.boot(node));
     return () => undefined;
   }
 

@@ -54,6 +54,19 @@ describe('a lease that nobody ever held', () => {
     });
   }
 
+  it('does not keep its replica from stopping gracefully', async () => {
+    const { cluster, time, recipes } = await start();
+    const hasProposal = (node: string) => cluster.engine(node).parts.storage.proposals.count > 0;
+    cluster.network.delayMs = () => 5;
+    const refused = assert.rejects(recipes.tryLock('job', 30_000));
+    await time.until(() => cluster.names.some(hasProposal), 1_000, 1);
+    const holder = cluster.names.find(hasProposal) ?? assert.fail();
+    for (const node of cluster.names) if (node !== holder) cluster.kill(node);
+    await time.settle(refused, 60_000);
+    assert.ok(hasProposal(holder));
+    await time.settle(cluster.stopNode(holder));
+  });
+
   it('fails only the call that may not wait, and not the waiter behind it', async () => {
     const { cluster, time, first, at, acquire } = await startSharedLock();
     const ttl = durationToWire(30_000);

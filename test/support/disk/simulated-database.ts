@@ -1,3 +1,4 @@
+import { assert } from '../../../src/base/assert.ts';
 import { bytesToMapKey } from '../../../src/base/bytes.ts';
 import type { Clock } from '../../../src/runtime/clock.ts';
 import {
@@ -44,6 +45,7 @@ export class SimulatedDatabase extends MemoryTables implements Database {
   readonly #commits: GroupCommit;
   readonly #reserve: DiskReserve;
   #keepsReserve = false;
+  #isClosed = false;
 
   constructor(clock: Clock, device: DatabaseDevice, path: string) {
     const file = device.volume.find(path) ?? device.volume.link(path);
@@ -70,6 +72,16 @@ export class SimulatedDatabase extends MemoryTables implements Database {
 
   override onState(listener: StateListener): void {
     this.#commits.onState(listener);
+  }
+
+  override view(...row: Parameters<MemoryTables['view']>): Uint8Array | undefined {
+    assert(!this.#isClosed, 'a closed database is not read');
+    return super.view(...row);
+  }
+
+  override visit(...walk: Parameters<MemoryTables['visit']>): void {
+    assert(!this.#isClosed, 'a closed database is not read');
+    super.visit(...walk);
   }
 
   keepReserve(): DiskReserve {
@@ -107,6 +119,7 @@ export class SimulatedDatabase extends MemoryTables implements Database {
   override async close(): Promise<void> {
     await this.#commits.close();
     this.#reserve.stop();
+    this.#isClosed = true;
   }
 
   async #commit(changes: readonly TableChange[]): Promise<void> {
