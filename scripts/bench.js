@@ -17,6 +17,7 @@ const names = [
   'latency',
   'limits',
   'locks',
+  'scaling',
   'sessions',
   'transfer',
   'watch',

@@ -8,6 +8,7 @@ import { say } from '../../src/cli/framework/terminal.ts';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
 import type { ImportedEntry } from '../../src/client/transport/responses.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
+import type { PlainValue } from '../../src/wire/value-proto.ts';
 import type { RunScope } from '../framework/run-scope.ts';
 import { ObservedCluster } from './observed-cluster.ts';
 
@@ -35,9 +36,13 @@ export function times<Item>(count: number, make: (index: number) => Item): Item[
 }
 
 /** Records as an export made at `writeTimeMs` would contain them. */
-export function recordsOf(keys: readonly string[], writeTimeMs: number): readonly ImportedEntry[] {
+export function recordsOf(
+  keys: readonly string[],
+  writeTimeMs: number,
+  value: PlainValue = smallValue,
+): readonly ImportedEntry[] {
   const version = formatVersion({ clock: clockAtMs(writeTimeMs), node: 'n0' });
-  const record = { value: smallValue, version, writeTimeMs, expireTimeMs: undefined };
+  const record = { value, version, writeTimeMs, expireTimeMs: undefined };
   return keys.map((key) => ({ key, ...record }));
 }
 
@@ -47,13 +52,17 @@ export async function restoreKeys(
   clients: readonly NodeClient[],
   count: number,
   keyOf: (index: number) => string,
+  value?: PlainValue,
 ): Promise<void> {
   let next = 0;
   const send = async (client: NodeClient): Promise<void> => {
     while (next < count) {
       signal.throwIfAborted();
       const keys = times(Math.min(batchKeys, count - next), () => keyOf(next++));
-      const outcomes = await client.importEntries(recordsOf(keys, clock.realtimeMs()), restoring);
+      const outcomes = await client.importEntries(
+        recordsOf(keys, clock.realtimeMs(), value),
+        restoring,
+      );
       assert.deepEqual(new Set(outcomes), new Set(['stored']));
     }
   };

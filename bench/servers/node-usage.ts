@@ -12,6 +12,9 @@ export interface NodeUsage {
 
 /** `/proc` reports CPU time in USER_HZ (100 Hz), regardless of the kernel's tick rate. */
 const msPerTick = 10;
+/** Positions of the user-mode times in `stat`, after the name. Kernel-mode times follow them. */
+const ownTicksField = 11;
+const childrenTicksField = 13;
 const bytesPerKilobyte = 1_024;
 
 /** Adds the ids of the nodes' worker processes. */
@@ -60,6 +63,11 @@ export function mainThreadCpuMsOf(pids: readonly number[]): number | undefined {
   }
 }
 
+/** Total CPU time of this process's children that have exited, and of their children. */
+export function exitedChildrenCpuMs(): number {
+  return parseCpuMs(readFileSync('/proc/self/stat', 'latin1'), childrenTicksField);
+}
+
 /** Reads `/proc/<pid>/stat` and `/proc/<pid>/status`. */
 export function parseUsage(stat: string, status: string): NodeUsage {
   return {
@@ -69,10 +77,10 @@ export function parseUsage(stat: string, status: string): NodeUsage {
   };
 }
 
-function parseCpuMs(stat: string): number {
+function parseCpuMs(stat: string, field = ownTicksField): number {
   // The second field is the name in parentheses, which may contain anything.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const [userTicks, systemTicks] = [Number(fields[11]), Number(fields[12])];
+  const [userTicks, systemTicks] = [Number(fields[field]), Number(fields[field + 1])];
   return (userTicks + systemTicks) * msPerTick;
 }
 
