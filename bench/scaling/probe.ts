@@ -4,7 +4,7 @@ import type { RunScope } from '../framework/run-scope.ts';
 import type { Library } from './library.ts';
 import type { Stage } from './stage.ts';
 
-export type Dimension =
+type Dimension =
   | 'keys'
   | 'value bytes'
   | 'users'
