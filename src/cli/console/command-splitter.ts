@@ -95,7 +95,8 @@ export class CommandSplitter {
   #startsCommand(line: string): boolean {
     const open = this.#open;
     if (typeof open === 'object') {
-      return this.#isCommand(line) && scanJson(line, 0, open).state === 'invalid';
+      const failed = new Uint8Array(line.length);
+      return this.#isCommand(line) && scanJson(line, 0, failed, open).state === 'invalid';
     }
     const end = open !== undefined && this.isAmbiguous ? quoteEnd(line, 0, open) : undefined;
     if (end === undefined) return false;
@@ -120,11 +121,13 @@ export function isIgnored(line: string): boolean {
 /** The value that is open at the end of a line. Only the start of a word can open a value. */
 function scan(line: string, before: OpenValue): OpenValue {
   if (typeof before !== 'string' && isIgnored(line)) return before;
-  let { end, open } = before === undefined ? { end: 0, open: before } : scanValue(line, 0, before);
+  const failed = new Uint8Array(line.length);
+  const scanFrom = (start: number, from?: OpenValue) => scanValue(line, start, failed, from);
+  let { end, open } = before === undefined ? { end: 0, open: before } : scanFrom(0, before);
   for (const { 0: opener, index } of line.matchAll(/(?<!\S)["'{[]/g)) {
     if (index < end) continue;
     const isQuote = opener === '"' || opener === "'";
-    ({ end, open } = isQuote ? scanValue(line, index + 1, opener) : scanValue(line, index));
+    ({ end, open } = isQuote ? scanFrom(index + 1, opener) : scanFrom(index));
   }
   return open;
 }
@@ -133,13 +136,14 @@ function scan(line: string, before: OpenValue): OpenValue {
 function scanValue(
   line: string,
   start: number,
+  failed: Uint8Array,
   before?: OpenValue,
 ): { readonly end: number; readonly open: OpenValue } {
   if (typeof before === 'string') {
     const end = quoteEnd(line, start, before);
     return end === undefined ? { end: line.length, open: before } : { end, open: undefined };
   }
-  const { end, state } = scanJson(line, start, before);
+  const { end, state } = scanJson(line, start, failed, before);
   if (state !== 'invalid') return { end, open: state === 'closed' ? undefined : state };
   // On its first line, invalid JSON is ordinary text. On a later line, it ends the command.
   return { end: before === undefined ? start : line.length, open: undefined };

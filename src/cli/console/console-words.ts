@@ -4,7 +4,7 @@ import { usageError } from '../framework/exit-code.ts';
 import { quoteEnd } from './command-splitter.ts';
 import { scanJson } from './json-prefix.ts';
 
-/** More words would overflow the stack of the flag parser. */
+/** Bounds memory: a short word takes many times its length. */
 const wordsMax = 150_000;
 
 /**
@@ -17,10 +17,11 @@ const wordsMax = 150_000;
  */
 export function splitWords(line: string): readonly Word[] {
   const words: Word[] = [];
+  const failed = new Uint8Array(line.length);
   for (let at = skipBlanks(line, 0); at < line.length; at = skipBlanks(line, at)) {
     const isQuoted = line[at] === '"' || line[at] === "'";
     const inQuotes = isQuoted ? readQuoted(line, at) : { text: '', end: at };
-    const end = isQuoted ? wordEnd(line, inQuotes.end) : (jsonEnd(line, at) ?? wordEnd(line, at));
+    const end = jsonEnd(line, at, failed) ?? wordEnd(line, inQuotes.end);
     const unquoted = line.slice(inQuotes.end, end);
     const doubt = isQuoted
       ? quotingDoubt(line.slice(at, inQuotes.end), unquoted)
@@ -89,9 +90,9 @@ function readQuoted(line: string, start: number): { readonly text: string; reado
 }
 
 /** The end of the JSON object or array that begins here, if there is one. */
-function jsonEnd(line: string, start: number): number | undefined {
+function jsonEnd(line: string, start: number, failed: Uint8Array): number | undefined {
   if (line[start] !== '{' && line[start] !== '[') return undefined;
-  const { end, state } = scanJson(line, start);
+  const { end, state } = scanJson(line, start, failed);
   if (state === 'closed') return end;
   if (line.slice(start, end).includes('\n')) {
     const reason = state === 'invalid' ? `unexpected ${quoteInput(line.slice(end))}` : 'not closed';

@@ -25,21 +25,44 @@ export interface JsonScan {
 const beforeJson: JsonPrefix = { expected: 'value', mayClose: false, brackets: undefined };
 const tokenPattern = /[ \t\r\n]*("[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+|.|$)/sy;
 
-/** Scans from an opening bracket, or continues a prefix. Closed JSON must also end its word. */
-export function scanJson(text: string, start: number, before = beforeJson): JsonScan {
-  let prefix = before;
-  for (let end = start; ; ) {
+/**
+ * Scans from an opening bracket, or continues a prefix. Closed JSON must also end its word.
+ *
+ * @param failed one mark for each position of the text, shared by its scans. It marks nested brackets
+ *   that start no JSON word either, because scanning again from each would take quadratic time.
+ */
+export function scanJson(
+  text: string,
+  start: number,
+  failed: Uint8Array,
+  before = beforeJson,
+): JsonScan {
+  if (failed[start]) return { end: start, state: 'invalid' };
+  const openers: number[] = [];
+  /** A bracket counts as failed until it is closed at the end of a word. */
+  const mark = (token: string, end: number): void => {
+    if (token === '}' || token === ']')
+      failed[openers.pop() ?? start] = endsWord(text, end) ? 0 : 1;
+    if (token !== '{' && token !== '[') return;
+    openers.push(end - 1);
+    failed[end - 1] = 1;
+  };
+  for (let end = start, prefix = before; ; ) {
     tokenPattern.lastIndex = end;
     const token = tokenPattern.exec(text)?.[1] ?? '';
     end = tokenPattern.lastIndex;
     if (token === '') return { end, state: prefix };
     const next = prefixAfter(token, prefix);
     if (next === undefined) return { end: end - token.length, state: 'invalid' };
-    if (next.brackets === undefined) {
-      return { end, state: /\S/.test(text[end] ?? '') ? 'invalid' : 'closed' };
-    }
+    if (next.brackets === undefined)
+      return { end, state: endsWord(text, end) ? 'closed' : 'invalid' };
+    mark(token, end);
     prefix = next;
   }
+}
+
+function endsWord(text: string, end: number): boolean {
+  return !/\S/.test(text[end] ?? '');
 }
 
 function prefixAfter(token: string, prefix: JsonPrefix): JsonPrefix | undefined {

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
+import { CommandSplitter } from '../../../src/cli/console/command-splitter.ts';
 import { splitWords } from '../../../src/cli/console/console-words.ts';
 import { fc } from '../../support/fast-check.ts';
 
@@ -19,10 +20,20 @@ describe('the words of a console line', () => {
     ['put j [1, 2] --json', ['put', 'j', '[1, 2]', '--json']],
     ['put j {not json} [1,5)', ['put', 'j', '{not', 'json}', '[1,5)']],
     ['put j {"a": 1}b', ['put', 'j', '{"a":', '1}b']],
+    ['put [ [1, 2] --json', ['put', '[', '[1, 2]', '--json']],
   ];
   for (const [line, words] of split) {
     it(`are read: ${line}`, () => assert.deepEqual(textsOf(line), words));
   }
+
+  it('are found in linear time if deep JSON is invalid', () => {
+    const depth = 60_000;
+    for (const leaf of ['NaN', `1${']'.repeat(depth)}x`]) {
+      const line = '[ '.repeat(depth) + leaf;
+      assert.deepEqual([...new CommandSplitter(() => false).add(line)], [line]);
+      assert.deepEqual(textsOf(line), line.split(' '));
+    }
+  });
 
   it('need a closing quote', () => {
     assert.throws(() => splitWords('put 7 "open'), /a quote is not closed: add " at the end/);
