@@ -4,6 +4,10 @@ import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { keyFlags, keysArgument } from '../framework/flags.ts';
 import { entryLineOf, printGet } from '../framework/key-value-output.ts';
+import { outputDrained } from '../framework/paced.ts';
+
+/** Bounds the memory for values, and the time that a call waits behind the others. */
+const batchKeys = 64;
 
 /** `quorate get`. With several keys, it prints one line per key, as `quorate list` does. */
 export const getCommand = defineCommand({
@@ -19,18 +23,25 @@ export const getCommand = defineCommand({
   ],
   run: async (args, session) => {
     const { key: keys, consistency, explain, output } = args;
-    const read = await session.ask(args, (client) =>
-      Promise.all(
-        keys.map(async (key): Promise<readonly [string, GetResult]> => {
-          return [key, await client.get(parseKey(key), { consistency, explain })];
-        }),
-      ),
-    );
-    for (const [key, response] of read) {
-      if (read.length === 1 || explain) printGet(session, key, response, output);
+    let printed = 0;
+    let isComplete = true;
+    const print = (key: string, response: GetResult): void => {
+      if (keys.length === 1 || explain) printGet(session, key, response, output);
       else session.print(entryLineOf(key, response, output));
-    }
-    const isComplete = read.every(([, { value }]) => value !== undefined);
+      isComplete &&= response.value !== undefined;
+      printed++;
+    };
+    // After a failover, the new coordinator resumes at the first key that was not printed.
+    await session.ask(args, async (client) => {
+      const read = async (key: string) =>
+        [key, await client.get(parseKey(key), { consistency, explain })] as const;
+      while (printed < keys.length) {
+        if (printed > 0) await outputDrained();
+        session.interruption.throwIfAborted();
+        const batch = keys.slice(printed, printed + batchKeys);
+        for (const [key, response] of await Promise.all(batch.map(read))) print(key, response);
+      }
+    });
     return isComplete ? exitCodes.ok : exitCodes.absent;
   },
 });

@@ -4,10 +4,14 @@ import { closedOutput } from './closed-output.ts';
 /** Applies the backpressure of stdout, so that a slow reader does not fill the heap. */
 export async function* paced<Item>(items: AsyncIterable<Item>): AsyncIterable<Item> {
   for await (const item of items) {
-    if (process.stdout.writableNeedDrain) {
-      // A closed stdout never drains. The entry point handles its errors.
-      await once(process.stdout, 'drain', { signal: closedOutput.signal }).catch(() => undefined);
-    }
+    await outputDrained();
     yield item;
   }
+}
+
+/** Waits until stdout accepts more data. */
+export async function outputDrained(): Promise<void> {
+  if (!process.stdout.writableNeedDrain) return;
+  // A closed stdout never drains. The entry point handles its errors.
+  await once(process.stdout, 'drain', { signal: closedOutput.signal }).catch(() => undefined);
 }
