@@ -61,10 +61,10 @@ export class JobProcesses {
    * duplicate signal would interrupt their cleanup.
    */
   #inNestedJobs(members: readonly ProcessEntry[]): ReadonlySet<number> {
+    const pids = new Set(members.map(({ pid }) => pid));
     const isNested = (entry: ProcessEntry): boolean => {
       const [, rest = ''] = entry.readEnvironment().split(this.#marker);
-      const holder = Number(/^\[(\d+)@/.exec(rest)?.[1]);
-      return members.some(({ pid }) => pid === holder);
+      return pids.has(Number(/^\[(\d+)@/.exec(rest)?.[1]));
     };
     return withDescendants(members.filter(isNested), members);
   }
@@ -92,9 +92,9 @@ function withDescendants(
   all: readonly ProcessEntry[],
 ): ReadonlySet<number> {
   const pids = new Set(roots.map(({ pid }) => pid));
-  for (const ancestor of pids) {
-    for (const { pid, parent } of all) if (parent === ancestor) pids.add(pid);
-  }
+  const children = new Map(all.map(({ parent }): [number, number[]] => [parent, []]));
+  for (const { pid, parent } of all) children.get(parent)?.push(pid);
+  for (const ancestor of pids) for (const pid of children.get(ancestor) ?? []) pids.add(pid);
   return pids;
 }
 
