@@ -2,12 +2,13 @@
  * Decodes users' files as the WHATWG Encoding Standard does: a byte order mark (BOM) selects UTF-8 or
  * UTF-16 and is dropped. Windows editors, PowerShell and spreadsheets write one. Nothing is guessed.
  */
-import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 import { QuorateError } from '../base/quorate-error.ts';
 
 /** The encoding that the BOM at the start of a file names; `undefined` without one. */
 export function markedEncoding(head: Uint8Array): string | undefined {
-  return getBOMEncoding(head) ?? undefined;
+  if (head[0] === 0xef && head[1] === 0xbb && head[2] === 0xbf) return 'utf-8';
+  if (head[0] === 0xff && head[1] === 0xfe) return 'utf-16le';
+  return head[0] === 0xfe && head[1] === 0xff ? 'utf-16be' : undefined;
 }
 
 /** The cause and the remedy for bytes that a decoder rejects. */
