@@ -1,8 +1,8 @@
 /**
  * Bundles the CLI, because loading hundreds of small modules adds about 50% to startup time. npm
- * packages stay external, and are loaded with the faster `require` unless they are ES modules only.
+ * packages stay external, so that users can override them. Packages and Node.js modules are loaded
+ * with `require`, which is faster than `import` and opens one file at a time.
  */
-import { isBuiltin } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { build } from 'esbuild';
 import { rewriteModuleUrls } from './rewrite-module-urls.js';
@@ -15,9 +15,7 @@ const requirePackages = {
   setup({ onResolve, onLoad }) {
     onResolve({ filter: /.*/, namespace }, () => ({ external: true }));
     onResolve({ filter: /^[@a-z]/, namespace: 'file' }, ({ path, kind }) =>
-      kind === 'entry-point' || isBuiltin(path) || path.startsWith('yargs')
-        ? undefined
-        : { path, namespace },
+      kind === 'entry-point' ? undefined : { path, namespace },
     );
     onLoad({ filter: /.*/, namespace }, ({ path }) => ({
       contents: `module.exports = require(${JSON.stringify(path)});`,
@@ -45,7 +43,6 @@ export async function bundleCommand(compiled) {
       splitting: true,
       format: 'esm',
       platform: 'node',
-      packages: 'external',
       sourcemap: true,
       logLevel: 'error',
       banner: {

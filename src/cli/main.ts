@@ -7,19 +7,13 @@
 import { Execution } from '../base/execution.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import { settingsOfEnvironment } from '../config/settings.ts';
-import { allCommands } from './all-commands.ts';
 import { versionCommand } from './commands/version-command.ts';
 import { closedOutput } from './framework/closed-output.ts';
 import { runWords } from './framework/command-line.ts';
-import {
-  describeError,
-  type ExitCode,
-  exitCodeOf,
-  exitCodes,
-  exitCodesHelp,
-} from './framework/exit-code.ts';
+import { describeError, exitCodeOf, exitCodes, exitCodesHelp } from './framework/exit-code.ts';
 import { commandLineSession } from './framework/session.ts';
 import { say } from './framework/terminal.ts';
+import { loadCommands } from './load-commands.ts';
 
 const execution = new Execution();
 
@@ -36,26 +30,23 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 // Nodes and launchers keep running if logging fails, for example on a full disk.
 process.stderr.on('error', () => undefined);
 
+const words = process.argv.slice(2).map((text) => ({ text, isQuoted: false }));
+const init = {
+  hints: ['quorate help <command> explains a command.', ...exitCodesHelp],
+  session: commandLineSession,
+  settings: settingsOfEnvironment(process.env),
+  isConsole: false,
+  execution,
+};
+// Outside the `try`, because bin/quorate.js explains a failure to load modules.
+const commands = await loadCommands(words, init);
+
 try {
-  process.exitCode = await runCommand(process.argv.slice(2));
+  process.exitCode = /^(--version|-v|-V)$/.test(process.argv.slice(2).join(' '))
+    ? await versionCommand.run({}, commandLineSession, execution)
+    : await runWords(words, { ...init, commands });
 } catch (thrown: unknown) {
   const error = QuorateError.from(thrown);
   for (const line of describeError(error)) say(line);
   process.exitCode = exitCodeOf(error);
-}
-
-async function runCommand(words: readonly string[]): Promise<ExitCode> {
-  if (/^(--version|-v|-V)$/.test(words.join(' ')))
-    return versionCommand.run({}, commandLineSession, execution);
-  return runWords(
-    words.map((text) => ({ text, isQuoted: false })),
-    {
-      commands: allCommands,
-      hints: ['quorate help <command> explains a command.', ...exitCodesHelp],
-      session: commandLineSession,
-      settings: settingsOfEnvironment(process.env),
-      isConsole: false,
-      execution,
-    },
-  );
 }

@@ -103,6 +103,28 @@ describe('a table', () => {
     const rows = ['鍵', '🎉', 'key'].map((key) => [key, 'x']);
     assert.equal(formatTable(['key', 'value'], rows), 'key  value\n鍵   x\n🎉   x\nkey  x');
   });
+
+  it('gives no width to combining characters and colours', () => {
+    const cells = ['e\u0301', 'ก\u0e35', '\u001b[31mu\u001b[0m'];
+    const rows = cells.map((cell) => [cell, 'x']);
+    const lines = ['ab  c', ...cells.map((cell) => `${cell}   x`)];
+    assert.equal(formatTable(['ab', 'c'], rows), lines.join('\n'));
+  });
+
+  it('continues a cell of several lines in its own column', () => {
+    assert.equal(formatTable(['a', 'b'], [[1, 'x\ny']]), 'a  b\n1  x\n   y');
+  });
+
+  it('does not pad every row to the width of one huge cell', () => {
+    const huge = 'x'.repeat(5_000);
+    assert.equal(formatTable(['a', 'b'], [[huge, 1]]), `a  b\n${huge}  1`);
+  });
+
+  it('may have 200,000 rows', () => {
+    const rows = Array.from({ length: 200_000 }, (_row, index) => [index, 'x']);
+    const lines = formatTable(['n', 'v'], rows).split('\n');
+    assert.deepEqual([lines.length, lines[1], lines.at(-1)], [200_001, '0       x', '199999  x']);
+  });
 });
 
 describe('the banner', () => {

@@ -1,7 +1,6 @@
 import { basename } from 'node:path';
 import { parseChoice } from '../../model/choices.ts';
 import { defineCommand } from '../framework/command.ts';
-import { completionScript } from '../framework/command-parser.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { optional } from '../framework/flags.ts';
 
@@ -18,6 +17,7 @@ export const completionCommand = defineCommand({
   },
   examples: [['$0 completion bash >> ~/.bashrc', 'complete commands and flags in new shells']],
   run: async ({ shell }, session) => {
+    const { completionScript } = await import('../framework/command-help.ts');
     const loginShell = shells.find((name) => name === basename(process.env['SHELL'] ?? ''));
     session.print(await completionScript(shell ?? loginShell ?? 'bash'));
     return exitCodes.ok;

@@ -7,10 +7,10 @@ import { defineCommand, type ValuesOf } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { keyFlags, keysArgument, optional, toggle } from '../framework/flags.ts';
 import { printOutcome, printWrite } from '../framework/key-value-output.ts';
+import { outputDrained } from '../framework/paced.ts';
 import { countOf } from '../framework/progress-line.ts';
 import type { Session } from '../framework/session.ts';
 import { scanKeys } from './key-scan.ts';
-import { PipelinedDeletes } from './pipelined-deletes.ts';
 
 const deleteFlags = {
   ...keyFlags,
@@ -109,7 +109,7 @@ async function previewKeys(
       if (value !== undefined && version === (ifVersion ?? version)) matches.add(key);
     }
   });
-  printKeys([...matches].map(parseKey), args, session);
+  if (args.output === 'table') for (const key of matches) session.print(formatKey(parseKey(key)));
   return printCount(matches.size, args, session);
 }
 
@@ -120,9 +120,15 @@ async function deletePrefix(
   execution: Execution,
 ): Promise<ExitCode> {
   const { consistency, dryRun, output, timeout: timeoutMs } = args;
+  // Deleting by name does not need the whole client, which is slow to load.
+  const { PipelinedDeletes } = await import('./pipelined-deletes.ts');
   const deletes = new PipelinedDeletes({ consistency, timeoutMs }, execution);
-  const visit = (keys: readonly KeySpelling[], client: NodeClient): Promise<void> | void =>
-    dryRun ? printKeys(keys, args, session) : deletes.deleteAll(keys, client);
+  const visit = async (keys: readonly KeySpelling[], client: NodeClient): Promise<void> => {
+    if (!dryRun) return deletes.deleteAll(keys, client);
+    if (output === 'table') for (const key of keys) session.print(formatKey(key));
+    // A console's parent may write its whole script before it reads, so waiting could deadlock.
+    if (!session.isConsole) await outputDrained();
+  };
   try {
     const label = dryRun && output === 'table' ? undefined : 'delete';
     const count = await scanKeys(session, args, { label, prefix, visit });
@@ -140,10 +146,6 @@ function partialFailure(thrown: unknown, deleted: number): unknown {
   const { code, details, message } = QuorateError.from(thrown);
   const progress = `stopped after deleting ${countOf(deleted, 'key')}`;
   return new QuorateError(code, details, `${progress}: ${message}`);
-}
-
-function printKeys(keys: readonly KeySpelling[], { output }: DeleteArgs, session: Session): void {
-  if (output === 'table') for (const key of keys) session.print(formatKey(key));
 }
 
 function printCount(count: number, args: DeleteArgs, session: Session): ExitCode {

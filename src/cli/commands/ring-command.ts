@@ -250,7 +250,7 @@ const loadHead = ['keys', 'MB', 'calls', 'load'];
 /** A node's load before and after the change. */
 function loadCells({ load, loadAfter }: Pick<Share, 'load' | 'loadAfter'>): readonly string[] {
   const cell = (metricOf: (load: NonNullable<Share['load']>) => number) => {
-    const [now, after] = [load, loadAfter].map((each) => short.format(each ? metricOf(each) : 0));
+    const [now, after] = [load, loadAfter].map((each) => short(each ? metricOf(each) : 0));
     return now === after ? `${now}` : `${now} → ${after}`;
   };
   return [
@@ -261,7 +261,9 @@ function loadCells({ load, loadAfter }: Pick<Share, 'load' | 'loadAfter'>): read
   ];
 }
 
-const short = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 2 });
+function short(count: number): string {
+  return count.toLocaleString('en', { notation: 'compact', maximumSignificantDigits: 2 });
+}
 
 async function showStatus(
   client: NodeClient,
