@@ -1,13 +1,14 @@
 /** Checks what the commands that scripts run in loops load, because loading is most of their time. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { TestCluster } from '../../../src/testing/index.ts';
-import { runCli } from '../../support/processes.ts';
+import { CliProcess, runCli } from '../../support/processes.ts';
 
 /** All commands together have over twice as much. */
 const ownBytesMax = 700_000;
@@ -26,8 +27,8 @@ describe('a short command', () => {
     const folder = mkdtempSync(join(tmpdir(), 'quorate-coverage-'));
     try {
       const env = { NODE_V8_COVERAGE: folder, QUORATE_SERVER: server, QUORATE_DATA_DIR: 'data' };
-      const { code, stderr } = await runCli([...line.split(' '), '--timeout', '30s'], { env });
-      assert.equal(code, 0, stderr);
+      const command = new CliProcess([...line.split(' '), '--timeout', '30s'], { env });
+      assert.equal((await command.exited).code, 0, command.stderr);
       return readdirSync(folder)
         .flatMap((name) => JSON.parse(readFileSync(join(folder, name), 'utf8')).result)
         .filter(({ url }) => url.startsWith('file:'))
@@ -58,15 +59,10 @@ describe('a short command', () => {
     assert.match((await put('QUORATE_SECRT')).stderr, /resembles QUORATE_SECRET/);
   });
 
-  it('works with a low limit of open files', () => {
+  it('works with a low limit of open files', async () => {
     const bin = fileURLToPath(new URL('../../../../bin/quorate.js', import.meta.url));
-    const command = [process.execPath, bin, 'put', 'k', 'v', '-s', server];
-    const { status, stderr } = spawnSync('sh', [
-      '-c',
-      'ulimit -n 64 && exec "$@"',
-      'sh',
-      ...command,
-    ]);
-    assert.equal(status, 0, String(stderr));
+    const command = [process.execPath, bin, 'put', 'k', 'v', '-s', server, '--timeout', '30s'];
+    const limited = ['-c', 'ulimit -n 64 && exec "$@"', 'sh', ...command];
+    assert.match((await promisify(execFile)('sh', limited)).stdout, /^stored at /);
   });
 });
