@@ -62,7 +62,7 @@ export class LockListing {
   #keyCount = 0;
 
   constructor(kind: LockKind, namePrefix: string | Uint8Array, rowsMax: number) {
-    this.keyPrefix = Uint8Array.of(...encodeText(keyPrefixes[kind]), ...keyBytes(namePrefix));
+    this.keyPrefix = Uint8Array.from([...encodeText(keyPrefixes[kind]), ...keyBytes(namePrefix)]);
     this.keysMax = 2 * rowsMax + 1;
     this.#kind = kind;
     this.#rowsMax = rowsMax;

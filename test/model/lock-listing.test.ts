@@ -89,3 +89,7 @@ describe('holderLabel', () => {
     assert.deepEqual(['db1:7:id', ':id', 'id'].map(holderLabel), ['db1:7', ':id', 'id']);
   });
 });
+
+it('leaves a name prefix of any length to the check of the node', () => {
+  assert.equal(new LockListing('lock', 'x'.repeat(500_000), 1).keyPrefix.length, 500_005);
+});
