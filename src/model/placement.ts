@@ -23,15 +23,21 @@ export function preferenceLists(
   }
   const runs = starts.map((start) => owners[start] ?? '');
   const replicas = Math.min(replicationFactor, new Set(runs).size);
+  const zoneCount = new Set(runs.map((node, run) => zones.get(node) ?? run)).size;
   const lists: (readonly string[])[] = [];
   for (let run = 0; run < runs.length; run++) {
-    const list = walk(runs, run, replicas, zones);
+    const list = walk(runs, run, replicas, { zones, zoneCount });
     while (lists.length < (starts[run + 1] ?? owners.length)) lists.push(list);
   }
   return lists;
 }
 
-function walk(runs: readonly string[], start: number, count: number, zones: Zones): string[] {
+function walk(
+  runs: readonly string[],
+  start: number,
+  count: number,
+  { zones, zoneCount }: { readonly zones: Zones; readonly zoneCount: number },
+): string[] {
   const list: string[] = [];
   for (let step = 0; list.length < count; step++) {
     const node = runs[(start + step) % runs.length] ?? '';
@@ -39,7 +45,10 @@ function walk(runs: readonly string[], start: number, count: number, zones: Zone
     const zone = zones.get(node);
     // An unlabelled node shares a zone with no other node.
     const inZone = zone === undefined ? 0 : list.filter((each) => zones.get(each) === zone).length;
-    if (inZone <= Math.floor(step / runs.length)) list.push(node);
+    const lap = Math.floor(step / runs.length);
+    if (inZone <= lap) list.push(node);
+    // Once every zone has its share for this lap, the rest of the lap can add nothing.
+    if (list.length === zoneCount * (lap + 1)) step = (lap + 1) * runs.length - 1;
   }
   return list;
 }
