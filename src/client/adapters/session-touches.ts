@@ -1,7 +1,7 @@
 import type { CallOrder } from './call-order.ts';
-import { settingsOf, type Touch } from './session-changes.ts';
+import { outlasts, settingsOf, type Touch } from './session-changes.ts';
 
-/** Of the touches that parallel requests make within this time, one is enough. */
+/** Of the touches that parallel requests make within this time, one is enough, unless their `Expires` differ. */
 export const parallelTouchMs = 100;
 
 interface RunningTouch {
@@ -58,7 +58,9 @@ export class SessionTouches {
 }
 
 /** Whether a touch could only conflict with an earlier one, and would then be skipped as redundant. */
-function repeats({ loaded, expireTimeMs = 0 }: Touch, earlier: Touch): boolean {
+function repeats(touch: Touch, earlier: Touch): boolean {
+  const { loaded, expireTimeMs = 0 } = touch;
+  if (outlasts(touch, earlier.session)) return false;
   if (loaded === undefined || loaded.version !== earlier.loaded?.version) return false;
   return Math.abs(expireTimeMs - (earlier.expireTimeMs ?? 0)) < parallelTouchMs;
 }

@@ -33,12 +33,12 @@ const setMaxAge = (maxAge: number) => (request: Request) =>
 /** Logs in for an hour. `other` is a second instance, which skips no touch. */
 async function start(
   test: TestContext,
-  options: SessionStoreOptions = {},
+  options: SessionStoreOptions = { touchAfterMs: 0 },
   hostOptions: Partial<session.SessionOptions> = { cookie: { maxAge: hourMs } },
 ) {
   const warn = test.mock.method(process, 'emitWarning', () => undefined);
   const app = await startSessionApp(test, client, options, hostOptions);
-  const other = await startSessionApp(test, client, {}, hostOptions);
+  const other = await startSessionApp(test, client, { touchAfterMs: 0 }, hostOptions);
   const login = await app.login();
   const stored = async () => JSON.parse((await client.get(login.key)) ?? 'null');
   return {
@@ -66,6 +66,22 @@ describe('a request that only reads its session', () => {
     assert.equal(await minutesLeft(), 60);
     assert.ok(Date.parse((await stored()).cookie.expires) > Date.now() + 59 * minuteMs);
   });
+
+  for (const rolling of [false, true]) {
+    it(`renews it by default only if Expires changes, with rolling: ${rolling}`, async (test) => {
+      const { key, visit, stored } = await start(test, {}, { cookie: { maxAge: hourMs }, rolling });
+      const secondOf = async () => Math.floor(Date.parse((await stored()).cookie.expires) / 1_000);
+      for (let skips = 0; skips < 3; ) {
+        const [before, startMs] = [await secondOf(), Date.now()];
+        const calls = await visit();
+        const isSkipped = (await secondOf()) === before;
+        assert.deepEqual(calls, isSkipped ? skipped : touched);
+        const { expireTimeMs = 0 } = await client.getEntry(key);
+        assert.ok(expireTimeMs >= Math.floor((startMs + hourMs) / 1_000) * 1_000);
+        skips += Number(isSkipped);
+      }
+    });
+  }
 
   it('renews the version that it reloaded', async (test) => {
     const { visit, visitOther } = await start(test);
