@@ -1,4 +1,5 @@
 import { types } from 'node:util';
+import { valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jsonDepthMax } from '../../wire/json/value-size.ts';
 import { describeObject, invalidValue, isRecord, type PlainValue } from '../../wire/value-proto.ts';
@@ -51,10 +52,7 @@ export const bytes: Codec<Uint8Array> = {
  */
 export function json<T>(parse?: (value: unknown) => T): Codec<T> {
   return {
-    encode: (value) => ({
-      kind: 'json',
-      json: toJson(value, { ancestors: [], path: [], isLenient: true }),
-    }),
+    encode: (value) => encodeJson(value, true),
     decode: (stored) => {
       if (stored.kind !== 'json') throw kindMismatch('json', stored);
       return parse === undefined ? (stored.json as T) : parse(stored.json);
@@ -69,9 +67,7 @@ export type AnyValue = string | number | bigint | boolean | object | null;
 export const anyKind: Codec<unknown> = {
   encode: (value) => {
     if (typeof value === 'string') return text.encode(value);
-    return types.isUint8Array(value)
-      ? bytes.encode(value)
-      : { kind: 'json', json: toJson(value, { ancestors: [], path: [], isLenient: false }) };
+    return types.isUint8Array(value) ? bytes.encode(value) : encodeJson(value, false);
   },
   decode: (stored) => {
     if (stored.kind === 'text') return stored.text;
@@ -87,10 +83,24 @@ interface Walk {
   readonly path: (string | number)[];
   /** Whether to convert values as `JSON.stringify` does instead of rejecting them. */
   readonly isLenient: boolean;
+  /** A lower bound on the JSON text so far. It stops the copy of a value that is far too large. */
+  bytes: number;
+}
+
+function encodeJson(value: unknown, isLenient: boolean): StoredValue {
+  return { kind: 'json', json: toJson(value, { ancestors: [], path: [], isLenient, bytes: 0 }) };
+}
+
+/** Adds `bytes` to the bound, and the length of `part` if that is a string. */
+function count(walk: Walk, bytes: number, part?: unknown): void {
+  walk.bytes += bytes + (typeof part === 'string' ? part.length : 0);
+  if (walk.bytes > valueBytesMax)
+    throw invalidValue(`the value exceeds the limit of ${valueBytesMax} bytes as JSON`);
 }
 
 /** Validates a value and returns a copy that contains only JSON types. */
 function toJson(value: unknown, walk: Walk): unknown {
+  count(walk, 0, value);
   if (isJsonScalar(value)) return value;
   const { ancestors, isLenient } = walk;
   if (typeof value !== 'object' || value === null) throw unstorable(formatPath(walk), value);
@@ -117,6 +127,7 @@ function toJson(value: unknown, walk: Walk): unknown {
 
 function copyItems(items: readonly unknown[], walk: Walk): unknown[] {
   const copy: unknown[] = [];
+  count(walk, 2 * items.length);
   for (const item of items) {
     copy.push(walk.isLenient && isOmitted(item) ? null : copyPart(copy.length, item, walk));
   }
@@ -124,13 +135,18 @@ function copyItems(items: readonly unknown[], walk: Walk): unknown[] {
 }
 
 function copyMembers(record: object, walk: Walk): object {
+  const names = Object.keys(record);
+  const isAbsent = walk.isLenient ? isOmitted : (part: unknown) => part === undefined;
+  // A wide record is refused before it is copied. Each member takes five bytes or more, as in `"":0,`.
+  if (5 * names.length > valueBytesMax)
+    count({ ...walk }, 5 * Object.values(record).filter((part) => !isAbsent(part)).length);
   // Spreading copies an object's layout at once, and keeps a member named `__proto__` as data.
   const copy: Record<string, unknown> = { ...record };
   for (const symbol of Object.getOwnPropertySymbols(copy)) Reflect.deleteProperty(copy, symbol);
-  const names = Object.keys(copy);
   for (const name of names) {
-    if (walk.isLenient ? isOmitted(copy[name]) : copy[name] === undefined) delete copy[name];
+    if (isAbsent(copy[name])) delete copy[name];
     else if (!name.isWellFormed()) throw unstorable(formatPath(walk), name);
+    else count(walk, name.length + 4, copy[name]);
   }
   for (const name of names) {
     const member = copy[name];

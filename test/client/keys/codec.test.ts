@@ -204,3 +204,49 @@ it('an update refuses a long integer whose digits BigInt() has changed', () => {
       json: { ids: [id] },
     });
 });
+
+it('an update does not search the stored text for each long integer', (test) => {
+  const ids = Array.from({ length: 1_000 }, (_, index) => 2n ** 60n + BigInt(index) * 2n ** 22n);
+  const includes = test.mock.method(String.prototype, 'includes');
+  const encoded = keepDigits(anyKind).encode({ value: ids, text: `[${ids}]` });
+  const scans = includes.mock.calls.filter((call) => String(call.this).length > 10_000).length;
+  assert.ok(scans < 10, `${scans} scans`);
+  assert.deepEqual(encoded, { kind: 'json', json: ids });
+});
+
+describe('the size limit', () => {
+  const limit = 1_048_576;
+  const refusal = { code: 'INVALID_VALUE', message: /exceeds the limit of 1048576 bytes/ };
+
+  it('stops the copy of a value that is far too large', () => {
+    let reads = 0;
+    const row = {
+      get name() {
+        reads++;
+        return 'x'.repeat(1_000);
+      },
+    };
+    // Written out, this value has a billion rows.
+    const value = [1, 2, 3].reduce<unknown>((part) => new Array(1_000).fill(part), row);
+    for (const codec of [anyKind, json()]) assert.throws(() => codec.encode(value), refusal);
+    assert.ok(reads < 2_200, `${reads} reads`);
+    assert.throws(() => json().encode(new Array(2 ** 32 - 1)), refusal);
+  });
+
+  it('counts the members of a wide object, except for undefined ones', () => {
+    const wide = (member: unknown) =>
+      Object.fromEntries(Array.from({ length: 250_000 }, (_, index) => [index, member]));
+    assert.throws(() => anyKind.encode(wide(1)), refusal);
+    assert.deepEqual(anyKind.encode(wide(undefined)), { kind: 'json', json: {} });
+  });
+
+  it('admits any value whose text has exactly that size', () => {
+    fc.assert(
+      fc.property(fc.jsonValue({ maxDepth: 4 }), (part) => {
+        const value = [part, ''];
+        value[1] = 'x'.repeat(limit - Buffer.byteLength(JSON.stringify(value)));
+        for (const codec of [anyKind, json()]) assert.equal(codec.encode(value).kind, 'json');
+      }),
+    );
+  });
+});
