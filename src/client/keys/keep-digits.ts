@@ -34,7 +34,8 @@ export function keepDigits<T>(codec: Codec<T>): Codec<ReadValue<T>> {
       if (codec === anyKind && encoded.kind === 'text' && /^\s*"/.test(text))
         return { kind: 'json', json: value };
       if (encoded.kind !== 'json' || encoded.text !== undefined) return encoded;
-      if (/\d{16}/.test(text)) rejectConverted(encoded.json, text);
+      const storedDigits = text.match(/\d{16,}/g);
+      if (storedDigits) rejectConverted(encoded.json, new Set(storedDigits));
       const exact = parseIfRounded(text);
       if (exact === undefined) return encoded;
       const json = withStoredDigits(encoded.json, { exact, read: parseExact(text) });
@@ -44,11 +45,12 @@ export function keepDigits<T>(codec: Codec<T>): Codec<ReadValue<T>> {
 }
 
 /** Refuses `BigInt(id)` of a long integer that was read as a `number`, if that has changed its digits. */
-function rejectConverted(json: unknown, text: string): void {
-  mapParts(json, (part) => rejectConverted(part, text));
-  if (typeof json !== 'bigint' || text.includes(String(json))) return;
+function rejectConverted(json: unknown, storedDigits: ReadonlySet<string>): void {
+  mapParts(json, (part) => rejectConverted(part, storedDigits));
+  const isStored = (number: number | bigint) => storedDigits.has(String(number).replace('-', ''));
+  if (typeof json !== 'bigint' || isStored(json)) return;
   const read = Number(json);
-  if (read.toFixed() !== String(json) || !text.includes(String(read))) return;
+  if (read.toFixed() !== String(json) || !isStored(read)) return;
   throw invalidValue(`BigInt() has changed the stored ${read}: convert it with BigInt(String(n))`);
 }
 
