@@ -35,10 +35,12 @@ export const escapedNull = '\\N';
 export function unescapeCell(cell: string): string | undefined {
   if (cell === escapedNull) return '';
   let isValid = true;
-  const text = cell.replace(/\\(.?)/gs, (_escape, letter: string) => {
+  const decode = (_escape: string, letter: string): string => {
     isValid &&= escapes.has(letter);
     return escapes.get(letter) ?? '';
-  });
+  };
+  // `replace` collects all matches before it calls back, so it gets a thousand escapes at a time.
+  const text = cell.replace(/(?:\\.?[^\\]*){1,1000}/gs, (part) => part.replace(/\\(.?)/gs, decode));
   return isValid ? text : undefined;
 }
 

@@ -34,6 +34,9 @@ class UnbufferedParser extends Parser {
   override push(record: readonly Uint8Array[] | null): boolean {
     if (record === null) return super.push(record);
     this.#onRecord(record);
+    // The parser builds an error, with its stack, for each row whose width differs from that of its
+    // first record, even if it allows that. So every record counts as the first.
+    Object.assign(this.info, { records: 0 });
     return true;
   }
 }
@@ -71,7 +74,7 @@ export async function* rowsOf(
   parser.on('error', () => undefined).resume();
   function* drain(error: unknown): Iterable<readonly Row[]> {
     yield rows.splice(0);
-    if (error) throw new UnreadableInput(`line ${line}: ${describe(error)}`);
+    if (error) throw new UnreadableInput(`line ${line}: ${describe(error, line)}`);
   }
   for await (const chunk of chunks)
     yield* drain(await new Promise((resolve) => parser.write(chunk, resolve)));
@@ -106,9 +109,11 @@ export function columnProblem({ cells }: Row, layout: CsvLayout): string | undef
   return foreignSyntaxAt(cells[0] ?? '') ?? 'it has no value column';
 }
 
-function describe(error: unknown): string {
+function describe(error: unknown, line: number): string {
   const code = error instanceof CsvError ? error.code : undefined;
-  if (code === 'CSV_MAX_RECORD_SIZE') return tooLong;
-  if (code !== 'CSV_QUOTE_NOT_CLOSED') return quote(String(error));
-  return 'a quote is not closed (--format unquoted reads quotes as text)';
+  const notClosed = 'a quote is not closed (--format unquoted reads quotes as text)';
+  if (code === 'CSV_QUOTE_NOT_CLOSED') return notClosed;
+  if (code !== 'CSV_MAX_RECORD_SIZE') return quote(String(error));
+  // Only a quoted cell spans lines.
+  return Object(error).lines > line ? `${notClosed}, or ${tooLong}` : tooLong;
 }

@@ -5,8 +5,13 @@
  */
 import { parse } from 'dotenv';
 import { decodeText } from '../../../base/bytes.ts';
-import type { ImportedEntry } from '../../../client/transport/responses.ts';
-import { type ImportItem, newEntry, notUtf8, UnreadableInput } from './import-item.ts';
+import {
+  type Assignments,
+  type ImportItem,
+  itemsOf,
+  notUtf8,
+  UnreadableInput,
+} from './import-item.ts';
 
 /** The names of .env files. */
 export const envName = /\.env(\.gz)?$|(^|[\\/])\.env\.[\w.]+$/i;
@@ -38,14 +43,14 @@ const otherSyntax: readonly (readonly [pattern: RegExp, reading: string])[] = [
 
 /** A # that Java and `printenv` read as part of the value. Only a comment is set off by two spaces. */
 const mayBeComment = /^(?!["'`])[^#]*\s(?!(?<=\s{2})#\s)#/;
-const severalCommands = /^\s*export\s[^"'`#]*=\S*\s+\w+=|^[^"'`#]*;\s*export\s/;
+const severalCommands = /^\s*export\s(?:[^"'`#]*\s)?[^\s"'`#=]*=\S*\s+\w+=|^[^"'`#]*;\s*export\s/;
 
 /**
  * @param detectedName the name of the input, unless the user has named its format.
  * @throws UnreadableInput if the format was detected, and a value depends on it.
  */
 export function* readEnv(bytes: Buffer, detectedName: string | undefined): Iterable<ImportItem> {
-  const records = new Map<ImportedEntry['key'], ImportItem>();
+  const assignments: Assignments = new Map();
   let nextLine = 1;
   // Latin-1 preserves the bytes, so that invalid UTF-8 is reported with its line.
   for (const [raw] of bytes.toString('latin1').replace(/\r\n?/g, '\n').matchAll(statement)) {
@@ -63,10 +68,9 @@ export function* readEnv(bytes: Buffer, detectedName: string | undefined): Itera
         `line ${line} has ${reading}; --format env reads it as dotenv does`,
       );
     }
-    records.delete(entry.key);
-    records.set(entry.key, { line, entry });
+    assignments.set(entry.name, { line, text: entry.text });
   }
-  yield* records.values();
+  yield* itemsOf(assignments);
 }
 
 function otherReading(raw: string, name: string): string | undefined {
@@ -77,7 +81,7 @@ function otherReading(raw: string, name: string): string | undefined {
   return otherSyntax.find(([pattern]) => pattern.test(value))?.[1];
 }
 
-function readAssignment(text: string | undefined): ImportedEntry | string {
+function readAssignment(text: string | undefined): { name: string; text: string } | string {
   if (text === undefined) return notUtf8;
   const [start = '', name] = assignment.exec(text) ?? [];
   if (name === undefined) return 'it is not NAME=value';
@@ -87,5 +91,5 @@ function readAssignment(text: string | undefined): ImportedEntry | string {
   } else if (/^[^#]*[^#\s]#/.test(text) || /^#\S/.test(value)) {
     return 'its # may be a comment or part of the value (quote the value)';
   }
-  return newEntry(name, { kind: 'text', text: parse(`VALUE=${value}`)['VALUE'] ?? '' });
+  return { name, text: parse(`VALUE=${value}`)['VALUE'] ?? '' };
 }

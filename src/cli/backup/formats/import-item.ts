@@ -55,3 +55,12 @@ export function newEntry(
 ): ImportedEntry {
   return { key, value, version: noVersion, writeTimeMs: undefined, expireTimeMs };
 }
+
+/** The last assignment of each name. Whole items would take three times the memory. */
+export type Assignments = Map<string, { readonly line: number; readonly text: string }>;
+
+/** Yields the assignments in the order of their lines. */
+export function* itemsOf(assignments: Assignments): Iterable<ImportItem> {
+  for (const [key, { line, text }] of [...assignments].sort(([, a], [, b]) => a.line - b.line))
+    yield itemOf(line, key === '' ? 'it has no key' : newEntry(key, { kind: 'text', text }));
+}

@@ -35,7 +35,9 @@ export function* membersOf(text: JsonText): Generator<JsonMember> {
 
 /** The last member of an object with a name, as `JSON.parse` would choose. */
 export function memberOf(object: JsonText, name: string): JsonText | undefined {
-  return [...membersOf(object)].findLast((member) => member.name === name);
+  let last: JsonText | undefined;
+  for (const member of membersOf(object)) if (member.name === name) last = member;
+  return last;
 }
 
 /** Splits a sequence of JSON values, as `jq` prints them. @throws UnreadableInput naming the line. */

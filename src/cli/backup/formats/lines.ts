@@ -98,7 +98,8 @@ function indentedRecordAt({ bytes, number }: FileLine): IndentedRecord | undefin
 
 class IndentedRecord implements RecordText {
   readonly number: number;
-  readonly #parts: Buffer[] = [];
+  /** Grows by doubling. A buffer for each line would take a hundred times the size of a blank one. */
+  #buffer = Buffer.alloc(0);
   #length = 0;
 
   constructor(number: number) {
@@ -106,12 +107,16 @@ class IndentedRecord implements RecordText {
   }
 
   get bytes(): Buffer | undefined {
-    return this.#length <= recordBytesMax ? Buffer.concat(this.#parts) : undefined;
+    return this.#length <= recordBytesMax ? this.#buffer.subarray(0, this.#length) : undefined;
   }
 
   add(line: Buffer | undefined): void {
+    const start = this.#length;
     this.#length += (line?.length ?? recordBytesMax) + 1;
-    if (line && this.#length <= recordBytesMax) this.#parts.push(line, Buffer.of(lineFeed));
+    if (line === undefined || this.#length > recordBytesMax) return;
+    if (this.#length > this.#buffer.length)
+      this.#buffer = Buffer.concat([this.#buffer], 2 * this.#length);
+    this.#buffer[start + line.copy(this.#buffer, start)] = lineFeed;
   }
 }
 
