@@ -20,7 +20,7 @@ interface Visitor {
 const [port, url = ''] = process.argv.slice(2);
 const sessionBytes = 1_024;
 
-/** Returns a store that touches on every request, and one that skips touches. */
+/** Returns a store with the default settings, and one that skips touches. */
 async function connectStores(): Promise<readonly [session.Store, session.Store]> {
   if (url.startsWith('redis:')) {
     const client = await createClient({ url }).connect();

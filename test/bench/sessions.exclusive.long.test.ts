@@ -18,7 +18,13 @@ describe('npm run bench:sessions', () => {
     const rows = stdout.matchAll(/^\| (.+?) +(\| +[\d,.]*[1-9][\d,.]*( to [\d.]+)? +){6}\|$/gm);
     assert.deepEqual(
       [...rows].map(([, name]) => name),
-      ['Reads the session', 'Reads, touch skipped', 'Changes the session'],
+      [
+        'Reads, busy sessions',
+        'Reads, visits of five',
+        'Reads, over 1 s apart',
+        'The same, touch skipped',
+        'Changes',
+      ],
     );
     assert.match(stdout, / 0 failed requests/);
   });
