@@ -27,7 +27,7 @@ import { listOverHttp } from './stored-key-probes.ts';
 
 const users = { dimension: 'users', usual: 2_000 } as const;
 const grants = { dimension: 'grants', usual: 100 } as const;
-const requests = 200;
+const requests = 100;
 const pollMs = 100;
 const reloadPollsMax = 600;
 const tenantKey = (index: number) => `${keyAt('tenant:', index)}:plan`;

@@ -50,8 +50,8 @@ const imports = [
     JSON.stringify(Object.fromEntries(times(size, (index) => [key(index), value]))),
   ),
   verify('etcd.json', whole, (count) => {
-    const kvs = times(count, (index) => ({ key: base64(key(index)), value: base64(value) }));
-    return JSON.stringify({ header: { cluster_id: 1, member_id: 1, revision: 1 }, kvs, count });
+    const kvs = times(count, (index) => ({ key: base64(key(index)), create_revision: 1, value: base64(value) }));
+    return JSON.stringify({ header: { revision: 1 }, kvs, count });
   }),
   verify('consul.json', whole, (size) =>
     JSON.stringify(times(size, (index) => ({ key: key(index), flags: 0, value: base64(value) }))),

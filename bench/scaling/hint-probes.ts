@@ -23,9 +23,10 @@ export const hintSuite: Suite = {
       'hints (list, drop)',
       { ...missed, calls: ['ListHints', 'DropHints'] },
       async ({ quorate, size }) => {
-        assert.match(await quorate(['hints']), /n2/);
-        const { dropped } = JSON.parse(await quorate(['hints', 'drop', 'n2', '-o', 'json']));
-        assert.equal(dropped, size);
+        const waiting = async () => JSON.parse(await quorate(['hints', '-o', 'json']))[0].count;
+        assert.equal(await waiting(), size);
+        await quorate(['hints', 'drop', 'n2']);
+        assert.equal(await waiting(), 0);
       },
     ),
   ],

@@ -60,7 +60,7 @@ const commands: readonly Probe[] = [
   commandProbe('import (--overwrite)', { ...loaded, usual: 400 }, (scope) =>
     importFile(scope, csvOf(scope), '--overwrite'),
   ),
-  commandProbe('delete', loaded, async (scope) => {
+  commandProbe('delete', { ...loaded, usual: 200 }, async (scope) => {
     await scope.quorate(['delete', ...keysOf(scope)]);
     await assertStored(scope, 0);
   }),

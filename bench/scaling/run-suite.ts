@@ -1,3 +1,4 @@
+/** Runs the probes of one suite at each size, and reports their results. */
 import { withRunScope } from '../framework/run-scope.ts';
 import { measure, measureIdleRate } from './measure.ts';
 import { type Probe, type Suite, sizeAt } from './probe.ts';

@@ -1,3 +1,4 @@
+/** The cluster of a suite, and the ways in which probes reach it. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync } from 'node:fs';

@@ -51,12 +51,10 @@ const commands = [
   printer('entries', () => ['entries']),
   printer('watch (--current)', (size) => ['watch', prefix, '--current', '--limit', `${size}`]),
   printer('rpc (List)', () => ['rpc', 'KeyValueService/List', JSON.stringify({ prefix })]),
-  commandProbe('get', streamed, async ({ quorate, size }) =>
-    assertCount(await quorate(['get', ...keysOf({ prefix, size })]), value, size),
-  ),
+  printer('get', (size) => ['get', ...keysOf({ prefix, size })]),
   commandProbe('usage', streamed, async ({ quorate, size }) => {
     const report = await quorate(['usage', prefix, '-o', 'json']);
-    assert.equal(JSON.parse(report).keys, size);
+    assert.equal(JSON.parse(report).total.keys, size);
   }),
   commandProbe('export', streamed, async ({ quorate, size, folder }) => {
     await quorate(['export', 'all.ndjson']);
