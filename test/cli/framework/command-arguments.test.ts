@@ -16,6 +16,10 @@ describe('a long command line', () => {
     assert.deepEqual(read(['--', ...keys]).get('key'), keys);
   });
 
+  it('may have a very long flag', () => {
+    assert.throws(() => read([`--wait=${'1'.repeat(1_000_000)}`]), /--wait is not a flag/);
+  });
+
   it('may repeat a flag many times', () => {
     const typed = read([...Array<string>(20_000).fill('-cONE'), '--', ...keys]);
     assert.deepEqual([typed.get('consistency'), typed.get('key')], ['ONE', keys]);
