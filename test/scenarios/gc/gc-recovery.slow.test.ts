@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, type TestContext } from 'node:test';
 import { evenOwners } from '../../../src/model/ring.ts';
 import type { GcRequest } from '../../../src/server/protocol/gc-messages.ts';
-import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
+import {
+  SimulatedCluster,
+  type SimulatedClusterOptions,
+  textValue,
+} from '../../support/simulated-cluster.ts';
 
 /** Replicated on replica0 (the leader of its GC rounds), replica1 and replica2. */
 const token = 7;
@@ -11,13 +15,11 @@ const replicas = ['replica0', 'replica1', 'replica2'];
 const create = { kind: 'write', condition: { kind: 'absent' }, value: textValue('a') } as const;
 
 /** Starts a cluster in which a round for the token is due. */
-async function startWithTombstone(
-  nodes: number,
-  tombstoneAgeMs: number,
-): Promise<SimulatedCluster> {
+async function startWithTombstone(options: SimulatedClusterOptions): Promise<SimulatedCluster> {
+  const { tombstoneAgeMs = 1_000 } = options;
   const onOutdated = (node: string) => assert.fail(`${node} disagrees about the outcome`);
   const cluster = await SimulatedCluster.start({
-    nodes,
+    ...options,
     isDurable: true,
     tombstoneAgeMs,
     onOutdated,
@@ -28,9 +30,22 @@ async function startWithTombstone(
   return cluster;
 }
 
+/** Injects a fault once, as replica0 begins to vote for a commit. */
+function atLeaderVote(test: TestContext, cluster: SimulatedCluster, inject: () => void) {
+  const { gcParticipant } = cluster.engine('replica0').parts;
+  const handle = gcParticipant.handle.bind(gcParticipant);
+  let hasVoted = false;
+  test.mock.method(gcParticipant, 'handle', (request: GcRequest) => {
+    if (request.operation === 'gc-commit' && !hasVoted) inject();
+    hasVoted ||= request.operation === 'gc-commit';
+    return handle(request);
+  });
+  return () => hasVoted;
+}
+
 /** Cuts the power of all nodes some time after the leader has closed the token's timestamp. */
 async function crashInRound(nodes: number, delayMs: number): Promise<SimulatedCluster> {
-  const cluster = await startWithTombstone(nodes, 1_000);
+  const cluster = await startWithTombstone({ nodes });
   await cluster.time.until(
     () => cluster.engine('replica0').parts.gcThresholds.closedTimestampOf(token) > 0n,
     60_000,
@@ -78,23 +93,17 @@ describe('a GC round that a power cut interrupts', () => {
 describe('a GC round whose replicas change their order', () => {
   it('has one outcome if its leader is then isolated at its own vote', async (test) => {
     // Scans are a minute apart, so that the new leader starts no round of its own meanwhile.
-    const cluster = await startWithTombstone(3, 600_000);
+    const cluster = await startWithTombstone({ nodes: 3, tombstoneAgeMs: 600_000 });
     const { time, network } = cluster;
     const copy = test.mock.method(cluster.engine('replica1').parts.streamer, 'want', () => false);
     await time.until(() => copy.mock.callCount() > 0, 120_000, 5);
     const rotated = evenOwners(['replica1', 'replica2', 'replica0']);
     await time.settle(cluster.changeRing('replica1', () => rotated));
     await time.until(() => cluster.isRingSettled(), 60_000, 100);
-    const { gcParticipant } = cluster.engine('replica0').parts;
-    const handle = gcParticipant.handle.bind(gcParticipant);
-    const votes = test.mock.method(gcParticipant, 'handle', (request: GcRequest) => {
-      if (request.operation === 'gc-commit') network.isolate('replica0');
-      return handle(request);
-    });
+    atLeaderVote(test, cluster, () => network.isolate('replica0'));
     copy.mock.restore();
     await time.advance(15_000);
     assert.ok((await cluster.writeIf('replica1', token, create)).isApplied);
-    votes.mock.restore();
     network.heal();
     await time.advance(15_000);
     for (const node of replicas) assert.equal(await cluster.get(node, token, 'ALL'), 'a');
@@ -102,4 +111,63 @@ describe('a GC round whose replicas change their order', () => {
     time.skip(630_000);
     await time.until(() => cluster.gcThresholdOf('replica0', token) > 0n, 120_000, 100);
   });
+});
+
+describe('a GC round in which a replica loses its disk after the close', () => {
+  it('commits on the rebuilt replica too, if the others decide only afterwards', async (test) => {
+    const cluster = await startWithTombstone({ nodes: 3 });
+    const { time, network } = cluster;
+    await time.until(
+      atLeaderVote(test, cluster, () => network.isolate('replica0')),
+      60_000,
+      5,
+    );
+    cluster.kill('replica2');
+    network.heal();
+    network.cut('replica0', 'replica1');
+    network.cut('replica1', 'replica0');
+    cluster.wipe('replica2');
+    await time.settle(cluster.boot('replica2'));
+    await time.until(
+      () => cluster.engine('replica2').parts.rebuild?.status().isOver === true,
+      60_000,
+      5,
+    );
+    await time.advance(2_000);
+    const isClosed = (node: string) =>
+      cluster.engine(node).parts.gcThresholds.isRoundPending(token);
+    assert.deepEqual(replicas.map(isClosed), [true, true, true]);
+    network.heal();
+    await time.advance(5_000);
+    for (const node of replicas) assert.ok(cluster.gcThresholdOf(node, token) > 0n);
+    assert.ok((await cluster.writeIf('replica2', token, create)).isApplied);
+    for (const node of replicas) assert.equal(await cluster.get(node, token, 'ALL'), 'a');
+  });
+
+  for (const [replicationFactor, lost] of [
+    [2, 'replica0'],
+    [2, 'replica1'],
+    [3, 'replica0'],
+    [3, 'replica1'],
+  ] as const) {
+    it(`lets creates resume with ${replicationFactor} replicas and without the votes of ${lost}`, async (test) => {
+      const cluster = await startWithTombstone({
+        nodes: 3,
+        replicationFactor,
+        tombstoneAgeMs: 600_000,
+      });
+      const { time, network } = cluster;
+      await time.until(
+        atLeaderVote(test, cluster, () => network.isolate('replica0')),
+        120_000,
+        5,
+      );
+      cluster.kill(lost);
+      network.heal();
+      await cluster.loseDisk(lost);
+      await time.advance(55_000);
+      assert.ok((await cluster.writeIf('replica2', token, create)).isApplied);
+      for (const node of replicas) assert.equal(await cluster.get(node, token, 'ALL'), 'a');
+    });
+  }
 });

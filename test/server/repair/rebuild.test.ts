@@ -34,6 +34,8 @@ class Node {
   isBootstrapped = true;
   /** A peer that has not reported its ring, which therefore stays unconfirmed. */
   silentPeer: string | undefined;
+  /** The peers that do not report their closed timestamps. */
+  unreachable: readonly string[] = [];
   /** The tokens shared with each peer. */
   tokens = TokenSet.of([7]);
   ring: RingKeeper | undefined;
@@ -71,6 +73,10 @@ class Node {
         warn: (event, data) => this.events.push(`${event} ${data?.['waitsFor'] ?? ''}`.trim()),
       },
       progress,
+      thresholdExchange: {
+        inheritClosedTimestamps: async (peer) => !this.unreachable.includes(peer),
+      },
+      tombstoneGc: { finishInterruptedRounds: () => undefined },
       bootstrap: { hasBlockedTokens: false, isBootstrapped: () => this.isBootstrapped },
       storage: { markCorrupt: async () => undefined },
       replica: {
@@ -133,6 +139,17 @@ describe('Rebuild', () => {
       sourcesDone: 2,
       keysCopied: 2,
     });
+  });
+
+  it('serves only once another replica has reported its closed timestamps', async () => {
+    const node = new Node();
+    node.unreachable = ['b', 'c'];
+    node.rebuild().start();
+    await node.time.advance(40_000);
+    assert.equal(node.events.at(-1), 'copies c from');
+    node.unreachable = ['b'];
+    await node.time.advance(2_000);
+    assert.equal(node.events.at(-1), 'serves');
   });
 
   it('makes no promises while its clock is skewed', async () => {
