@@ -17,6 +17,7 @@ export class DurableState<State> {
   #lastWrite = Promise.resolve();
   #hasBegun = true;
   #isFailed = false;
+  #isStopped = false;
 
   /** @param onFailure called once, when a write has failed. */
   constructor(file: StateFile<State>, onFailure: (error: QuorateError) => void) {
@@ -46,6 +47,7 @@ export class DurableState<State> {
    */
   update(change: (state: State) => State): Promise<void> {
     if (this.#isFailed) return this.#lastWrite;
+    if (this.#isStopped) return new Promise(() => undefined);
     this.#latest = change(this.#latest);
     if (this.#hasBegun) {
       this.#hasBegun = false;
@@ -55,12 +57,13 @@ export class DurableState<State> {
     return this.#lastWrite;
   }
 
-  /** Waits for pending writes. Does not close the file. */
+  /** Waits for pending writes, so that the file can be closed. Later updates never settle. */
   async stop(): Promise<void> {
     for (let awaited: Promise<void> | undefined; awaited !== this.#lastWrite; ) {
       awaited = this.#lastWrite;
       await awaited.catch(() => undefined);
     }
+    this.#isStopped = true;
   }
 
   async #write(): Promise<void> {

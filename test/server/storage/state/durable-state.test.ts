@@ -142,6 +142,14 @@ describe('a durable state', () => {
     await stopping;
   });
 
+  it('neither writes nor acknowledges an update after it has stopped', async () => {
+    const { file, state } = setUp();
+    await state.stop();
+    const settled = state.update(raiseTo(1n));
+    assert.equal(await Promise.race([settled, settlePromises().then(() => 'pending')]), 'pending');
+    assert.deepEqual(file.written, []);
+  });
+
   it('works with an in-memory file', async () => {
     const file = new MemoryStateFile(initialNodeState);
     await new DurableState(file, assert.fail).update(raiseTo(7n));
