@@ -7,9 +7,9 @@ const lengthMax = 80;
  * By default, the longest key fits in hexadecimal.
  */
 export function shorten(text: string, keptMax = 2_100): string {
-  if (text.length <= keptMax) return text.toWellFormed();
+  if (text.length <= keptMax) return text;
   const half = Math.floor(keptMax / 2);
-  return `${text.slice(0, half)}…${text.slice(text.length - half)}`.toWellFormed();
+  return `${text.slice(0, half)}…${text.slice(text.length - half)}`;
 }
 
 /** Quotes user input for an error message: redacted, truncated, with invisible characters escaped. */
