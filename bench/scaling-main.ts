@@ -9,7 +9,8 @@ import { say } from '../src/cli/framework/terminal.ts';
 import { runMain } from './framework/main.ts';
 import { markdownTable } from './framework/markdown-table.ts';
 import { describeMachine } from './framework/summary-columns.ts';
-import { type Probe, titleOf } from './scaling/probe.ts';
+import { nodeSuite } from './scaling/node-probes.ts';
+import { type Probe, type Suite, titleOf } from './scaling/probe.ts';
 import { isFailed, type Result, runSuite } from './scaling/run-suite.ts';
 import { allProbes, suites } from './scaling/suites.ts';
 import { type Growth, mebibyte, memoryGrowthMebibytesMax, ratioMax } from './scaling/verdict.ts';
@@ -23,7 +24,8 @@ job grows by over ${memoryGrowthMebibytesMax} MiB, unless the probe states a rea
   --only REGEXP  runs only the probes whose titles match
   --attempts N   how often a probe is measured before it counts as failed; 2
   --build DIR    measures the command, client and nodes of the built checkout in DIR
-  --port N       the first of 30 client ports; 9600
+  --nodes N      the usual size of the cluster in the probes by nodes; 1. Its tenfold needs idle cores.
+  --port N       the first of the consecutive client ports; 9600
 
 Probes:
 ${allProbes.map((probe) => `  ${titleOf(probe)}\n`).join('')}`;
@@ -32,6 +34,7 @@ const options = {
   only: { type: 'string', default: '' },
   attempts: { type: 'string', default: '2' },
   build: { type: 'string', default: thisBuild },
+  nodes: { type: 'string', default: '1' },
   port: { type: 'string', default: '9600' },
 } as const;
 
@@ -78,7 +81,10 @@ await runMain(help, options, async (values, { signal }) => {
   const build = resolve(values.build);
   requireBuild(build);
   if (!existsSync('/proc/self/stat')) throw usageError('this benchmark needs the /proc of Linux');
-  const chosen = allProbes.filter((probe) => new RegExp(values.only).test(titleOf(probe)));
+  const sized = { ...suites, nodes: nodeSuite(readWholeNumber(values.nodes, '--nodes', 1, 3)) };
+  const chosen = Object.values<Suite>(sized)
+    .flatMap(({ probes }) => probes)
+    .filter((probe) => new RegExp(values.only).test(titleOf(probe)));
   if (chosen.length === 0) throw usageError(`no probe matches ${values.only}: see --help`);
 
   const results = new Map<Probe, Result>();
@@ -95,7 +101,7 @@ await runMain(help, options, async (values, { signal }) => {
     return result === undefined ? chosen.includes(probe) : isFailed(result);
   };
   for (let attempt = 0; attempt < attempts; attempt++) {
-    for (const [name, suite] of Object.entries(suites)) {
+    for (const [name, suite] of Object.entries<Suite>(sized)) {
       const onSize = (factor: number) => say(`bench: ${name} at ${factor} times the usual size`);
       const probes = suite.probes.filter(isOpen);
       await runSuite({ ...suite, probes }, { build, port, signal, onResult, onSize });

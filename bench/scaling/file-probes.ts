@@ -50,7 +50,11 @@ const imports = [
     JSON.stringify(Object.fromEntries(times(size, (index) => [key(index), value]))),
   ),
   verify('etcd.json', whole, (count) => {
-    const kvs = times(count, (index) => ({ key: base64(key(index)), create_revision: 1, value: base64(value) }));
+    const kvs = times(count, (index) => ({
+      key: base64(key(index)),
+      create_revision: 1,
+      value: base64(value),
+    }));
     return JSON.stringify({ header: { revision: 1 }, kvs, count });
   }),
   verify('consul.json', whole, (size) =>
@@ -140,7 +144,7 @@ export const fileSuite: Suite = {
         assert.ok(values > size, `${values} values were migrated`);
       },
     ),
-    commandProbe('cluster', { dimension: 'nodes', usual: 2 }, async ({ quorate, size, stage }) => {
+    commandProbe('cluster', { dimension: 'nodes', usual: 1 }, async ({ quorate, size, stage }) => {
       const flags = [`--nodes=${size}`, `--port=${stage.port}`, '--in-memory', '--no-zookeeper'];
       await quorate(['cluster', ...flags], { until: /Quorate is ready/ });
     }),

@@ -1,5 +1,6 @@
 /** Writes that a stopped node has missed. */
 import assert from 'node:assert/strict';
+import type { HintTargetResult } from '../../src/client/transport/responses.ts';
 import { inParallel, keysOf } from './inputs.ts';
 import { commandProbe, type ProbeScope, type Suite } from './probe.ts';
 
@@ -23,7 +24,10 @@ export const hintSuite: Suite = {
       'hints (list, drop)',
       { ...missed, calls: ['ListHints', 'DropHints'] },
       async ({ quorate, size }) => {
-        const waiting = async () => JSON.parse(await quorate(['hints', '-o', 'json']))[0].count;
+        const waiting = async () => {
+          const targets: HintTargetResult[] = JSON.parse(await quorate(['hints', '-o', 'json']));
+          return targets.find(({ node }) => node === 'n2')?.count;
+        };
         assert.equal(await waiting(), size);
         await quorate(['hints', 'drop', 'n2']);
         assert.equal(await waiting(), 0);

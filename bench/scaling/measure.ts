@@ -51,9 +51,10 @@ export function measure(probe: Probe, stage: Stage, size: number, idleRate: numb
     const timer = runScope.clock.schedule(measurementMsMax, abort);
     stage.scope.signal.addEventListener('abort', abort, { signal: end.signal });
     const callers = new Set<ChildProcess>();
-    runScope.defer(() => {
-      for (const caller of callers) caller.kill('SIGKILL');
-    });
+    // The CPU time of a process counts when it exits, which must not be in the next measurement.
+    runScope.defer(() =>
+      Promise.all([...callers].map((caller) => caller.kill('SIGKILL') && once(caller, 'exit'))),
+    );
     const scope: ProbeScope = {
       ...runScope,
       stage,

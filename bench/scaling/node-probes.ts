@@ -1,4 +1,4 @@
-/** Operations on clusters of 3 and 30 real nodes. */
+/** Operations on a cluster of real nodes, and on one ten times as large. */
 import assert from 'node:assert/strict';
 import { envelope } from '../../src/server/api/request/envelopes.ts';
 import { methods } from '../../src/wire/schema/methods.ts';
@@ -14,7 +14,7 @@ import {
   sizeAt,
 } from './probe.ts';
 
-const nodes = { dimension: 'nodes', usual: 3 } as const;
+const nodes = { dimension: 'nodes', usual: 1 } as const;
 /** One call takes too little time to measure. */
 const rounds = 50;
 const spread = { prefix: 'spread:', size: 1_000 };
@@ -40,7 +40,7 @@ const commands = [
   command('ring', ['ring'], lastNode),
   commandProbe('ring (plans)', { ...nodes, calls: ['ChangeRing'] }, async ({ quorate, size }) => {
     const zones = Array.from({ length: size }, (_none, index) => `n${index}=zone${index % 3}`);
-    assert.match(await quorate(['ring', 'zone', ...zones]), /--commit/);
+    assert.match(await quorate(['ring', 'zone', ...zones]), lastNode(size));
     if (size > 1) assert.match(await quorate(['ring', 'replicas', '2']), /--commit/);
   }),
   command('locate', ['locate', 'key'], () => /n\d/),
@@ -102,16 +102,19 @@ const requests = [
     );
     assert.match(String(reports), lastNode(scope.size));
   }),
-  route('/', () => /healthy/i),
+  route('/', () => /^All is well/),
   route('/dashboard/state', lastNode),
   route('/metrics', () => /^quorate_/m),
   route('/readyz', () => /./),
 ];
 
-export const nodeSuite: Suite = {
-  grow: async (stage, factor) => {
-    await stage.start(sizeAt(nodes.usual, factor));
-    await stage.load(stage.scope, keysOf(spread));
-  },
-  probes: [...commands, ...clientCalls, ...requests],
-};
+/** @param usual the number of nodes in the smaller cluster. */
+export function nodeSuite(usual: number = nodes.usual): Suite {
+  return {
+    grow: async (stage, factor) => {
+      await stage.start(sizeAt(usual, factor));
+      await stage.load(stage.scope, keysOf(spread));
+    },
+    probes: [...commands, ...clientCalls, ...requests].map((probe) => ({ ...probe, usual })),
+  };
+}

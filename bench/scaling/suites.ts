@@ -22,7 +22,7 @@ export const suites: Readonly<Record<string, Suite>> = {
   users: userSuite,
   grants: grantSuite,
   files: fileSuite,
-  nodes: nodeSuite,
+  nodes: nodeSuite(),
 };
 
 export const allProbes: readonly Probe[] = Object.values(suites).flatMap(({ probes }) => probes);
