@@ -29,17 +29,18 @@ const callerHeap = '--max-old-space-size=256';
 let measurements = 0;
 
 /** The CPU time that the nodes use per millisecond without requests. */
-export async function measureIdleRate({ cluster, scope: { clock } }: Stage): Promise<number> {
+export async function measureIdleRate(stage: Stage): Promise<number> {
+  const { cluster } = stage;
+  const { clock } = stage.scope;
   if (cluster === undefined) return 0;
-  const rates = [];
-  // Work that is left over from loading can inflate the first samples.
+  // Work that is left over from loading inflates a sample, which would hide the cost of a probe.
   for (let sample = 0; sample < 2; sample++) {
     const [startMs, before] = [clock.monotonicMs(), usageOf(cluster.pids())?.cpuMs ?? 0];
     await sleep(clock, idleSampleMs);
     const cpuMs = (usageOf(cluster.pids())?.cpuMs ?? before) - before;
-    rates.push(cpuMs / (clock.monotonicMs() - startMs));
+    stage.idleRate = Math.min(stage.idleRate, cpuMs / (clock.monotonicMs() - startMs));
   }
-  return Math.min(...rates);
+  return stage.idleRate;
 }
 
 /** @throws if the probe fails or takes too long. */

@@ -34,6 +34,8 @@ export class Stage {
   folder = '';
   login: Login | undefined;
   cluster: Cluster | undefined;
+  /** The lowest CPU time per millisecond that the cluster has used without requests. */
+  idleRate = Number.POSITIVE_INFINITY;
 
   constructor(scope: RunScope, { build, port }: StageOptions) {
     this.scope = scope;
@@ -71,6 +73,7 @@ export class Stage {
     await Promise.all(this.cluster?.nodes.map((node) => node.kill()) ?? []);
     this.cluster = undefined;
     this.login = undefined;
+    this.idleRate = Number.POSITIVE_INFINITY;
   }
 
   /** Opens a gRPC client, which is closed when `scope` ends. */

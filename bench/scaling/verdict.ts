@@ -44,10 +44,12 @@ const resolutionMs = 40;
 const variation = 0.25;
 
 export function judge(
-  probe: Pick<Probe, 'via' | 'streams' | 'cpuException' | 'memoryException'>,
+  probe: Pick<Probe, 'via' | 'usual' | 'streams' | 'cpuException' | 'memoryException'>,
   [baseline, usual, large]: Samples,
 ): Verdict {
-  const fixedMs = Math.min(baseline.callerCpuMs, usual.callerCpuMs, large.callerCpuMs);
+  const leastMs = Math.min(baseline.callerCpuMs, usual.callerCpuMs, large.callerCpuMs);
+  // No input is smaller than one unit, so its baseline is the usual job itself.
+  const fixedMs = probe.usual === 1 ? 0 : leastMs;
   const caller = growth(usual.callerCpuMs - fixedMs, large.callerCpuMs - fixedMs, fixedMs);
   const nodes = growth(usual.nodeCpuMs, large.nodeCpuMs, large.idleCpuMs);
   const isOwnCaller = probe.via === 'gRPC' || probe.via === 'HTTP';

@@ -70,7 +70,7 @@ describe('the verdict of bench:scaling', () => {
     { ...quiet, [field]: usual },
     { ...quiet, [field]: large },
   ];
-  const command = { via: 'command' } as const;
+  const command = { via: 'command', usual: 100 } as const;
 
   it('accepts linear growth', () => {
     const { caller, excesses } = judge(command, samples('callerCpuMs', 200, 300, 1_200));
