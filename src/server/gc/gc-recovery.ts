@@ -143,7 +143,7 @@ export class GcRecovery {
     const outcome = await recoverOutcome(this.#context, vote);
     const members = vote.acceptors.filter((node) => ring.current.nodes.includes(node));
     const areAllUp = members.every(
-      (node) => replicas.servesReads(node) && replicas.takesWrites(node),
+      (node) => replicas.servesReads(node) && replicas.takesWrites(node, true),
     );
     this.#futileBallots = outcome === undefined && areAllUp ? this.#futileBallots + 1 : 0;
     if (outcome !== undefined) return this.#apply(outcome, this.#undecided(vote));

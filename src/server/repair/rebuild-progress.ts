@@ -1,4 +1,5 @@
 import { decodeText, encodeText, formatHex, parseHex } from '../../base/bytes.ts';
+import { GcThresholds } from '../protocol/gc-thresholds.ts';
 import { metaKeys } from '../storage/directory/directory-identity.ts';
 import { metaChanges, readMeta } from '../storage/tables/meta-rows.ts';
 import type { Tables } from '../storage/tables/tables.ts';
@@ -11,6 +12,8 @@ export interface RebuildState {
   readonly lastMove?: number | undefined;
   readonly sources: ReadonlyMap<string, SourceProgress>;
   readonly keysCopied: number;
+  /** The highest that the sources have reported. 1.0.x neither stores nor reads them. */
+  readonly closedTimestamps?: GcThresholds | undefined;
 }
 
 /** The progress of the stream from one peer. */
@@ -36,14 +39,15 @@ export class RebuildProgress {
   }
 
   /** Resolves once the state is durable. */
-  save({ ringDigest, lastMove, sources, keysCopied }: RebuildState): Promise<void> {
+  save({ sources, closedTimestamps, ...fields }: RebuildState): Promise<void> {
     const rows = [...sources].map(([name, { next, isDone, dataId = '' }]) => [
       name,
       formatHex(next),
       isDone,
       dataId,
     ]);
-    const value = encodeText(JSON.stringify({ ringDigest, lastMove, keysCopied, sources: rows }));
+    const closed = closedTimestamps && formatHex(closedTimestamps.toBytes());
+    const value = encodeText(JSON.stringify({ ...fields, sources: rows, closed }));
     return this.#directory.tables.write(metaChanges(metaKeys.rebuildProgress, value));
   }
 
@@ -58,7 +62,9 @@ function readProgress(tables: Tables): RebuildState | undefined {
   try {
     const bytes = readMeta(tables, metaKeys.rebuildProgress);
     if (bytes === undefined) return undefined;
-    const { ringDigest, lastMove, keysCopied, sources } = JSON.parse(decodeText(bytes) ?? '');
+    const { ringDigest, lastMove, keysCopied, sources, closed } = JSON.parse(
+      decodeText(bytes) ?? '',
+    );
     const entries = (sources as readonly [string, string, boolean, string?][]).map(
       ([name, next, isDone, dataId]) =>
         [
@@ -75,6 +81,7 @@ function readProgress(tables: Tables): RebuildState | undefined {
       ...(typeof lastMove === 'number' && { lastMove }),
       keysCopied: Number(keysCopied),
       sources: new Map(entries),
+      ...(closed && { closedTimestamps: GcThresholds.fromBytes(Buffer.from(closed, 'hex')) }),
     };
   } catch {
     return undefined;

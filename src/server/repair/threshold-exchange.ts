@@ -1,5 +1,6 @@
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { Token } from '../../model/partitioner.ts';
+import { laterClock } from '../../model/version.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import { GcThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -64,14 +65,6 @@ export class ThresholdExchange {
     return theirs;
   }
 
-  /** Raises the local closed timestamps to a peer's. @returns whether the peer responded. */
-  async inheritClosedTimestamps(peer: string): Promise<boolean> {
-    const reply = await askReplica(this.#context, peer, { operation: 'read-closed-timestamps' });
-    if (reply.outcome !== 'thresholds') return false;
-    await this.#closeUpTo(peer, GcThresholds.fromBytes(reply.thresholds));
-    return true;
-  }
-
   /**
    * Rechecks all peers after a message claimed a threshold above the local closed timestamp. Such a
    * message could be forged, so only responses on links that this node opened may shut it down.
@@ -100,21 +93,18 @@ export class ThresholdExchange {
       (token) => theirs.of(token) > gcThresholds.closedTimestampOf(token),
     );
     if (this.#context.isAdopting()) {
+      const tokens = this.#shared(peer);
       await Promise.all([
-        this.#closeUpTo(peer, theirs),
-        gcThresholds.raise(this.#shared(peer), (token) => theirs.of(token)),
+        gcThresholds.setClosedTimestamps(tokens, (token) =>
+          laterClock(theirs.of(token), gcThresholds.closedTimestampOf(token)),
+        ),
+        gcThresholds.raise(tokens, (token) => theirs.of(token)),
       ]);
     } else if (higher.length > 0) {
       this.#isOutdated = true;
       onOutdated();
     }
     this.#uncheckedPeers.delete(peer);
-  }
-
-  #closeUpTo(peer: string, clocks: GcThresholds): Promise<void> {
-    const { gcThresholds } = this.#context;
-    const highest = clocks.latest(gcThresholds.closedTimestamps);
-    return gcThresholds.setClosedTimestamps(this.#shared(peer), (token) => highest.of(token));
   }
 
   /** The nodes that share tokens with this one. */

@@ -170,4 +170,19 @@ describe('a GC round in which a replica loses its disk after the close', () => {
       for (const node of replicas) assert.equal(await cluster.get(node, token, 'ALL'), 'a');
     });
   }
+
+  it('is replaced by a new round if the only other replica has a full disk', async (test) => {
+    const cluster = await startWithTombstone({ nodes: 2, replicationFactor: 2 });
+    const { time, network } = cluster;
+    await time.until(
+      atLeaderVote(test, cluster, () => network.isolate('replica0')),
+      60_000,
+      5,
+    );
+    cluster.kill('replica1');
+    network.heal();
+    cluster.disk('replica0').fileSystem.spaceLevel = 'reserve-only';
+    await cluster.loseDisk('replica1');
+    await time.until(() => cluster.gcThresholdOf('replica1', token) > 0n, 90_000, 100);
+  });
 });

@@ -5,10 +5,12 @@ import { byteOrderedPartitioner } from '../../../src/model/partitioner.ts';
 import { evenOwners, Ring, type RingKeeper } from '../../../src/model/ring.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
+import { noThresholds } from '../../../src/server/protocol/gc-thresholds.ts';
 import type { RangeStreamer } from '../../../src/server/repair/range-streamer.ts';
 import { Rebuild } from '../../../src/server/repair/rebuild.ts';
 import { RebuildProgress } from '../../../src/server/repair/rebuild-progress.ts';
 import { metaKeys } from '../../../src/server/storage/directory/directory-identity.ts';
+import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
 import { contextOf } from '../../support/cluster/node-context.ts';
@@ -34,8 +36,9 @@ class Node {
   isBootstrapped = true;
   /** A peer that has not reported its ring, which therefore stays unconfirmed. */
   silentPeer: string | undefined;
-  /** The peers that do not report their closed timestamps. */
-  unreachable: readonly string[] = [];
+  /** The closed timestamp of tokens 7 and 8, by peer. */
+  readonly closedAt = new Map<string, bigint>();
+  readonly gcThresholds = new GcThresholdStore(this.tables);
   /** The tokens shared with each peer. */
   tokens = TokenSet.of([7]);
   ring: RingKeeper | undefined;
@@ -73,8 +76,18 @@ class Node {
         warn: (event, data) => this.events.push(`${event} ${data?.['waitsFor'] ?? ''}`.trim()),
       },
       progress,
-      thresholdExchange: {
-        inheritClosedTimestamps: async (peer) => !this.unreachable.includes(peer),
+      gcThresholds: this.gcThresholds,
+      replicas: {
+        servesReads: () => true,
+        takesWrites: () => true,
+        distanceMs: () => 1,
+        clientOf: (peer) => ({
+          hasCapacity: () => true,
+          send: (_request, _deadlineMs, onReply) => {
+            const closed = noThresholds.with([7, 8], () => this.closedAt.get(peer) ?? 0n);
+            onReply({ outcome: 'thresholds', thresholds: closed.toBytes() });
+          },
+        }),
       },
       tombstoneGc: { finishInterruptedRounds: () => undefined },
       bootstrap: { hasBlockedTokens: false, isBootstrapped: () => this.isBootstrapped },
@@ -141,15 +154,25 @@ describe('Rebuild', () => {
     });
   });
 
-  it('serves only once another replica has reported its closed timestamps', async () => {
+  it("inherits a source's closed timestamps last, even if it restarts after that stream", async () => {
     const node = new Node();
-    node.unreachable = ['b', 'c'];
+    const { copyFrom } = node;
+    node.closedAt.set('b', 5n);
+    node.copyFrom = async (source, ...rest) => source === 'b' && copyFrom(source, ...rest);
+    const first = node.rebuild();
+    first.start();
+    await node.time.advance(40_000);
+    await node.time.settle(first.stop());
+    assert.equal(node.gcThresholds.closedTimestampOf(7), 0n);
+    node.closedAt.clear();
+    node.copyFrom = copyFrom;
     node.rebuild().start();
     await node.time.advance(40_000);
-    assert.equal(node.events.at(-1), 'copies c from');
-    node.unreachable = ['b'];
-    await node.time.advance(2_000);
     assert.equal(node.events.at(-1), 'serves');
+    assert.deepEqual(
+      [7, 8].map((token) => node.gcThresholds.closedTimestampOf(token)),
+      [5n, 0n],
+    );
   });
 
   it('makes no promises while its clock is skewed', async () => {
