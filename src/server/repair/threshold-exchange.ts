@@ -44,7 +44,7 @@ export class ThresholdExchange {
     this.#uncheckedPeers = new Set(this.#peers());
   }
 
-  /** Whether this process has seen the thresholds of all peers that shared tokens at startup. */
+  /** Whether this process has seen the final thresholds of all peers that shared tokens at startup. */
   get knowsAll(): boolean {
     const { nodes } = this.#context.ring.current;
     return [...this.#uncheckedPeers].every((peer) => !nodes.includes(peer));
@@ -100,11 +100,21 @@ export class ThresholdExchange {
         ),
         gcThresholds.raise(tokens, (token) => theirs.of(token)),
       ]);
+      if (this.#uncheckedPeers.has(peer) && (await this.#mayRaise(peer))) return;
     } else if (higher.length > 0) {
       this.#isOutdated = true;
       onOutdated();
     }
     this.#uncheckedPeers.delete(peer);
+  }
+
+  /** Whether a round that the lost disk had closed may still raise a peer's thresholds. */
+  async #mayRaise(peer: string): Promise<boolean> {
+    const reply = await askReplica(this.#context, peer, { operation: 'read-closed-timestamps' });
+    if (reply.outcome !== 'thresholds')
+      return reply.outcome !== 'refused' || reply.reason !== 'rebuilding';
+    const [closed, own] = [GcThresholds.fromBytes(reply.thresholds), this.#context.gcThresholds];
+    return this.#shared(peer).some((token) => closed.of(token) > own.closedTimestampOf(token));
   }
 
   /** The nodes that share tokens with this one. */

@@ -185,4 +185,35 @@ describe('a GC round in which a replica loses its disk after the close', () => {
     await cluster.loseDisk('replica1');
     await time.until(() => cluster.gcThresholdOf('replica1', token) > 0n, 90_000, 100);
   });
+
+  it('does not let an old hint bring a purged key back through the rebuilding replica', async (test) => {
+    const cluster = await SimulatedCluster.start({
+      nodes: 4,
+      isDurable: true,
+      tombstoneAgeMs: 1_000,
+    });
+    const { time } = cluster;
+    cluster.network.delayMs = () => 2;
+    await time.settle(cluster.stopNode('replica2'));
+    await cluster.put('replica3', token, 'old');
+    await time.until(() => cluster.hints('replica3', 'replica2') === 1, 5_000, 100);
+    await time.settle(cluster.stopNode('replica3'));
+    await time.settle(cluster.boot('replica2'));
+    await time.advance(2_000);
+    await cluster.delete('replica2', token, 'ALL');
+    time.skip(31_000);
+    await time.until(
+      atLeaderVote(test, cluster, () => undefined),
+      60_000,
+      1,
+    );
+    await time.advance(2);
+    for (const node of replicas) cluster.kill(node);
+    cluster.wipe('replica2');
+    await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+    await time.until(() => cluster.hints('replica3', 'replica2') === 0, 90_000, 100);
+    await time.advance(40_000);
+    assert.ok(cluster.gcThresholdOf('replica2', token) > 0n);
+    for (const node of replicas) assert.equal(cluster.held(node, token), undefined);
+  });
 });
