@@ -113,6 +113,24 @@ describe('a GC round whose replicas change their order', () => {
   });
 });
 
+async function rebuild(cluster: SimulatedCluster, node: string): Promise<void> {
+  await cluster.loseDisk(node);
+  await cluster.time.until(
+    () => cluster.engine(node).parts.rebuild?.status().isOver === true,
+    60_000,
+    100,
+  );
+}
+
+/** Rebuilds replica2 while the other two cannot reach each other. */
+async function rebuildWhileUndecided(cluster: SimulatedCluster): Promise<void> {
+  cluster.kill('replica2');
+  cluster.network.heal();
+  cluster.network.cut('replica0', 'replica1');
+  cluster.network.cut('replica1', 'replica0');
+  await rebuild(cluster, 'replica2');
+}
+
 describe('a GC round in which a replica loses its disk after the close', () => {
   it('commits on the rebuilt replica too, if the others decide only afterwards', async (test) => {
     const cluster = await startWithTombstone({ nodes: 3 });
@@ -122,17 +140,7 @@ describe('a GC round in which a replica loses its disk after the close', () => {
       60_000,
       5,
     );
-    cluster.kill('replica2');
-    network.heal();
-    network.cut('replica0', 'replica1');
-    network.cut('replica1', 'replica0');
-    cluster.wipe('replica2');
-    await time.settle(cluster.boot('replica2'));
-    await time.until(
-      () => cluster.engine('replica2').parts.rebuild?.status().isOver === true,
-      60_000,
-      5,
-    );
+    await rebuildWhileUndecided(cluster);
     await time.advance(2_000);
     const isClosed = (node: string) =>
       cluster.engine(node).parts.gcThresholds.isRoundPending(token);
@@ -164,27 +172,30 @@ describe('a GC round in which a replica loses its disk after the close', () => {
       );
       cluster.kill(lost);
       network.heal();
-      await cluster.loseDisk(lost);
-      await time.advance(55_000);
+      await rebuild(cluster, lost);
+      await time.advance(2_000);
       assert.ok((await cluster.writeIf('replica2', token, create)).isApplied);
       for (const node of replicas) assert.equal(await cluster.get(node, token, 'ALL'), 'a');
     });
   }
 
-  it('is replaced by a new round if the only other replica has a full disk', async (test) => {
-    const cluster = await startWithTombstone({ nodes: 2, replicationFactor: 2 });
-    const { time, network } = cluster;
-    await time.until(
-      atLeaderVote(test, cluster, () => network.isolate('replica0')),
-      60_000,
-      5,
-    );
-    cluster.kill('replica1');
-    network.heal();
-    cluster.disk('replica0').fileSystem.spaceLevel = 'reserve-only';
-    await cluster.loseDisk('replica1');
-    await time.until(() => cluster.gcThresholdOf('replica1', token) > 0n, 90_000, 100);
-  });
+  for (const second of ['replica0', 'replica1']) {
+    it(`is replaced by a new round if ${second} loses its vote too, and a disk is full`, async (test) => {
+      const cluster = await startWithTombstone({ nodes: 3, tombstoneAgeMs: 600_000 });
+      const { time, network } = cluster;
+      await time.until(
+        atLeaderVote(test, cluster, () => network.isolate('replica0')),
+        120_000,
+        5,
+      );
+      await rebuildWhileUndecided(cluster);
+      cluster.kill(second);
+      network.heal();
+      await rebuild(cluster, second);
+      cluster.disk('replica2').fileSystem.spaceLevel = 'reserve-only';
+      await time.until(() => cluster.gcThresholdOf('replica2', token) > 0n, 25_000, 100);
+    });
+  }
 
   it('does not let an old hint bring a purged key back through the rebuilding replica', async (test) => {
     const cluster = await SimulatedCluster.start({
