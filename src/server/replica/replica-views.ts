@@ -121,9 +121,13 @@ export class ReplicaViews {
     this.#restUntilMs = Number.POSITIVE_INFINITY;
     let end = (): void => undefined;
     const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    }).then(() => {
-      this.#restUntilMs = clock.monotonicMs() + restAfter(clock.monotonicMs() - sinceMs);
+      end = () => {
+        resolve();
+        // Runs after the held replies, so that none is sent during the next hold.
+        void ended.then(() => {
+          this.#restUntilMs = clock.monotonicMs() + restAfter(clock.monotonicMs() - sinceMs);
+        });
+      };
     });
     this.#hold = { id, bytes: 0, end, ended };
     this.#views.set(id, {
