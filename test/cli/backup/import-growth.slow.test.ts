@@ -55,6 +55,11 @@ it('reads an exported variable with many equals signs', async () => {
   assert.match(messages, /several shell assignments/);
 });
 
+it('reads a variable of two lines with many escaped quotes', async () => {
+  const value = `${"it\\'s ".repeat(20_000)}\nb`;
+  assert.deepEqual((await read('a.env', `A='${value}'`)).values, { A: value });
+});
+
 it('numbers the lines of properties, and yields the last assignments in order', async () => {
   const text = 'a=1\r\n# c\\\rb=2\\\n  #3\\\\\n\n!c\nc=\\\n\na=4\\';
   const path = join(folder.path, 'a.properties');

@@ -36,7 +36,10 @@ const otherSyntax: readonly (readonly [pattern: RegExp, reading: string])[] = [
   [/^".*\\(["\\$`t]|u[\da-fA-F]{4})/s, 'escapes that a shell decodes, but dotenv does not'],
   [/^(?!["'`.]|\w:\\).*\\([\\:=#! tnrf]|u\w{4}|$)/s, 'escapes that --format properties decodes'],
   [/^(['`]).*\\\1[ \t]*\n[ \t]*[\w.]+=/s, 'a quote that may end the value or be escaped'],
-  [/^'[^\n]*\\['\\][^\n]*'[^\n]*$/, 'escapes that python-dotenv decodes, but dotenv does not'],
+  [
+    /^'(?=[^\n]*$)(?:(?!\\['\\]).)*\\['\\].*'/s,
+    'escapes that python-dotenv decodes, but dotenv does not',
+  ],
   [/^(?!["'`]).*\\[\\$"'`,;|&()<>*?[\]{}]/, 'escapes that a shell or --format properties decodes'],
   [/^"(?!.*-----BEGIN )[^"]*\\[nr]/s, 'escapes that dotenv decodes, but a shell does not'],
 ];
