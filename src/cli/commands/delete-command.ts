@@ -126,8 +126,7 @@ async function deletePrefix(
   const visit = async (keys: readonly KeySpelling[], client: NodeClient): Promise<void> => {
     if (!dryRun) return deletes.deleteAll(keys, client);
     if (output === 'table') for (const key of keys) session.print(formatKey(key));
-    // A console's parent may write its whole script before it reads, so waiting could deadlock.
-    if (!session.isConsole) await outputDrained();
+    await outputDrained(session);
   };
   try {
     const label = dryRun && output === 'table' ? undefined : 'delete';

@@ -36,7 +36,7 @@ export const getCommand = defineCommand({
       const read = async (key: string) =>
         [key, await client.get(parseKey(key), { consistency, explain })] as const;
       while (printed < keys.length) {
-        if (printed > 0) await outputDrained();
+        if (printed > 0) await outputDrained(session);
         session.interruption.throwIfAborted();
         const batch = keys.slice(printed, printed + batchKeys);
         for (const [key, response] of await Promise.all(batch.map(read))) print(key, response);

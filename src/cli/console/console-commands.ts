@@ -4,7 +4,6 @@ import { entryLines } from '../commands/entries-command.ts';
 import { type Command, defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, required } from '../framework/flags.ts';
-import { paced } from '../framework/paced.ts';
 import type { Session } from '../framework/session.ts';
 import { readTarget } from '../framework/target.ts';
 import type { ConsoleSession } from './console-session.ts';
@@ -97,7 +96,7 @@ async function display(console: ConsoleSession, session: Session, only: string |
     try {
       const isComplete = await session.askOne(args, (client) => {
         session.print(`${node} holds`);
-        return session.list(paced(entryLines(client, 'table')));
+        return session.list(entryLines(client, 'table'));
       });
       if (!isComplete) break;
     } catch (error: unknown) {

@@ -9,9 +9,12 @@ export async function* paced<Item>(items: AsyncIterable<Item>): AsyncIterable<It
   }
 }
 
-/** Waits until stdout accepts more data. */
-export async function outputDrained(): Promise<void> {
-  if (!process.stdout.writableNeedDrain) return;
+/**
+ * Waits until stdout accepts more data, except in a console: its parent may write a whole script before it
+ * reads, so waiting could deadlock.
+ */
+export async function outputDrained({ isConsole } = { isConsole: false }): Promise<void> {
+  if (isConsole || !process.stdout.writableNeedDrain) return;
   // A closed stdout never drains. The entry point handles its errors.
   await once(process.stdout, 'drain', { signal: closedOutput.signal }).catch(() => undefined);
 }

@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { KeyValue, WatchResponse } from '../../../generated/quorate/v1/key_value.ts';
 import { Execution } from '../../../src/base/execution.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
+import { getCommand } from '../../../src/cli/commands/get-command.ts';
 import { listCommand } from '../../../src/cli/commands/list-command.ts';
 import { watchCommand } from '../../../src/cli/commands/watch-command.ts';
 import type { Command } from '../../../src/cli/framework/command.ts';
@@ -18,7 +19,12 @@ function entryOf(key: string): KeyValue {
 }
 
 /** Runs a command whose first line fills stdout. @returns the keys printed before and after `drain`. */
-async function printedBy(context: TestContext, command: Command, node: object) {
+async function printedBy(
+  context: TestContext,
+  command: Command,
+  node: object,
+  { key = [] as string[], isConsole = false } = {},
+) {
   const printed: string[] = [];
   let isFull = false;
   Object.defineProperty(process.stdout, 'writableNeedDrain', {
@@ -27,10 +33,11 @@ async function printedBy(context: TestContext, command: Command, node: object) {
   });
   context.after(() => Reflect.deleteProperty(process.stdout, 'writableNeedDrain'));
   const print = (line: string) => {
-    isFull = printed.push(JSON.parse(line).key) === 1;
+    if (printed.push(JSON.parse(line).key) === 1) isFull = true;
   };
   const session: Session = {
     ...commandLineSession,
+    isConsole,
     print,
     list: async (lines) => {
       for await (const line of lines) print(line);
@@ -39,7 +46,7 @@ async function printedBy(context: TestContext, command: Command, node: object) {
     ask: (_args, call) => call(node as NodeClient),
   };
   const running = command.run(
-    { output: 'json', consistency: 'QUORUM', limit: keys.length },
+    { output: 'json', consistency: 'QUORUM', limit: keys.length, ...(key.length > 0 && { key }) },
     session,
     new Execution(),
   );
@@ -62,6 +69,15 @@ describe('while stdout is full', () => {
       }
     };
     assert.deepEqual(await printedBy(context, listCommand, { list }), [['a'], keys]);
+  });
+
+  it('get waits between batches, except in a console', async (context) => {
+    const key = Array.from({ length: 100 }, (_, index) => `k${index}`);
+    const node = { get: async () => ({ value: { kind: 'text', text: 'x' }, version: '' }) };
+    const countsOf = async (isConsole: boolean) =>
+      (await printedBy(context, getCommand, node, { key, isConsole })).map(({ length }) => length);
+    assert.deepEqual(await countsOf(false), [64, 100]);
+    assert.deepEqual(await countsOf(true), [100, 100]);
   });
 
   it('watch waits', async (context) => {
