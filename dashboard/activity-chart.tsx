@@ -1,16 +1,16 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type uPlot from 'uplot';
-import type { ActivityPoint } from '../src/server/api/http/routes/dashboard-state.ts';
+import type { ActivitySample } from '../src/server/api/metrics/activity-sample.ts';
 import { dotsOf, smoothed, withGaps } from './activity-columns.ts';
 
 interface ChartProps {
   readonly title: string;
   readonly unit?: string;
-  readonly points: readonly ActivityPoint[];
+  readonly points: readonly ActivitySample[];
   /** `pick` returns `undefined` for an unknown value, and `null` for a zero that is not drawn. */
   readonly series: readonly (readonly [
     name: string,
-    pick: (point: ActivityPoint) => number | null | undefined,
+    pick: (point: ActivitySample) => number | null | undefined,
   ])[];
   readonly format: (value: number) => string;
 }
@@ -94,7 +94,7 @@ export function ActivityChart({ title, unit = '', points: seconds, series, forma
 
 /** Converts points to uPlot's columns: timestamps in seconds, then one column per series. */
 function columnsOf(
-  points: readonly ActivityPoint[],
+  points: readonly ActivitySample[],
   series: ChartProps['series'],
 ): uPlot.AlignedData {
   return [

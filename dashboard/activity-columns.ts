@@ -1,4 +1,4 @@
-import type { ActivityPoint } from '../src/server/api/http/routes/dashboard-state.ts';
+import type { ActivitySample } from '../src/server/api/metrics/activity-sample.ts';
 
 /** One value per second. uPlot draws across `undefined` and leaves a gap at `null`. */
 type Column = readonly (number | null | undefined)[];
@@ -11,7 +11,7 @@ const bridgedSecondsMax = 60;
 const lineSecondsMin = 10;
 
 /** Applies a moving average to request rates and a moving maximum to p99 latencies. */
-export function smoothed(seconds: readonly ActivityPoint[]): readonly ActivityPoint[] {
+export function smoothed(seconds: readonly ActivitySample[]): readonly ActivitySample[] {
   return seconds.map(({ timeMs }, index) => {
     const last = seconds.slice(Math.max(0, index + 1 - smoothingSeconds), index + 1);
     return {

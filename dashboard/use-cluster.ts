@@ -1,14 +1,12 @@
 import { useEffect, useState } from 'preact/hooks';
-import type {
-  ActivityPoint,
-  DashboardState,
-} from '../src/server/api/http/routes/dashboard-state.ts';
+import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
+import type { ActivitySample } from '../src/server/api/metrics/activity-sample.ts';
 
 /** The result of polling the node that serves the page. */
 export interface PolledCluster {
   /** The latest response; `undefined` before the first one. */
   readonly state: DashboardState | undefined;
-  readonly activity: readonly ActivityPoint[];
+  readonly activity: readonly ActivitySample[];
   /** When polls started failing, in Unix milliseconds; `undefined` if the last poll succeeded. */
   readonly silentSinceMs: number | undefined;
   /** Whether the node has rejected the credentials. Polling then stops, because it audits each attempt. */
@@ -51,7 +49,7 @@ export function useCluster(): PolledCluster {
         latestMs = state.activity.at(-1)?.timeMs ?? latestMs;
         const newFromMs = state.activity[0]?.timeMs ?? Number.POSITIVE_INFINITY;
         // Timestamps repeat if the node's clock steps back; the new samples replace the old ones.
-        const isKept = ({ timeMs }: ActivityPoint) => timeMs < newFromMs;
+        const isKept = ({ timeMs }: ActivitySample) => timeMs < newFromMs;
         setCluster(({ activity }) => ({
           state,
           activity: [...activity.filter(isKept), ...state.activity].slice(-pointsMax),

@@ -48,8 +48,7 @@ export class Loader {
     onBegin = () => {},
   ): Promise<ThreadOutcome> {
     const { connections, keys, distribution, signal } = this.#options;
-    const components = { clock: this.#clock, stream: process.stderr };
-    const line = new ProgressLine(components, `bench: ${label}`);
+    const line = new ProgressLine(`bench: ${label}`, this.#clock);
     const onProgress = (successes: number) => {
       if (pace.kind === 'once') line.show(successes, 'keys', successes / keys);
       else line.show(successes, 'calls');

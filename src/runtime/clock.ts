@@ -36,3 +36,15 @@ export function readClock(clock: Clock): ClockReading {
 export function sleep(clock: Clock, delayMs: number): Promise<void> {
   return new Promise((resolve) => clock.schedule(delayMs, resolve));
 }
+
+/** Waits for a promise, but at most `waitMs`. @returns whether it resolved in time. */
+export function awaitWithin(
+  clock: Clock,
+  promise: Promise<unknown>,
+  waitMs: number,
+): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.schedule(waitMs, () => resolve(false));
+    promise.finally(() => timer.cancel()).then(() => resolve(true), reject);
+  });
+}

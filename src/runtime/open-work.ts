@@ -1,6 +1,6 @@
 import { ChurnMap } from '../base/churn-map.ts';
 import { QuorateError } from '../base/quorate-error.ts';
-import type { Clock } from './clock.ts';
+import { awaitWithin, type Clock } from './clock.ts';
 
 /** Below the 10 s that Docker allows between SIGTERM and SIGKILL. */
 const graceMsDefault = 5_000;
@@ -32,16 +32,10 @@ export class OpenWork {
   }
 
   /** Signals all work to stop. The wait is bounded, because the work may itself await `close`. */
-  end(clock: Clock, graceMs = graceMsDefault): Promise<void> | undefined {
+  end(clock: Clock, graceMs = graceMsDefault): Promise<unknown> | undefined {
     this.abort();
     if (this.#open.size === 0) return undefined;
-    return new Promise((resolve) => {
-      const timer = clock.schedule(graceMs, resolve);
-      void Promise.allSettled(this.#open.values()).then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
+    return awaitWithin(clock, Promise.allSettled(this.#open.values()), graceMs);
   }
 }
 

@@ -7,9 +7,9 @@
  * outgoing connection cannot take them either.
  */
 import { createSocket } from 'node:dgram';
-import { createServer } from 'node:net';
 import { QuorateError } from '../base/quorate-error.ts';
 import { peerPortOffset } from '../model/node-address.ts';
+import { probeBind } from '../server/api/listen-addresses.ts';
 
 /** The address on which the ports are free. */
 export const host = '127.0.0.1';
@@ -42,10 +42,6 @@ function reserve(port: number): Promise<boolean> {
   });
 }
 
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen({ port, host, exclusive: true }, () => server.close(() => resolve(true)));
-  });
+async function isFree(port: number): Promise<boolean> {
+  return (await probeBind(host, port)).code === undefined;
 }

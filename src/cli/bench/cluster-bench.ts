@@ -85,8 +85,8 @@ export class ClusterBench {
     label: string,
     show: (line: ProgressLine) => void,
   ): Promise<LoadOutcome> {
-    const { clock } = this.#components;
-    const line = new ProgressLine(this.#components, `bench: ${label}`);
+    const { clock, stream } = this.#components;
+    const line = new ProgressLine(`bench: ${label}`, clock, stream);
     const refresh = () => {
       show(line);
       timer = clock.schedule(progressEveryMs, refresh);

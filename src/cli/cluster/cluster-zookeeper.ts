@@ -8,7 +8,8 @@ export interface ClusterZookeeper {
   readonly address: string | undefined;
   /** The banner's description of the membership mode. */
   readonly description: string;
-  stop(): Promise<void>;
+  /** Present if the launcher started it. */
+  stop?(): Promise<void>;
 }
 
 /**
@@ -23,13 +24,8 @@ export async function chooseZookeeper(
   say: (message: string) => void,
 ): Promise<ClusterZookeeper> {
   if (requested === false) return staticMembership('--no-zookeeper turned ZooKeeper off');
-  if (requested !== undefined) {
-    return {
-      address: requested,
-      description: `ZooKeeper at ${requested}.`,
-      stop: () => Promise.resolve(),
-    };
-  }
+  if (requested !== undefined)
+    return { address: requested, description: `ZooKeeper at ${requested}.` };
   const installation = findZookeeper();
   if (installation === undefined) return staticMembership('no ZooKeeper was found on this machine');
   const zookeeper = new LocalZookeeper({ clock }, { installation });
@@ -49,6 +45,5 @@ export async function chooseZookeeper(
 }
 
 function staticMembership(reason: string): ClusterZookeeper {
-  const description = `static, from the replicas file; ${reason}.`;
-  return { address: undefined, description, stop: () => Promise.resolve() };
+  return { address: undefined, description: `static, from the replicas file; ${reason}.` };
 }

@@ -9,13 +9,14 @@ import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, outputFlag, preset } from '../framework/flags.ts';
 import { nodeFlags } from '../framework/node-flags.ts';
-import { readReplicas } from '../framework/readers.ts';
+import { nonEmpty, readReplicas } from '../framework/readers.ts';
 import { revocablesIn } from '../framework/revocables.ts';
 import { warnTo } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
 import { replicasPath } from '../framework/target.ts';
 
 const usersDefault = 'users.txt';
+const readDirectory = nonEmpty('--directory is empty: name a directory, or . for the current one');
 
 /** `quorate certificates`: creates a CA and issues node and user certificates. */
 export const certificatesCommand = defineCommand({
@@ -40,15 +41,11 @@ export const certificatesCommand = defineCommand({
     'Run this command monthly: it creates missing certificates and renews those that expire within 60 days. Distribute the files in nodes/ and users/; nodes reload a changed certificate automatically. Keep the CA key, authority.key, private: it can issue any certificate.',
   writes: () => true,
   run: ({ replicas, names = [], users, directory, clusterName, output }, session) => {
-    const components = {
-      clock: new SystemClock(),
-      random: new SystemRandom(),
-      warn: warnTo(session),
-    };
+    const warn = warnTo(session);
+    const components = { clock: new SystemClock(), random: new SystemRandom(), warn };
     const folder = new CertificateFolder(components, directory, clusterName);
     folder.requireCluster();
     const nodes = readReplicas(replicas);
-    const warn = warnTo(session);
     const usersPath = users ?? usersDefault;
     const hasUsers = users !== undefined || existsSync(usersPath);
     const revocations = new Revocations(hasUsers ? readTextFile(usersPath) : '', usersPath);
@@ -80,11 +77,6 @@ export const certificatesCommand = defineCommand({
     return exitCodes.ok;
   },
 });
-
-function readDirectory(text: string): string {
-  if (text !== '') return text;
-  throw usageError('--directory is empty: name a directory, or . for the current one');
-}
 
 function readUsers(text: string): readonly string[] {
   return text.split(',').map((name) => {

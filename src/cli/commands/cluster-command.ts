@@ -151,7 +151,7 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   } finally {
     keyboard?.close();
     await cluster.stop();
-    await zookeeper.stop();
+    await zookeeper.stop?.();
   }
 }
 

@@ -25,7 +25,7 @@ export const compactCommand = defineCommand({
   run: async ({ directory, tempDir, output }, session) => {
     const { compactDirectory } = await import('../../server/storage/directory/compaction.ts');
     const clock = new SystemClock();
-    const progress = new ProgressLine({ clock, stream: process.stderr }, 'compact');
+    const progress = new ProgressLine('compact');
     const { bytesBefore, bytesAfter } = await compactDirectory(
       { clock, random: new SystemRandom() },
       directory,

@@ -140,8 +140,7 @@ async function exportTo(
   interruption: AbortSignal,
 ): Promise<void> {
   const total = await countKeys(client);
-  const components = { clock: new SystemClock(), stream: process.stderr };
-  const progress = new ProgressLine(components, 'export');
+  const progress = new ProgressLine('export');
   try {
     for await (const entries of client.exportEntries(output.lastKey, live)) {
       interruption.throwIfAborted();

@@ -4,6 +4,7 @@ import { formatDuration } from '../../model/duration.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { clientFlags, optional } from '../framework/flags.ts';
+import { formatRanges } from '../framework/format-ranges.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { printRows } from '../framework/table.ts';
 
@@ -60,13 +61,5 @@ function rowOf(target: HintTargetResult): readonly (string | number)[] {
 
 /** The number of tokens, and their ranges. */
 export function formatTokens(tokens: readonly number[]): string {
-  const ranges: { readonly first: number; last: number }[] = [];
-  for (const token of tokens) {
-    const range = ranges.at(-1);
-    if (range?.last === token - 1) range.last = token;
-    else ranges.push({ first: token, last: token });
-  }
-  if (ranges.length === 0) return '-';
-  const shown = ranges.map(({ first, last }) => (first === last ? `${first}` : `${first}-${last}`));
-  return `${tokens.length} (${shown.join(' ')})`;
+  return tokens.length === 0 ? '-' : `${tokens.length} (${formatRanges(tokens, ' ')})`;
 }

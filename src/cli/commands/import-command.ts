@@ -1,5 +1,4 @@
 import { NodeClient } from '../../client/transport/node-client.ts';
-import type { Clock } from '../../runtime/clock.ts';
 import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { CoordinatorPool } from '../backup/coordinator-pool.ts';
@@ -56,7 +55,7 @@ export const importCommand = defineCommand({
     const say = (line: string): void => session.say(line);
     const report = new ImportReport(say);
     const source = new ImportSource(args.file, { ...args, nowMs: clock.realtimeMs() }, report);
-    const job = { clock, session, source };
+    const job = { session, source };
     if (args.verify) {
       printRows(session, args.output, await verify(job, report));
       return report.exitCode;
@@ -95,13 +94,12 @@ const possiblyDeleted =
   'quorate: this cluster may have deleted the skipped keys; --as-new brings them back, and --foreign imports a file from another cluster, or one that is newer than the snapshots that this cluster was restored from';
 
 interface Job {
-  readonly clock: Clock;
   readonly session: Session;
   readonly source: ImportSource;
 }
 
-async function verify({ clock, session, source }: Job, report: ImportReport): Promise<Rows> {
-  const progress = new ProgressLine({ clock, stream: process.stderr }, 'verify');
+async function verify({ session, source }: Job, report: ImportReport): Promise<Rows> {
+  const progress = new ProgressLine('verify');
   let records = 0;
   try {
     for await (const items of source.items()) {
@@ -125,9 +123,9 @@ async function verify({ clock, session, source }: Job, report: ImportReport): Pr
   };
 }
 
-async function store({ clock, session, source }: Job, importer: Importer): Promise<void> {
+async function store({ session, source }: Job, importer: Importer): Promise<void> {
   const { interruption } = session;
-  const progress = new ProgressLine({ clock, stream: process.stderr }, 'import');
+  const progress = new ProgressLine('import');
   const sayInterrupted = (): void => {
     progress.close();
     session.say(`quorate: interrupted; ${importer.nextStep}`);

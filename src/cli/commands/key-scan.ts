@@ -4,7 +4,6 @@ import type { NodeClient } from '../../client/transport/node-client.ts';
 import { toListedResult } from '../../client/transport/responses.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
 import type { KeySpelling } from '../../model/key-bytes.ts';
-import { SystemClock } from '../../runtime/system-clock.ts';
 import { ProgressLine } from '../framework/progress-line.ts';
 import type { ClientArgs, Session } from '../framework/session.ts';
 
@@ -33,8 +32,7 @@ export async function scanKeys(
   { label, prefix, limit = Number.POSITIVE_INFINITY, visit }: KeyScan,
 ): Promise<number> {
   const { interruption } = session;
-  const components = { clock: new SystemClock(), stream: process.stderr };
-  const progress = label === undefined ? undefined : new ProgressLine(components, label);
+  const progress = label === undefined ? undefined : new ProgressLine(label);
   let count = 0;
   let startAfter: KeySpelling | undefined;
   const readPage = async (client: NodeClient): Promise<KeySpelling[]> => {

@@ -63,7 +63,7 @@ export const migrateCommand = defineCommand({
     const clock = new SystemClock();
     let progress: ProgressLine | undefined;
     const onProgress = (step: MigrationStep, done: number, total: number) => {
-      if (done === 1) progress = new ProgressLine({ clock, stream: process.stderr }, 'migrate');
+      if (done === 1) progress = new ProgressLine('migrate');
       progress?.show(done, step, done / total);
     };
     const report = await migrate(

@@ -17,7 +17,7 @@ import {
 } from '../framework/flags.ts';
 import { isInRing } from '../framework/is-in-ring.ts';
 import { countOf } from '../framework/progress-line.ts';
-import { readWholeNumber } from '../framework/readers.ts';
+import { nonEmpty, readWholeNumber } from '../framework/readers.ts';
 import type { Session } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
 
@@ -33,6 +33,7 @@ const argumentsMax: Partial<Record<(typeof actions)[number], number>> = {
   zone: Number.POSITIVE_INFINITY,
 };
 const pollIntervalMs = 1_000;
+const readPlanId = nonEmpty('--commit is empty: name the plan to execute');
 
 const moreLabels: Flag<readonly string[]> = {
   describe: 'with zone, every argument is NODE=ZONE',
@@ -127,11 +128,6 @@ interface ChangeArgs {
 
 type ChangeName = (typeof changes)[number];
 
-function readPlanId(text: string): string {
-  if (text !== '') return text;
-  throw usageError('--commit is empty: name the plan to execute');
-}
-
 function isChange(action: (typeof actions)[number]): action is ChangeName {
   return changes.some((change) => change === action);
 }
@@ -150,7 +146,10 @@ const changeParsers = {
       'name the old node and its replacement, as in: quorate ring replace replica2 replica4',
     );
   },
-  leave: parseLeave,
+  leave: ({ what }: ChangeArgs) => {
+    if (what !== undefined) return { node: what, words: `leave ${what}` };
+    throw usageError('name the node that leaves, as in: quorate ring leave replica2');
+  },
   move: parseMove,
   zone: ({ what, node, labels }: ChangeArgs) => {
     const all = [what, node, ...labels].filter((label) => label !== undefined);
@@ -177,13 +176,6 @@ function parseMove({ what, node }: ChangeArgs) {
   }
   const { first, last } = parseTokens(what);
   return { first, last, node, words: `move ${first}-${last} ${node}` };
-}
-
-function parseLeave({ what }: ChangeArgs) {
-  if (what === undefined) {
-    throw usageError('name the node that leaves, as in: quorate ring leave replica2');
-  }
-  return { node: what, words: `leave ${what}` };
 }
 
 function parseTokens(text: string): { readonly first: number; readonly last: number } {

@@ -3,7 +3,6 @@ import { credentialsOf } from '../../client/transport/credentials.ts';
 import { NodeClient } from '../../client/transport/node-client.ts';
 import type { EntryResult, ImportedEntry } from '../../client/transport/responses.ts';
 import type { Warn } from '../../config/source-line.ts';
-import type { Token } from '../../model/partitioner.ts';
 import { parseTarget } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { ExportFile, partialOf } from '../backup/export-file.ts';
@@ -13,6 +12,7 @@ import type { Survivor } from '../backup/salvage-sources.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { clientFlags, optional, required, timeoutFlag, toggle } from '../framework/flags.ts';
+import { formatRanges } from '../framework/format-ranges.ts';
 import { countOf, ProgressLine } from '../framework/progress-line.ts';
 import { readOutputPath } from '../framework/readers.ts';
 import { type Session, warnTo } from '../framework/session.ts';
@@ -58,7 +58,7 @@ export const salvageCommand = defineCommand({
         args.export === undefined ? 'are missing without --export' : 'are as old as the export';
       if (lostTokens.length > 0)
         warn(
-          `no survivor replicates ${countOf(lostTokens.length, 'token')} (${formatRanges(lostTokens)}); those keys ${fate}`,
+          `no survivor replicates ${countOf(lostTokens.length, 'token')} (${formatRanges(lostTokens, ', ')}); those keys ${fate}`,
         );
       return exitCodes.ok;
     } finally {
@@ -115,10 +115,7 @@ async function writeExport(
   // `<file>.partial` may hold an interrupted export, which can even be the input of this salvage.
   const partial = partialOf(`${path}.${process.pid}`);
   const output = await ExportFile.open(path, false, { partial });
-  const progress = new ProgressLine(
-    { clock: new SystemClock(), stream: process.stderr },
-    'salvage',
-  );
+  const progress = new ProgressLine('salvage');
   try {
     for await (const entries of batches) {
       output.append(entries);
@@ -140,13 +137,4 @@ function summaryOf({ counts, lostTokens }: Salvage): Rows {
     head: ['from survivors', 'from the export', 'dropped as deleted', 'tokens without a survivor'],
     rows: [[fromSurvivors, fromExport, dropped, lostTokens.length]],
   };
-}
-
-/** Formats ascending tokens, as in `0-51, 60`. */
-function formatRanges(tokens: readonly Token[]): string {
-  const firsts = tokens.filter((token, index) => tokens[index - 1] !== token - 1);
-  const lasts = tokens.filter((token, index) => tokens[index + 1] !== token + 1);
-  return firsts
-    .map((first, index) => (first === lasts[index] ? first : `${first}-${lasts[index]}`))
-    .join(', ');
 }

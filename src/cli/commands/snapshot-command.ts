@@ -1,5 +1,4 @@
 import { resolve } from 'node:path';
-import { SystemClock } from '../../runtime/system-clock.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { clientFlags, required } from '../framework/flags.ts';
@@ -24,8 +23,7 @@ export const snapshotCommand = defineCommand({
   run: (args, session) =>
     session.askOne({ ...args, changesNode: true }, async (client) => {
       const { directory } = args;
-      const components = { clock: new SystemClock(), stream: process.stderr };
-      const progress = new ProgressLine(components, 'snapshot');
+      const progress = new ProgressLine('snapshot');
       let bytes = 0;
       try {
         for await (bytes of client.snapshot(directory)) progress.show(bytes, 'bytes');

@@ -4,6 +4,7 @@ import { openSeeds, type Seed, type Seeds } from '../../client/routing/seeds.ts'
 import type { NodeClient } from '../../client/transport/node-client.ts';
 import type { Target } from '../../model/target.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { clientClosed } from '../../runtime/open-work.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { type ConnectionArgs, PinnedClient } from './pinned-client.ts';
@@ -190,9 +191,7 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
     const { clock, open } = this.#components;
     const endMs = clock.monotonicMs() + timeoutMs;
     for (const [index, node] of nodes.entries()) {
-      if (this.#isClosed) {
-        throw new QuorateError('CANCELLED', { mayHaveApplied: false }, 'the client is closed');
-      }
+      if (this.#isClosed) throw clientClosed();
       const client = open(node.address);
       this.#current = { node, client };
       try {

@@ -1,4 +1,5 @@
 import type { Clock } from '../../runtime/clock.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
 
 /** The destination of progress output, normally stderr. */
 export interface ProgressStream {
@@ -21,11 +22,12 @@ export class ProgressLine {
 
   /** @param name the name of the command, which begins each line. */
   constructor(
-    components: { readonly clock: Clock; readonly stream: ProgressStream },
     name: string,
+    clock: Clock = new SystemClock(),
+    stream: ProgressStream = process.stderr,
   ) {
-    this.#clock = components.clock;
-    this.#stream = components.stream;
+    this.#clock = clock;
+    this.#stream = stream;
     this.#name = name;
     this.#startMs = this.#clock.monotonicMs();
     this.#nextMs = this.#stream.isTTY ? this.#startMs : this.#startMs + lineEveryMs;

@@ -1,7 +1,6 @@
 import { startsWith } from '../../base/bytes.ts';
 import { keyBytesMax } from '../../base/limits.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import { SystemClock } from '../../runtime/system-clock.ts';
 import { rawOf } from '../framework/key-value-output.ts';
 import { ProgressLine } from '../framework/progress-line.ts';
 import type { ClientArgs, Session } from '../framework/session.ts';
@@ -17,7 +16,7 @@ export async function scanSizes(
   prefix: Uint8Array,
   visit: (record: SizedRecord) => void,
 ): Promise<void> {
-  const progress = new ProgressLine({ clock: new SystemClock(), stream: process.stderr }, 'usage');
+  const progress = new ProgressLine('usage');
   let lastKey = keyBefore(prefix);
   let count = 0;
   const scan = async (client: NodeClient): Promise<void> => {

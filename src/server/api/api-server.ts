@@ -140,7 +140,7 @@ export class ApiServer {
    * @throws QuorateError CONFIGURATION if the address cannot be bound.
    */
   async listen(host: string, port: number, check?: AddressCheck): Promise<number> {
-    this.#metrics.start();
+    this.#metrics.activity.start();
     this.#guard.start();
     await this.#workers?.start();
     const bound = await this.#listener.listen(host, port, 'choose another port', check);
@@ -165,7 +165,7 @@ export class ApiServer {
 
   /** Closes the port and all connections immediately, as a crash would. */
   kill(): void {
-    this.#metrics.stop();
+    this.#metrics.activity.stop();
     this.#guard.stop();
     this.#workers?.kill();
     this.#listener.kill();
@@ -173,7 +173,7 @@ export class ApiServer {
 
   /** Stops listening and gives open calls a grace period to finish. */
   async stop(): Promise<void> {
-    this.#metrics.stop();
+    this.#metrics.activity.stop();
     this.#guard.stop();
     this.#grpc.stopPipelines();
     await Promise.all([this.#listener.stop(graceMs), this.#workers?.stop(graceMs)]);

@@ -15,7 +15,6 @@ import { retryElsewhere } from './retry-elsewhere.ts';
 
 /** The in-process implementation of the engine interface that the API server calls. */
 export class NodeEngineService implements EngineService {
-  readonly node: string;
   readonly handlers: Handlers;
   readonly unavailability: EngineService['unavailability'];
   readonly relativeUnavailability: EngineService['relativeUnavailability'];
@@ -30,7 +29,6 @@ export class NodeEngineService implements EngineService {
       Pick<EngineService, 'stats' | 'exchangeActivity'> & { readonly locks: Locks },
     options: ClusterOptions,
   ) {
-    this.node = components.node;
     this.stats = components.stats;
     this.exchangeActivity = components.exchangeActivity;
     this.unavailability = (level) => components.healthMonitor.unavailability(level);

@@ -1,7 +1,7 @@
 import type { SnapshotRequest, SnapshotResponse } from '../../../generated/quorate/v1/cluster.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { RingView } from '../../model/ring.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import { awaitWithin, type Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
 
@@ -47,21 +47,8 @@ export async function* snapshot(
     (error: unknown) =>
       logger.error('writing a snapshot failed', { directory, reason: String(error) }),
   );
-  for (let isDone = false; !isDone; ) {
-    isDone = await isSettled(done, clock);
-    if (!isDone) yield { bytes: BigInt(snapshots.bytesIn(directory)), done: false };
-  }
+  while (!(await awaitWithin(clock, done, progressEveryMs)))
+    yield { bytes: BigInt(snapshots.bytesIn(directory)), done: false };
   await writing;
   yield { bytes: BigInt(snapshots.bytesIn(directory)), done: true };
-}
-
-/** Resolves to true when `promise` resolves, or to false after one progress interval. */
-function isSettled(promise: Promise<void>, clock: Clock): Promise<boolean> {
-  return new Promise((resolve) => {
-    const timer = clock.schedule(progressEveryMs, () => resolve(false));
-    void promise.then(() => {
-      timer.cancel();
-      resolve(true);
-    });
-  });
 }

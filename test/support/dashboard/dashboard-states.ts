@@ -1,10 +1,10 @@
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../../src/model/ring.ts';
 import {
-  type ActivityPoint,
   type DashboardState,
   dashboardState,
 } from '../../../src/server/api/http/routes/dashboard-state.ts';
+import type { ActivitySample } from '../../../src/server/api/metrics/activity-sample.ts';
 import {
   advanceChange,
   beginChange,
@@ -172,7 +172,7 @@ function changeOf(ring: Ring, nodes: readonly DescribedNode[]): DescribedCluster
   };
 }
 
-function inventPoint(timeMs: number, isIdle: boolean): ActivityPoint {
+function inventPoint(timeMs: number, isIdle: boolean): ActivitySample {
   if (isIdle) return { timeMs, reads: 0, writes: 0, failed: 0 };
   const second = timeMs / 1_000;
   const wave = (period: number) => Math.sin((second * 2 * Math.PI) / period);

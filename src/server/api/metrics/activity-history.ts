@@ -1,26 +1,11 @@
 import { addCounts, bucketCount, percentileMs, sum } from '../../../base/latencies.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
+import { roundMs } from '../../../wire/explanation-proto.ts';
 import { methods } from '../../../wire/schema/methods.ts';
 import type { Activity } from '../../protocol/activity.ts';
 import type { EngineService } from '../request/engine.ts';
+import type { ActivitySample } from './activity-sample.ts';
 import type { CallCounts } from './call-counts.ts';
-
-/** One second of cluster-wide client traffic, as known to this node. */
-export interface ActivitySample {
-  /** Start of the second, in Unix milliseconds. */
-  readonly timeMs: number;
-  /** Completed reads. */
-  readonly reads: number;
-  /** Completed writes. */
-  readonly writes: number;
-  /** Reads and writes that failed with a server-side error. */
-  readonly failed: number;
-  /** Median read latency; `undefined` if there were no reads. */
-  readonly readMsP50: number | undefined;
-  readonly readMsP99: number | undefined;
-  readonly writeMsP50: number | undefined;
-  readonly writeMsP99: number | undefined;
-}
 
 const secondsMax = 15 * 60;
 /** Each report to peers repeats this many seconds, in case a message is delayed. */
@@ -132,10 +117,8 @@ export class ActivityHistory {
       reads: sum(reads),
       writes: sum(writes),
       failed,
-      readMsP50: percentileMs(reads, 0.5),
-      readMsP99: percentileMs(reads, 0.99),
-      writeMsP50: percentileMs(writes, 0.5),
-      writeMsP99: percentileMs(writes, 0.99),
+      readMsP99: roundMs(percentileMs(reads, 0.99)),
+      writeMsP99: roundMs(percentileMs(writes, 0.99)),
     });
   }
 }

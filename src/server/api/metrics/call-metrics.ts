@@ -1,7 +1,7 @@
 import { Latencies, sum } from '../../../base/latencies.ts';
 import { statusName } from '../../../wire/error-status.ts';
 import { methods } from '../../../wire/schema/methods.ts';
-import type { CallCounts, MethodCalls } from './call-counts.ts';
+import type { CallCounts, LevelCalls, MethodCalls } from './call-counts.ts';
 import type { Labels, PrometheusText, Sample } from './prometheus-text.ts';
 
 /**
@@ -93,12 +93,6 @@ function outcomes(calls: MethodCalls): readonly Sample[] {
   });
 }
 
-function succeeded({
-  latencies,
-  failures,
-}: {
-  readonly latencies: Latencies;
-  readonly failures: ReadonlyMap<string, number>;
-}): number {
+function succeeded({ latencies, failures }: LevelCalls): number {
   return [...failures.values()].reduce((left, count) => left - count, sum(latencies.counts));
 }

@@ -31,7 +31,6 @@ export class Metrics {
     this.#uncounted = engine;
     this.#apiStats = apiStats;
     this.engine = {
-      node: engine.node,
       handlers: calls.counted(handlers),
       get health() {
         return engine.health;
@@ -43,14 +42,6 @@ export class Metrics {
       onHealth: (listener) => engine.onHealth(listener),
     };
     this.activity = new ActivityHistory(clock, calls, engine);
-  }
-
-  start(): void {
-    this.activity.start();
-  }
-
-  stop(): void {
-    this.activity.stop();
   }
 
   /**

@@ -12,8 +12,6 @@ import type { Retained } from './response-quota.ts';
  * and responses are plain data with codecs in `wire/`, so connections can be served by other processes.
  */
 export interface EngineService {
-  /** The name of the node. */
-  readonly node: string;
   readonly handlers: Handlers;
   readonly health: EngineHealth;
   /** Why some requests at a level cannot succeed through this node; `undefined` if all can. */

@@ -1,11 +1,11 @@
 import { type ZoneTolerance, zoneTolerance } from '../../../../model/zone-tolerance.ts';
 import type { DescribedCluster } from '../../../../wire/cluster-proto.ts';
-import { roundMs } from '../../../../wire/explanation-proto.ts';
 import { blockedChange } from '../../../status/blocked-procedures.ts';
 import { changeObstacle, changeSummary } from '../../../status/change-summary.ts';
 import { type QuorumReach, quorumReach, summarizeHealth } from '../../../status/health-summary.ts';
 import type { HealthSummary } from '../../../status/observed-cluster.ts';
 import { failureLines } from '../../../status/request-failures.ts';
+import type { ActivitySample } from '../../metrics/activity-sample.ts';
 
 /** The JSON that the dashboard polls every second. The dashboard compiles against these types. */
 export interface DashboardState extends DescribedCluster {
@@ -21,7 +21,7 @@ export interface DashboardState extends DescribedCluster {
   /** QUORUM availability of each token range. */
   readonly reach: readonly QuorumReach[];
   /** The samples since the previous poll. */
-  readonly activity: readonly ActivityPoint[];
+  readonly activity: readonly ActivitySample[];
 }
 
 interface ChangeState {
@@ -31,21 +31,10 @@ interface ChangeState {
   readonly done: number | undefined;
 }
 
-/** One second of cluster-wide traffic. A percentile is omitted if there were no such calls. */
-export interface ActivityPoint {
-  readonly timeMs: number;
-  readonly reads: number;
-  readonly writes: number;
-  /** Reads and writes that failed with a server-side error. */
-  readonly failed: number;
-  readonly readMsP99?: number | undefined;
-  readonly writeMsP99?: number | undefined;
-}
-
 /** Derives the dashboard state from one node's view of the cluster. */
 export function dashboardState(
   cluster: DescribedCluster,
-  activity: readonly ActivityPoint[],
+  activity: readonly ActivitySample[],
 ): DashboardState {
   const { tokenRanges, nodes } = cluster;
   const reach = tokenRanges.map((range) => quorumReach(range, nodes));
@@ -63,7 +52,7 @@ export function dashboardState(
     zones,
     change,
     reach,
-    activity: activity.map(pointOf),
+    activity,
   };
 }
 
@@ -75,18 +64,5 @@ function changeState(cluster: DescribedCluster): ChangeState | undefined {
     sentence: changeSummary(change),
     obstacle: changeObstacle(change, cluster),
     done: tokensTotal === 0 ? undefined : 1 - tokensLeft / tokensTotal,
-  };
-}
-
-/** Keeps only displayed fields, because the first poll returns up to 900 samples. */
-function pointOf({ readMsP99, writeMsP99, ...counts }: ActivityPoint): ActivityPoint {
-  const { timeMs, reads, writes, failed } = counts;
-  return {
-    timeMs,
-    reads,
-    writes,
-    failed,
-    readMsP99: roundMs(readMsP99),
-    writeMsP99: roundMs(writeMsP99),
   };
 }

@@ -12,9 +12,7 @@ const samples = [1_000, 2_000, 3_000].map((timeMs) => ({
   reads: 7,
   writes: 2,
   failed: 0,
-  readMsP50: 1,
-  readMsP99: 1.23456,
-  writeMsP50: undefined,
+  readMsP99: 1.235,
   writeMsP99: undefined,
 }));
 
