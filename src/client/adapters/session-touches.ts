@@ -9,13 +9,14 @@ interface RunningTouch {
   /** Equal for touches with nearly the same cookie, whose order does not matter. */
   readonly group: string;
   result?: Promise<void>;
+  isCancelled?: boolean;
 }
 
 /**
  * The unfinished touches of a session store.
  *
  * Most requests end with a touch, and waiting for it would slow the next request. Only other touches
- * therefore wait for a touch, and a later save or delete cancels it. A put that the touch has already
+ * therefore wait for a touch, and a later save or delete can cancel it. A put that the touch has already
  * sent is conditional, so it cannot undo the later write.
  */
 export class SessionTouches {
@@ -35,7 +36,7 @@ export class SessionTouches {
   ): Promise<void> {
     const group = `${Math.round(Number(ttlMs) / 1_000)} ${settingsOf(touch.session)}`;
     const running = this.#running.get(key) ?? [];
-    const last = running.at(-1);
+    const last = running.at(-1)?.isCancelled ? undefined : running.at(-1);
     if (last?.group === group && !this.#order.isWrapped && repeats(touch, last.touch))
       return last.result;
     const own: RunningTouch = { touch, group };
@@ -49,11 +50,11 @@ export class SessionTouches {
   }
 
   isCancelled(key: string, touch: Touch): boolean {
-    return !this.#running.get(key)?.some((running) => running.touch === touch);
+    return !this.#running.get(key)?.some((own) => own.touch === touch && !own.isCancelled);
   }
 
-  cancel(key: string): void {
-    this.#running.delete(key);
+  cancel(key: string, isSpared?: (touch: Touch) => boolean): void {
+    for (const own of this.#running.get(key) ?? []) own.isCancelled ||= !isSpared?.(own.touch);
   }
 }
 

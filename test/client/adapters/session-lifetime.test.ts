@@ -1,6 +1,6 @@
 /** Random requests of one browser to several instances, in simulated time. */
 import assert from 'node:assert/strict';
-import { it } from 'node:test';
+import { describe, it } from 'node:test';
 import { SessionRecords } from '../../../src/client/adapters/session-records.ts';
 import { type Clock, sleep } from '../../../src/runtime/clock.ts';
 import { fc } from '../../support/fast-check.ts';
@@ -16,7 +16,10 @@ const request = fc.record({
   afterMs: delayMs,
   untilHeadersMs: delayMs,
   untilEndMs: delayMs,
-  isSave: fc.nat(5).map((draw) => draw === 0),
+  isSave: fc.nat(2).map((draw) => draw === 0),
+  /** After `req.session.save()`, the loaded entry is no longer known. */
+  hasSaved: fc.boolean(),
+  endsWithOthers: fc.boolean(),
 });
 const visit = fc.record({
   lifetimeMs: fc.constantFrom(400, 1_000, 2_500, 20_000, 3_600_000, 86_400_000),
@@ -41,15 +44,13 @@ async function start(nodeSkewMs = 0) {
 }
 
 it('no session ends before a cookie that was sent for it', async () => {
-  const seen = { skipped: 0, renewed: 0, slowSave: 0, expired: 0 };
+  const seen = { skipped: 0, renewed: 0, slowSave: 0, expiredSave: 0, expired: 0 };
   const property = fc.asyncProperty(visit, async ({ lifetimeMs, skewsMs, requests }) => {
     const nodeSkewMs = skewsMs[3] ?? 0;
     const { time, clock, client } = await start(nodeSkewMs);
     const instances = skewsMs.slice(0, 3).map((skewMs) => {
       const host = Object.assign(new SimulatedHost(time), { skewMs });
-      // A store's save cancels its running touches, and of two saves the last wins.
-      const [reader, writer] = [0, 1].map(() => new SessionRecords(client, host, settings));
-      return { host, reader: reader as SessionRecords, writer: writer as SessionRecords };
+      return { host, records: new SessionRecords(client, host, settings) };
     });
     // Even without skipping, an instance whose clock is ahead sends cookies that last too long, and
     // its slow responses undo later renewals, because the nodes' expiry times look too early.
@@ -57,7 +58,6 @@ it('no session ends before a cookie that was sent for it', async () => {
     const toleranceMs = Math.max(0, aheadMs) + Math.max(0, aheadMs - nodeSkewMs);
     let cookieEndMs = 0;
     let isOver = false;
-    let isSaving = false;
     const check = async (session: ReturnType<typeof renewedSession>) => {
       const neededMs = Math.max(cookieEndMs, Date.parse(session.cookie.expires.toUTCString()));
       const { value, expireTimeMs = 0 } = await client.getEntry('a');
@@ -71,17 +71,24 @@ it('no session ends before a cookie that was sent for it', async () => {
       seen.expired += Number(isOver);
     };
     const serve = async (given: (typeof requests)[number], index: number) => {
-      const { host, reader, writer } = instances[given.instance] ?? assert.fail();
-      const loaded = await reader.get('a');
+      const { host, records } = instances[given.instance] ?? assert.fail();
+      const loaded = await records.get('a');
       if (loaded.value === undefined) return;
-      const isSave = given.isSave && !isSaving && given.untilEndMs < lifetimeMs / 2;
-      isSaving ||= isSave;
+      const { isSave } = given;
+      const seenAtLoad = {
+        atMs: host.realtimeMs(),
+        untilMs: Date.parse(JSON.parse(loaded.value).cookie.expires),
+      };
+      const source = { loaded: given.hasSaved ? undefined : loaded, seen: seenAtLoad };
       await sleep(clock, given.untilHeadersMs);
       const session = renewedSession(host, lifetimeMs, index + 1);
-      await sleep(clock, lifetimeMs < 1_000 ? 0 : given.untilEndMs);
+      // Responses that end together race in the store.
+      const endMs = clock.realtimeMs() + given.untilEndMs;
+      const waitMs = given.untilEndMs + (given.endsWithOthers ? 2_000 - (endMs % 2_000) : 0);
+      await sleep(clock, lifetimeMs < 1_000 ? 0 : waitMs);
       const before = await client.getEntry('a');
-      await (isSave ? writer.update('a', session, loaded) : reader.touch('a', session, loaded));
-      if (isSave) isSaving = false;
+      seen.expiredSave += Number(isSave && Number(session.cookie.expires) < host.realtimeMs());
+      await records[isSave ? 'update' : 'touch']('a', session, source);
       const isUnchanged = (await client.getEntry('a')).version === before.version;
       const isLatest = before.version === loaded.version;
       if (isSave) seen.slowSave += Number(!isLatest);
@@ -89,9 +96,9 @@ it('no session ends before a cookie that was sent for it', async () => {
       await check(session);
     };
     const browse = async () => {
-      const { host, writer } = instances[0] ?? assert.fail();
+      const { host, records } = instances[0] ?? assert.fail();
       const login = renewedSession(host, lifetimeMs);
-      await writer.put('a', login);
+      await records.put('a', login);
       await check(login);
       let startMs = 0;
       await Promise.all(
@@ -121,7 +128,7 @@ for (const [name, lifetimeMs, touchAfterMs, puts] of [
     const browse = async (_: unknown, index: number) => {
       await sleep(clock, 50 * (index + 1));
       const loaded = await records.get('a');
-      await records.touch('a', renewedSession(clock, lifetimeMs), loaded);
+      await records.touch('a', renewedSession(clock, lifetimeMs), { loaded });
     };
     await time.settle(Promise.all(Array.from({ length: 100 }, browse)));
     const renewals = put.mock.callCount() - 1;
@@ -136,7 +143,7 @@ it('a session whose cookie has no Expires is renewed on every request', async ()
     const session = { req: {}, cookie: { originalMaxAge, expires: null } };
     await time.settle(records.put('a', session));
     const loaded = await time.settle(records.get('a'));
-    await time.settle(records.touch('a', session, loaded));
+    await time.settle(records.touch('a', session, { loaded }));
     assert.notEqual((await time.settle(records.get('a'))).version, loaded.version);
   }
 });
@@ -153,7 +160,7 @@ for (const [name, nodeSkewMs, writerSkewMs] of [
     await time.settle(sleep(clock, 2_000));
     const records = new SessionRecords(client, clock, settings);
     const loaded = await time.settle(records.get('a'));
-    await time.settle(records.touch('a', renewedSession(clock, 3_600_000), loaded));
+    await time.settle(records.touch('a', renewedSession(clock, 3_600_000), { loaded }));
     assert.notEqual((await time.settle(records.get('a'))).version, loaded.version);
   });
 }
@@ -167,9 +174,95 @@ it('a slow save keeps the renewal on which a skipped touch relies', async () => 
   const slow = { loaded: await load(), session: renewed(1) };
   await time.settle(sleep(clock, 60_000));
   const later = renewed();
-  await time.settle(records.touch('a', later, await load()));
-  await time.settle(records.update('a', slow.session, slow.loaded));
+  await time.settle(records.touch('a', later, { loaded: await load() }));
+  await time.settle(records.update('a', slow.session, { loaded: slow.loaded }));
   const { value, expireTimeMs = 0 } = await load();
   assert.equal(value, JSON.stringify({ ...later, visits: 1 }));
   assert.ok(Math.abs(expireTimeMs - Number(later.cookie.expires)) < 100);
 });
+
+/** A stream that sent its headers `ageMs` ago, while other requests kept its session alive. */
+async function startStream(ageMs: number) {
+  const { time, clock, client } = await start();
+  const records = new SessionRecords(client, clock, settings);
+  const renewed = (visits = 0, lifetimeMs = 60_000) => renewedSession(clock, lifetimeMs, visits);
+  const all = (...calls: Promise<unknown>[]) => time.settle(Promise.all(calls));
+  await all(records.put('a', renewed()));
+  const slow = renewed(9);
+  for (let leftMs = ageMs; leftMs > 0; leftMs -= 10_000) {
+    await all(records.touch('a', renewed()));
+    await all(sleep(clock, 10_000));
+  }
+  const load = () => time.settle(records.get('a'));
+  const assertStored = async (session: ReturnType<typeof renewed>, visits: number) => {
+    const { value, expireTimeMs = 0 } = await load();
+    assert.equal(value, JSON.stringify({ ...session, visits }));
+    assert.ok(Math.abs(expireTimeMs - Number(session.cookie.expires)) < 200);
+  };
+  const other = new SessionRecords(client, clock, settings);
+  return { records, other, slow, renewed, all, load, assertStored };
+}
+
+for (const [name, ageMs] of [
+  ['a slow save', 20_000],
+  ['a save whose cookie has expired', 90_000],
+] as const) {
+  describe(name, () => {
+    it('keeps a stored renewal', async () => {
+      const { records, slow, renewed, all, assertStored } = await startStream(ageMs);
+      const later = renewed();
+      await all(records.touch('a', later));
+      await all(records.update('a', slow));
+      await assertStored(later, 9);
+    });
+
+    it('keeps the renewal of a waiting touch', async () => {
+      const { records, slow, renewed, all, assertStored } = await startStream(ageMs);
+      const later = renewed();
+      await all(records.touch('a', later), records.update('a', slow));
+      await assertStored(later, 9);
+    });
+
+    it('keeps the renewal of a waiting save that it replaces', async () => {
+      const { records, slow, renewed, all, assertStored } = await startStream(ageMs);
+      const later = renewed(1);
+      await all(...[slow, later, slow].map((session) => records.update('a', session)));
+      await assertStored(later, 9);
+    });
+
+    it("does not discard the renewal of another instance's concurrent save", async () => {
+      const { records, other, slow, renewed, all, load, assertStored } = await startStream(ageMs);
+      const loaded = await load();
+      const later = renewed(1);
+      await all(records.update('a', slow, { loaded }), other.update('a', later));
+      await assertStored(later, 1);
+    });
+
+    it('does not undo a logout', async () => {
+      const { records, slow, renewed, all, load } = await startStream(ageMs);
+      await all(records.touch('a', renewed()), records.delete('a'), records.update('a', slow));
+      assert.equal((await load()).value, undefined);
+    });
+  });
+}
+
+it('a save whose cookie has expired ends a session whose lifetime it has lowered', async () => {
+  const { records, renewed, all, load } = await startStream(20_000);
+  const ended = renewed(1, 2_000);
+  ended.cookie.expires = new Date(Number(ended.cookie.expires) - 3_000);
+  await all(records.touch('a', renewed()), records.update('a', ended));
+  assert.equal((await load()).value, undefined);
+});
+
+for (const originalMaxAge of [5_000, 60_000]) {
+  it(`a shortened cookie with an originalMaxAge of ${originalMaxAge} overrides waiting renewals`, async () => {
+    const { records, renewed, all, assertStored } = await startStream(20_000);
+    const untilMs = Number(renewed().cookie.expires);
+    const seen = { atMs: untilMs - 60_000, untilMs };
+    const short = renewed(2, 5_000);
+    short.cookie.originalMaxAge = originalMaxAge;
+    const saves = [renewed(), renewed(1)].map((session) => records.update('a', session));
+    await all(...saves, records.touch('a', renewed()), records.update('a', short, { seen }));
+    await assertStored(short, 2);
+  });
+}

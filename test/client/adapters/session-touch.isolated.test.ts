@@ -236,3 +236,22 @@ describe('touchAfterMs', () => {
       await assert.rejects(start(test, options as never), /touchAfterMs/);
   });
 });
+
+describe('a request that moves the expiry time back but keeps originalMaxAge', () => {
+  for (const write of ['touch', 'save', 'second save']) {
+    for (const minutes of [1, -1]) {
+      it(`${minutes > 0 ? 'shortens' : 'ends'} its session with a ${write}`, async (test) => {
+        const { visit, minutesLeft } = await start(test, {});
+        await visit(async (request) => {
+          if (write === 'second save') await call('save')(request);
+          const { cookie } = request.session;
+          const { originalMaxAge } = cookie;
+          Object.assign(cookie, { maxAge: minutes * minuteMs, originalMaxAge });
+          Object.assign(request.session, { touch: () => request.session });
+          if (write !== 'touch') setUser('bob')(request);
+        });
+        assert.equal(await minutesLeft(), Math.max(minutes, 0));
+      });
+    }
+  }
+});
