@@ -115,6 +115,18 @@ it('delays no call for more than eight Keyv clears, and closes after all of them
   assert.equal(cleared, 100);
 });
 
+it('merges a backlog of Keyv clears, each of which removes the earlier writes', async (test) => {
+  const { client, all } = await start();
+  const view = test.mock.method(QuorateClient.prototype, 'view');
+  const store = Object.assign(keyvStore(client), { namespace: 'n' });
+  const setAndClear = async (index: number) => {
+    await Promise.all([store.set(`n:${index}`, index), store.clear()]);
+    assert.equal(await client.get(`n:${index}`), undefined);
+  };
+  await all(...times(100, setAndClear));
+  assert.equal(view.mock.callCount(), 10);
+});
+
 it('lets neither a further clear nor a touch overtake a stuck wrapper', async () => {
   const { time, clock, all } = await start();
   const order = new CallOrder({}, clock);
@@ -122,9 +134,9 @@ it('lets neither a further clear nor a touch overtake a stuck wrapper', async ()
   const overtake = () => assert.fail('overtook the stuck write');
   const wrapper = { put: stuck, getEntry: overtake } as never;
   const sessions = new SessionRecords(wrapper, clock, { ttlMsDefault: undefined, touchAfterMs: 0 });
-  const earlier = [order.clearCache(stuck), sessions.put('a', { cookie: {} })];
+  const earlier = [order.clearCache('n:', stuck), sessions.put('a', { cookie: {} })];
   const later = [
-    ...times(9, () => order.clearCache(overtake)),
+    ...times(9, () => order.clearCache('n:', overtake)),
     sessions.touch('a', { cookie: {} }),
   ];
   await all(...earlier, ...later.map((call) => assert.rejects(call, { code: 'OVERLOADED' })));
