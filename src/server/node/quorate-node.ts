@@ -1,5 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort, type NodeAddress, peerPortOf } from '../../model/node-address.ts';
+import { awaitWithin } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import type { ApiServer } from '../api/api-server.ts';
 import type { NodeStatus } from '../handlers/cluster-handlers.ts';
@@ -216,7 +217,7 @@ export class QuorateNode {
     this.#reportHealth();
     this.#warnings.stop();
     this.#addressWarnings.stop();
-    await this.#drain();
+    await awaitWithin(this.#context.clock, this.#engine.drain(), drainMsMax);
     await this.#zookeeper?.stop();
     // Stop the API server before the engine, because its remaining requests need the disk.
     await this.#apiServer.stop();
@@ -231,16 +232,6 @@ export class QuorateNode {
     this.#reportHealth();
     this.#engine.rejectRequests();
     onOutdated(message);
-  }
-
-  #drain(): Promise<void> {
-    return new Promise((resolve) => {
-      const limit = this.#context.clock.schedule(drainMsMax, resolve);
-      void this.#engine.drain().then(() => {
-        limit.cancel();
-        resolve();
-      });
-    });
   }
 
   #reportHealth(): void {
