@@ -266,3 +266,14 @@ for (const originalMaxAge of [5_000, 60_000]) {
     await assertStored(short, 2);
   });
 }
+
+it("a slow save keeps a later renewal if the application's clock is ahead of the nodes'", async () => {
+  const { time, clock, client } = await start(-10_000);
+  const records = new SessionRecords(client, clock, settings);
+  const slow = renewedSession(clock, 60_000, 1);
+  await time.settle(sleep(clock, 4_000));
+  const later = renewedSession(clock, 60_000);
+  await time.settle(records.put('a', later));
+  await time.settle(records.update('a', slow));
+  assert.equal(await time.settle(client.get('a')), JSON.stringify({ ...later, visits: 1 }));
+});

@@ -255,3 +255,25 @@ describe('a request that moves the expiry time back but keeps originalMaxAge', (
     }
   }
 });
+
+describe('the touch of a request that has saved its session', () => {
+  for (const minutes of [1, 1_440]) {
+    it(`keeps another request's change of the lifetime to ${minutes} minutes`, async (test) => {
+      const { visit, visitOther, minutesLeft } = await start(test, {});
+      await visit(async (request) => {
+        await call('save')(request);
+        await visitOther(setMaxAge(minutes * minuteMs));
+      });
+      assert.equal(await minutesLeft(), minutes);
+    });
+
+    it(`applies its own change of the lifetime to ${minutes} minutes`, async (test) => {
+      const { visit, minutesLeft } = await start(test, {});
+      await visit(async (request) => {
+        await call('save')(request);
+        setMaxAge(minutes * minuteMs)(request);
+      });
+      assert.equal(await minutesLeft(), minutes);
+    });
+  }
+});
