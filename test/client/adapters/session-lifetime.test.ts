@@ -20,6 +20,8 @@ const request = fc.record({
   /** After `req.session.save()`, the loaded entry is no longer known. */
   hasSaved: fc.boolean(),
   endsWithOthers: fc.boolean(),
+  /** Ends the instance's oldest stream, which saves while this request's write waits. */
+  endsStream: fc.nat(3).map((draw) => draw === 0),
 });
 const visit = fc.record({
   lifetimeMs: fc.constantFrom(400, 1_000, 2_500, 20_000, 3_600_000, 86_400_000),
@@ -50,7 +52,8 @@ it('no session ends before a cookie that was sent for it', async () => {
     const { time, clock, client } = await start(nodeSkewMs);
     const instances = skewsMs.slice(0, 3).map((skewMs) => {
       const host = Object.assign(new SimulatedHost(time), { skewMs });
-      return { host, records: new SessionRecords(client, host, settings) };
+      const stream = renewedSession(host, lifetimeMs);
+      return { host, stream, records: new SessionRecords(client, host, settings) };
     });
     // Even without skipping, an instance whose clock is ahead sends cookies that last too long, and
     // its slow responses undo later renewals, because the nodes' expiry times look too early.
@@ -71,7 +74,7 @@ it('no session ends before a cookie that was sent for it', async () => {
       seen.expired += Number(isOver);
     };
     const serve = async (given: (typeof requests)[number], index: number) => {
-      const { host, records } = instances[given.instance] ?? assert.fail();
+      const { host, stream, records } = instances[given.instance] ?? assert.fail();
       const loaded = await records.get('a');
       if (loaded.value === undefined) return;
       const { isSave } = given;
@@ -88,7 +91,10 @@ it('no session ends before a cookie that was sent for it', async () => {
       await sleep(clock, lifetimeMs < 1_000 ? 0 : waitMs);
       const before = await client.getEntry('a');
       seen.expiredSave += Number(isSave && Number(session.cookie.expires) < host.realtimeMs());
-      await records[isSave ? 'update' : 'touch']('a', session, source);
+      await Promise.all([
+        records[isSave ? 'update' : 'touch']('a', session, source),
+        given.endsStream && lifetimeMs >= 1_000 && records.update('a', stream),
+      ]);
       const isUnchanged = (await client.getEntry('a')).version === before.version;
       const isLatest = before.version === loaded.version;
       if (isSave) seen.slowSave += Number(!isLatest);
