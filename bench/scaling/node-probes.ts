@@ -41,7 +41,7 @@ const commands = [
   commandProbe('ring (plans)', { ...nodes, calls: ['ChangeRing'] }, async ({ quorate, size }) => {
     const zones = Array.from({ length: size }, (_none, index) => `n${index}=zone${index % 3}`);
     assert.match(await quorate(['ring', 'zone', ...zones]), lastNode(size));
-    if (size > 1) assert.match(await quorate(['ring', 'replicas', '2']), /--commit/);
+    if (size > 1) assert.match(await quorate(['ring', 'replicas', '2']), lastNode(size));
   }),
   command('locate', ['locate', 'key'], () => /n\d/),
   command('top', ['top', '--duration', '1s', '-o', 'json'], lastNode),
