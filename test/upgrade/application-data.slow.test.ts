@@ -38,6 +38,7 @@ const fixtures = [
   'format-5-0.7.0',
   'format-5-1.0.0',
   'format-5-1.0.1',
+  'format-5-1.0.2',
 ];
 
 const openers: Readonly<Record<string, (fixture: GoldenFixture) => Promise<unknown>>> = {
