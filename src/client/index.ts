@@ -4,6 +4,7 @@ export {
   type QuorateErrorCode,
   type QuorateErrorDetails,
 } from '../base/quorate-error.ts';
+export type { PutCondition } from '../locks/context.ts';
 export type { ConsistencyLevel } from '../model/consistency-level.ts';
 export { BulkWriteError, type KeyFailure } from './keys/bulk-write-error.ts';
 export { type AnyValue, bytes, type Codec, json, type StoredValue, text } from './keys/codec.ts';
@@ -17,7 +18,6 @@ export type {
   GetManyOptions,
   Key,
   KeyView,
-  PutCondition,
   PutOptions,
   UpdateOptions,
   ViewOptions,

@@ -26,7 +26,7 @@ export function clientPage(): string {
     .map(([subpath, path]) => ({
       title: `quorate${subpath.slice(1)}`,
       exported: [...new Set(exportsOf(files, path).map(({ name }) => name))].sort().map((name) => {
-        const found = declared.find((each) => each.name === name);
+        const found = findDeclaration(declared, name);
         assert(found, `no declaration found for ${name}`);
         return found;
       }),
@@ -56,6 +56,14 @@ function parse(text: string): readonly Declaration[] {
   });
 }
 
+/** The page refers to declarations by name alone, so only overloads of a function may share one. */
+function findDeclaration(declared: readonly Declaration[], name: string): Declaration | undefined {
+  const [first, ...others] = declared.filter((each) => each.name === name);
+  const isOverload = ({ source }: Declaration) => source.startsWith('function ');
+  assert(others.every(isOverload), `several declarations are named ${name}: rename all but one`);
+  return first;
+}
+
 function supportingTypes(
   exported: readonly Declaration[],
   declared: readonly Declaration[],
@@ -63,7 +71,7 @@ function supportingTypes(
   const reached = new Set(exported);
   for (const { source } of reached) {
     for (const name of source.replace(/\/\*\*.*?\*\//gs, '').match(/\b[A-Z]\w+/g) ?? []) {
-      const found = declared.find((each) => each.name === name);
+      const found = findDeclaration(declared, name);
       if (found !== undefined) reached.add(found);
     }
   }
