@@ -63,7 +63,8 @@ describe(`an export in a cluster with nodes of ${release.version}`, { skip }, ()
 
   const oldMajority =
     /earlier release \(replica1, replica2\)\. Finish the upgrade, or use --live;.* with -s/;
-  const oldCoordinator = /runs an earlier release.*name an upgraded node with -s, or pass --live/;
+  const oldCoordinator =
+    /runs an earlier release.*pass --live; if it is the last old node, name another with -s/;
 
   it('needs --live through any node while two of three are old', async () => {
     await assertOnlyLive('two-new', 'replica0', oldMajority);
