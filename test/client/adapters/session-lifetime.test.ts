@@ -283,3 +283,25 @@ it("a slow save keeps a later renewal if the application's clock is ahead of the
   await time.settle(records.update('a', slow));
   assert.equal(await time.settle(client.get('a')), JSON.stringify({ ...later, visits: 1 }));
 });
+
+it('a save whose cookie has expired does not count as a logout for a later save', async () => {
+  const { time, clock, client } = await start();
+  const records = new SessionRecords(client, clock, settings);
+  const stream = renewedSession(clock, 2_000, 1);
+  await time.settle(records.put('a', stream));
+  await time.settle(sleep(clock, 3_000));
+  await time.settle(records.update('a', stream));
+  assert.equal(await time.settle(client.get('a')), undefined);
+  const upload = renewedSession(clock, 2_000, 2);
+  await time.settle(records.update('a', upload));
+  assert.equal(await time.settle(client.get('a')), JSON.stringify(upload));
+});
+
+it('saving a session that the application has loaded itself keeps a later renewal', async () => {
+  const { records, slow, renewed, all, assertStored } = await startStream(20_000);
+  const untilMs = Number(slow.cookie.expires);
+  const later = renewed();
+  await all(records.touch('a', later));
+  await all(records.update('a', { ...slow }, { seen: { atMs: untilMs - 60_000, untilMs } }));
+  await assertStored(later, 9);
+});

@@ -267,6 +267,25 @@ describe('the touch of a request that has saved its session', () => {
       assert.equal(await minutesLeft(), minutes);
     });
 
+    it(`restores its change of the lifetime to ${minutes} minutes after an older request's save`, async (test) => {
+      const { visit, visitOther, minutesLeft } = await start(test, {});
+      let changing: Promise<unknown> | undefined;
+      const older: Promise<unknown> = visitOther(async (slow) => {
+        await new Promise<void>((onSaved) => {
+          changing = visit(async (request) => {
+            setMaxAge(minutes * minuteMs)(request);
+            await call('save')(request);
+            onSaved();
+            await older;
+          });
+        });
+        setUser('bob')(slow);
+      });
+      await older;
+      await changing;
+      assert.equal(await minutesLeft(), minutes);
+    });
+
     it(`applies its own change of the lifetime to ${minutes} minutes`, async (test) => {
       const { visit, minutesLeft } = await start(test, {});
       await visit(async (request) => {
