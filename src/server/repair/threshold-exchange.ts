@@ -34,20 +34,20 @@ const logIntervalMs = 60_000;
  */
 export class ThresholdExchange {
   readonly #context: ThresholdExchangeContext;
-  readonly #uncheckedPeers: Set<string>;
+  /** The ring epoch in which each peer was checked. A rebuild may start with an outdated ring. */
+  readonly #checkedEpochs = new Map<string, number>();
   #verifying: Promise<void> | undefined;
   #isOutdated = false;
   #loggedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: ThresholdExchangeContext) {
     this.#context = context;
-    this.#uncheckedPeers = new Set(this.#peers());
   }
 
-  /** Whether this process has seen the final thresholds of all peers that shared tokens at startup. */
+  /** Whether this process has seen the final thresholds of all peers that share its tokens. */
   get knowsAll(): boolean {
-    const { nodes } = this.#context.ring.current;
-    return [...this.#uncheckedPeers].every((peer) => !nodes.includes(peer));
+    const { epoch } = this.#context.ring.current;
+    return this.#peers().every((peer) => this.#checkedEpochs.get(peer) === epoch);
   }
 
   /** Fetches and checks a peer's GC thresholds; `undefined` on failure. */
@@ -88,7 +88,8 @@ export class ThresholdExchange {
   }
 
   async #checkOrAdopt(peer: string, theirs: GcThresholds): Promise<void> {
-    const { gcThresholds, onOutdated } = this.#context;
+    const { gcThresholds, onOutdated, ring } = this.#context;
+    const { epoch } = ring.current;
     const higher = this.#shared(peer).filter(
       (token) => theirs.of(token) > gcThresholds.closedTimestampOf(token),
     );
@@ -100,12 +101,12 @@ export class ThresholdExchange {
         ),
         gcThresholds.raise(tokens, (token) => theirs.of(token)),
       ]);
-      if (this.#uncheckedPeers.has(peer) && (await this.#mayRaise(peer))) return;
+      if (this.#checkedEpochs.get(peer) !== epoch && (await this.#mayRaise(peer))) return;
     } else if (higher.length > 0) {
       this.#isOutdated = true;
       onOutdated();
     }
-    this.#uncheckedPeers.delete(peer);
+    this.#checkedEpochs.set(peer, epoch);
   }
 
   /** Whether a round that the lost disk had closed may still raise a peer's thresholds. */

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { evenOwners } from '../../../src/model/ring.ts';
 import type { GcRequest } from '../../../src/server/protocol/gc-messages.ts';
+import { planJoin } from '../../../src/server/ring/ring-plan.ts';
 import {
   SimulatedCluster,
   type SimulatedClusterOptions,
@@ -30,9 +31,14 @@ async function startWithTombstone(options: SimulatedClusterOptions): Promise<Sim
   return cluster;
 }
 
-/** Injects a fault once, as replica0 begins to vote for a commit. */
-function atLeaderVote(test: TestContext, cluster: SimulatedCluster, inject: () => void) {
-  const { gcParticipant } = cluster.engine('replica0').parts;
+/** Injects a fault once, as the leader begins to vote for a commit. */
+function atLeaderVote(
+  test: TestContext,
+  cluster: SimulatedCluster,
+  inject: () => void,
+  leader = 'replica0',
+) {
+  const { gcParticipant } = cluster.engine(leader).parts;
   const handle = gcParticipant.handle.bind(gcParticipant);
   let hasVoted = false;
   test.mock.method(gcParticipant, 'handle', (request: GcRequest) => {
@@ -197,34 +203,96 @@ describe('a GC round in which a replica loses its disk after the close', () => {
     });
   }
 
+  it('lets creates resume if two replicas lose their votes while a create is in doubt', async (test) => {
+    const cluster = await startWithTombstone({ nodes: 3, tombstoneAgeMs: 600_000 });
+    const { time, network } = cluster;
+    network.delayMs = () => 10;
+    const isInterrupted = atLeaderVote(test, cluster, () => network.isolate('replica0'));
+    const { coordinator, gcParticipant } = cluster.engine('replica1').parts;
+    const request = {
+      level: 'QUORUM',
+      timeoutMs: 2_000,
+      isExplained: false,
+      change: create,
+    } as const;
+    await time.until(() => gcParticipant.trackedBelow(token) > 0n, 120_000, 1);
+    for (let index = 0; !isInterrupted(); index++) {
+      coordinator
+        .writeIf({ ...request, key: Uint8Array.of(token, index >> 8, index) })
+        .catch(() => undefined);
+      await time.advance(7);
+    }
+    await rebuildWhileUndecided(cluster);
+    const { gcThresholds, storage } = cluster.engine('replica2').parts;
+    assert.ok(gcThresholds.isRoundPending(token) && storage.proposals.doubtedCount > 0);
+    cluster.kill('replica0');
+    network.heal();
+    await rebuild(cluster, 'replica0');
+    await time.advance(60_000);
+    assert.equal(storage.proposals.doubtedCount, 0);
+    assert.ok((await cluster.writeIf('replica2', token, create)).isApplied);
+  });
+
   it('does not let an old hint bring a purged key back through the rebuilding replica', async (test) => {
     const cluster = await SimulatedCluster.start({
       nodes: 4,
       isDurable: true,
       tombstoneAgeMs: 1_000,
     });
+    await assertOldHintIsRefused(test, cluster, token, 'replica2');
+  });
+
+  it('refuses that hint also if a founder rebuilds from its first ring after the cluster has grown', async (test) => {
+    const cluster = await SimulatedCluster.start({
+      nodes: 3,
+      isDurable: true,
+      tombstoneAgeMs: 1_000,
+    });
     const { time } = cluster;
-    cluster.network.delayMs = () => 2;
-    await time.settle(cluster.stopNode('replica2'));
-    await cluster.put('replica3', token, 'old');
-    await time.until(() => cluster.hints('replica3', 'replica2') === 1, 5_000, 100);
-    await time.settle(cluster.stopNode('replica3'));
-    await time.settle(cluster.boot('replica2'));
-    await time.advance(2_000);
-    await cluster.delete('replica2', token, 'ALL');
-    time.skip(31_000);
-    await time.until(
-      atLeaderVote(test, cluster, () => undefined),
-      60_000,
-      1,
+    for (const node of ['replica3', 'replica4']) {
+      await time.settle(cluster.join(node, 'replica0'));
+      await time.settle(cluster.carryOut('replica0', (ring) => planJoin(ring, node)));
+      await time.until(() => cluster.isRingSettled(), 120_000, 100);
+    }
+    const key = cluster.ring.places.findIndex(
+      ({ replicas: [leader, ...others] }) => leader === 'replica3' && others.includes('replica4'),
     );
-    await time.advance(2);
-    for (const node of replicas) cluster.kill(node);
-    cluster.wipe('replica2');
-    await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
-    await time.until(() => cluster.hints('replica3', 'replica2') === 0, 90_000, 100);
-    await time.advance(40_000);
-    assert.ok(cluster.gcThresholdOf('replica2', token) > 0n);
-    for (const node of replicas) assert.equal(cluster.held(node, token), undefined);
+    const { replicas: owners, enteredAt } = cluster.ring.placeOf(key);
+    const founder = owners.find((node) => !enteredAt[node]) ?? assert.fail();
+    await assertOldHintIsRefused(test, cluster, key, founder);
   });
 });
+
+/** Another node has an old hint for `lost`, which loses its disk as a round purges the key's tombstone. */
+async function assertOldHintIsRefused(
+  test: TestContext,
+  cluster: SimulatedCluster,
+  key: number,
+  lost: string,
+): Promise<void> {
+  const { time } = cluster;
+  const owners = cluster.ring.preferenceList(key);
+  const holder = cluster.names.find((node) => !owners.includes(node)) ?? assert.fail();
+  cluster.network.delayMs = () => 2;
+  await time.settle(cluster.stopNode(lost));
+  await cluster.put(holder, key, 'old');
+  await time.until(() => cluster.hints(holder, lost) === 1, 5_000, 100);
+  await time.settle(cluster.stopNode(holder));
+  await time.settle(cluster.boot(lost));
+  await time.advance(2_000);
+  await cluster.delete(lost, key, 'ALL');
+  time.skip(31_000);
+  await time.until(
+    atLeaderVote(test, cluster, () => undefined, owners[0]),
+    60_000,
+    1,
+  );
+  await time.advance(2);
+  for (const node of cluster.names) if (cluster.isUp(node)) cluster.kill(node);
+  cluster.wipe(lost);
+  await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+  await time.until(() => cluster.hints(holder, lost) === 0, 90_000, 100);
+  await time.advance(40_000);
+  assert.ok(cluster.gcThresholdOf(lost, key) > 0n);
+  for (const node of owners) assert.equal(cluster.held(node, key), undefined);
+}

@@ -2,7 +2,7 @@
  * Checks the premises of a GC round:
  *
  * - Every replica completes a step before the next begins, and {@link PaxosRules} decide the outcome.
- * - No replica joins while it may hold an acknowledged record only as a proposal, which the round does not copy.
+ * - No replica opens a round while it may hold an acknowledged record only as a proposal, which the round does not copy.
  * - Before the commit, each replica has listed what it stored below the target while the round was open.
  */
 import type { Token } from '../../../src/model/partitioner.ts';
@@ -49,6 +49,7 @@ export class GcRoundAudit {
 
   observe(node: AuditedNode): void {
     node.onRequest(['gc-join'], (request) => this.#onJoin(node, request));
+    node.onRequest(['gc-open'], (request) => this.#onOpen(node, request));
     node.onRequest(steps, (request) => this.#onStep(node, request));
     node.onRequest(['gc-promise', 'gc-commit', 'gc-abort'], (request) =>
       this.#onVote(node, request),
@@ -73,7 +74,7 @@ export class GcRoundAudit {
     );
   }
 
-  #onJoin(node: AuditedNode, request: RequestOf<'gc-join'>): OnReply {
+  #onJoin(node: AuditedNode, request: RequestOf<'gc-join'>): undefined {
     const tokens = TokenSet.fromBytes(request.tokens);
     entryOf(this.#rounds, request.round, () => ({
       tokens,
@@ -83,11 +84,15 @@ export class GcRoundAudit {
       listed: new Map(),
       rules: new PaxosRules(),
     }));
+  }
+
+  #onOpen(node: AuditedNode, request: RequestOf<'gc-open'>): OnReply {
+    const tokens = this.#rounds.get(request.round)?.tokens;
     const doubted = node.parts.storage.proposals.doubtedKeys().map((key) => node.keyOf(key));
     return ({ outcome }) => {
-      const key = doubted.find(({ token }) => tokens.has(token));
+      const key = doubted.find(({ token }) => tokens?.has(token));
       if (key && outcome === 'thresholds')
-        node.report('joins a GC round with the key in doubt', key);
+        node.report('opens a GC round with the key in doubt', key);
     };
   }
 
