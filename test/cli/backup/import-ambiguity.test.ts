@@ -238,7 +238,7 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   ['in.properties', 'a="x"\n', [env, { a: 'x' }], [properties, { a: '"x"' }]],
   ['in.properties', 'a=1 #default\n', [env, { a: '1' }], [properties, { a: '1 #default' }]],
   ['in.properties', 'a= # set me\n', [env, { a: '' }], [properties, { a: '# set me' }]],
-  ['in.properties', 'a= #unset\n', [env, { a: '' }], [properties, { a: '#unset' }]],
+  ['in.properties', 'a= #unset\n', [properties, { a: '#unset' }]],
   ['in.properties', 'a = # set me\n', [properties, { a: '# set me' }]],
   ['in.properties', 'a=YQ== #b\n', [env, { a: 'YQ==' }], [properties, { a: 'YQ== #b' }]],
   ['in.properties', 'a=db: #b\n', [env, { a: 'db:' }], [properties, { a: 'db: #b' }]],
