@@ -34,8 +34,8 @@ const logIntervalMs = 60_000;
  */
 export class ThresholdExchange {
   readonly #context: ThresholdExchangeContext;
-  /** The ring epoch in which each peer was checked. A rebuild may start with an outdated ring. */
-  readonly #checkedEpochs = new Map<string, number>();
+  /** The ring's `lastMove` when each peer was checked. A rebuild may start with an outdated ring. */
+  readonly #checkedAt = new Map<string, number>();
   #verifying: Promise<void> | undefined;
   #isOutdated = false;
   #loggedAtMs = Number.NEGATIVE_INFINITY;
@@ -46,8 +46,8 @@ export class ThresholdExchange {
 
   /** Whether this process has seen the final thresholds of all peers that share its tokens. */
   get knowsAll(): boolean {
-    const { epoch } = this.#context.ring.current;
-    return this.#peers().every((peer) => this.#checkedEpochs.get(peer) === epoch);
+    const { lastMove } = this.#context.ring.current;
+    return this.#peers().every((peer) => this.#checkedAt.get(peer) === lastMove);
   }
 
   /** Fetches and checks a peer's GC thresholds; `undefined` on failure. */
@@ -89,7 +89,7 @@ export class ThresholdExchange {
 
   async #checkOrAdopt(peer: string, theirs: GcThresholds): Promise<void> {
     const { gcThresholds, onOutdated, ring } = this.#context;
-    const { epoch } = ring.current;
+    const { lastMove } = ring.current;
     const higher = this.#shared(peer).filter(
       (token) => theirs.of(token) > gcThresholds.closedTimestampOf(token),
     );
@@ -101,12 +101,12 @@ export class ThresholdExchange {
         ),
         gcThresholds.raise(tokens, (token) => theirs.of(token)),
       ]);
-      if (this.#checkedEpochs.get(peer) !== epoch && (await this.#mayRaise(peer))) return;
+      if (this.#checkedAt.get(peer) !== lastMove && (await this.#mayRaise(peer))) return;
     } else if (higher.length > 0) {
       this.#isOutdated = true;
       onOutdated();
     }
-    this.#checkedEpochs.set(peer, epoch);
+    this.#checkedAt.set(peer, lastMove);
   }
 
   /** Whether a round that the lost disk had closed may still raise a peer's thresholds. */

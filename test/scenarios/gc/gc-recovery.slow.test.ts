@@ -296,3 +296,16 @@ async function assertOldHintIsRefused(
   assert.ok(cluster.gcThresholdOf(lost, key) > 0n);
   for (const node of owners) assert.equal(cluster.held(node, key), undefined);
 }
+
+it('a rebuilding replica accepts hints before it copies, if no GC round is undecided', async () => {
+  const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
+  const { time } = cluster;
+  await cluster.loseDisk('replica2');
+  await time.advance(5_000);
+  cluster.network.isolate('replica2');
+  await cluster.put('replica0', token, 'missed');
+  await time.until(() => cluster.hints('replica0', 'replica2') === 1, 5_000, 100);
+  cluster.network.heal();
+  await time.until(() => cluster.hints('replica0', 'replica2') === 0, 15_000, 100);
+  assert.equal(cluster.engine('replica2').parts.rebuild?.status().isOver, false);
+});
