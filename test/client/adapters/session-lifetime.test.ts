@@ -305,3 +305,13 @@ it('saving a session that the application has loaded itself keeps a later renewa
   await all(records.update('a', { ...slow }, { seen: { atMs: untilMs - 60_000, untilMs } }));
   await assertStored(later, 9);
 });
+
+it('the application ends a renewed session through an object that it loaded long before', async () => {
+  const { records, slow, renewed, all, load } = await startStream(90_000);
+  const untilMs = Number(slow.cookie.expires);
+  const later = renewed();
+  await all(records.touch('a', later));
+  const cookie = { ...slow.cookie, expires: new Date(Number(later.cookie.expires) - 60_000) };
+  await all(records.update('a', { cookie }, { seen: { atMs: untilMs - 60_000, untilMs } }));
+  assert.equal((await load()).value, undefined);
+});
