@@ -96,7 +96,7 @@ async function build({ folder, signal }: RunScope): Promise<string> {
     await go('bench/workloads/grpc-go', 'build', '-buildvcs=false', '-o', program);
     return program;
   } catch (error: unknown) {
-    const message = `cannot build the grpc-go client; install Go 1.26 or later, or use --clients node (${String(error)})`;
+    const message = `cannot build the grpc-go client; install Go 1.27 or later, or use --clients node (${String(error)})`;
     throw new QuorateError('CONFIGURATION', {}, message, { cause: error });
   }
 }
