@@ -144,7 +144,7 @@ async function putFor(
       failed++;
     }
   };
-  for (let sent = 0; ; ) {
+  for (let sent = 0; ;) {
     const elapsedMs = clock.monotonicMs() - startMs;
     if (elapsedMs >= durationMs) break;
     for (; sent < (elapsedMs * rate) / 1_000; sent++) {

@@ -37,7 +37,7 @@ export async function* messagesOf<Message>(
   let buffered = new Uint8Array();
   const take = async (length: number) => {
     const chunks = [buffered];
-    for (let size = buffered.length; size < length; ) {
+    for (let size = buffered.length; size < length;) {
       const { value } = await reader.read();
       if (value === undefined) throw new Error('the response ended without a status');
       chunks.push(value);

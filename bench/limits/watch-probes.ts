@@ -26,7 +26,7 @@ async function readUntil(
   watch: Watch,
   isLast: (response: WatchResponse) => boolean,
 ): Promise<{ readonly changes: number; readonly position: Buffer }> {
-  for (let changes = 0; ; ) {
+  for (let changes = 0; ;) {
     const { done, value } = await watch.next();
     assert.ok(done !== true, 'the watch ended');
     changes = (value.restart ? 0 : changes) + value.changes.length;

@@ -5,14 +5,7 @@ import type { Library } from './library.ts';
 import type { Stage } from './stage.ts';
 
 type Dimension =
-  | 'keys'
-  | 'value bytes'
-  | 'users'
-  | 'grants'
-  | 'nodes'
-  | 'watchers'
-  | 'locks'
-  | 'waiters';
+  'keys' | 'value bytes' | 'users' | 'grants' | 'nodes' | 'watchers' | 'locks' | 'waiters';
 
 export interface Input {
   /** The size of the input in the probe's dimension. */

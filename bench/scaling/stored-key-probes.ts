@@ -26,7 +26,7 @@ const keys = { $case: 'prefix', value: prefix } as const;
 export async function listOverHttp(scope: ProbeScope, keyPrefix: string): Promise<number> {
   const send = await scope.stage.sender(scope);
   let count = 0;
-  for (let next = `/v1/keys?prefix=${keyPrefix}`; next !== undefined; ) {
+  for (let next = `/v1/keys?prefix=${keyPrefix}`; next !== undefined;) {
     const page = JSON.parse(String(await send(http(next))));
     count += page.keys.length;
     next = page.next;

@@ -64,7 +64,7 @@ export async function writeAsHolder(
   { holder, version }: Holding,
   write: (ifVersion: string) => Promise<ConditionalOutcome>,
 ): Promise<ConditionalOutcome> {
-  for (let ifVersion = version; ; ) {
+  for (let ifVersion = version; ;) {
     const outcome = await write(ifVersion);
     if (outcome.applied || !isHeldBy(holder, outcome.current)) return outcome;
     ifVersion = outcome.current.version;

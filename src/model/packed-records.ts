@@ -114,7 +114,7 @@ export class PackedRecords {
   /** @returns `undefined` if the bytes are malformed. */
   static from(bytes: Buffer): PackedRecords | undefined {
     const entries: PackedRecord[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (at + headerBytes > bytes.length) return undefined;
       const keyStart = at + headerBytes;
       const start = keyStart + bytes.readUInt16BE(at);

@@ -22,7 +22,7 @@ export function isWithinAny(key: Uint8Array, sorted: readonly KeyRange[]): boole
 /** The index of the first range that contains or follows a key; the length if there is none. */
 export function firstEndingAfter(key: Uint8Array, sorted: readonly KeyRange[]): number {
   let low = 0;
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >>> 1;
     const end = sorted[middle]?.end;
     if (end === undefined || compareBytes(key, end) < 0) high = middle;

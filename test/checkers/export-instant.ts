@@ -75,7 +75,7 @@ export function tearsIn(
   );
   let instant = exported.startAt;
   let cause = 'the export started';
-  for (let isStable = false; !isStable; ) {
+  for (let isStable = false; !isStable;) {
     isStable = true;
     for (const { key, record, periods } of keys) {
       const state = record?.version ?? 'no record';

@@ -79,7 +79,7 @@ export class Steps {
       steps.push(index);
       return true;
     };
-    if (open.every(isNext)) for (let index = next; isNext(index); ) index++;
+    if (open.every(isNext)) for (let index = next; isNext(index);) index++;
     return { steps, endMs };
   }
 

@@ -9,14 +9,7 @@ import type { RecordPhase } from './report.ts';
 
 /** An operator action on the ring of a live cluster. */
 export type RingStep =
-  | 'join'
-  | 'leave'
-  | 'replace'
-  | 'move'
-  | 'replicas up'
-  | 'replicas down'
-  | 'pause'
-  | 'abort';
+  'join' | 'leave' | 'replace' | 'move' | 'replicas up' | 'replicas down' | 'pause' | 'abort';
 
 /** Grows the cluster from four nodes to six, then removes, replaces and moves owners. */
 export const allRingSteps: readonly RingStep[] = [

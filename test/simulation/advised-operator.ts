@@ -122,7 +122,7 @@ export class AdvisedOperator {
   async recover(): Promise<'healthy' | 'salvage'> {
     const { time } = this.#cluster;
     const untilMs = time.nowMs + recoveryMsMax;
-    for (let actedAtMs = time.nowMs; ; ) {
+    for (let actedAtMs = time.nowMs; ;) {
       await time.advance(pollMs);
       const statuses = await this.#readStatuses();
       const summaries = statuses.map((status) => {

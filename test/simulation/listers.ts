@@ -55,7 +55,7 @@ export class Listers {
     const get = { client, kind: 'get', level: 'QUORUM', outcome: 'ok', startMs } as const;
     const found = new Map<string, Call>();
     const read = async () => {
-      for (let rest = range; ; ) {
+      for (let rest = range; ;) {
         const page = await this.#page(by, { range: rest, isReverse, limit });
         const last = page.at(-1);
         this.#judge(client, page, rest, isReverse);

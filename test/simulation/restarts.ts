@@ -84,7 +84,7 @@ class RestartsRun {
     for (const node of names)
       cluster.disk(node).fileSystem.isWriteThroughDurable = choices.fraction() < 0.5;
     await this.#untilWhole();
-    for (const left = [...steps]; left.length > 0; ) {
+    for (const left = [...steps]; left.length > 0;) {
       const [step = assert.fail()] = left.splice(choices.below(left.length), 1);
       const node = choices.pick(names);
       this.#log.push(`at ${Math.round(time.nowMs)} ms ${step} ${node}`);

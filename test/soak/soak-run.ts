@@ -76,7 +76,7 @@ export class SoakRun {
   async #observe(phase: string, durationMs: number): Promise<void> {
     const endMs = performance.now() + durationMs;
     let samples: readonly UsageSample[] = [];
-    for (let progressAtMs = 0; performance.now() < endMs; ) {
+    for (let progressAtMs = 0; performance.now() < endMs;) {
       await sleep(Math.min(sampleEveryMs, endMs - performance.now()));
       await this.#calls.record('metrics', async () => {
         samples = await this.#deployment.sample();

@@ -135,7 +135,7 @@ export class SimulatedTime {
 
   #insert(event: SimulatedEvent): void {
     let index = this.#events.length;
-    for (; index > 0; ) {
+    for (; index > 0;) {
       const parent = (index - 1) >> 1;
       const other = this.#events[parent];
       if (other === undefined || isBefore(other, event)) break;

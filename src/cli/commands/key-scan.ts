@@ -47,7 +47,7 @@ export async function scanKeys(
     return keys;
   };
   const scan = async (client: NodeClient): Promise<void> => {
-    for (let hasMore = true; hasMore && count < limit; ) {
+    for (let hasMore = true; hasMore && count < limit;) {
       const page = await readPage(client);
       hasMore = page.length === pageKeys;
       while (page.length > 0) {

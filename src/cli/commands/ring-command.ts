@@ -267,7 +267,7 @@ async function showStatus(
     session.print(JSON.stringify((await client.describeCluster()).ringChange ?? null));
     return exitCodes.ok;
   }
-  for (let lastSummary = '', leaver = ''; ; ) {
+  for (let lastSummary = '', leaver = ''; ;) {
     const cluster = await client.describeCluster();
     const change = cluster.ringChange;
     const summary = describeChange(cluster);

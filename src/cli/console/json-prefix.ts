@@ -47,7 +47,7 @@ export function scanJson(
     openers.push(end - 1);
     failed[end - 1] = 1;
   };
-  for (let end = start, prefix = before; ; ) {
+  for (let end = start, prefix = before; ;) {
     tokenPattern.lastIndex = end;
     const token = tokenPattern.exec(text)?.[1] ?? '';
     end = tokenPattern.lastIndex;

@@ -70,7 +70,7 @@ export async function register(
   }, openWork.signal);
 
   const renewUntilClosed = async (): Promise<void> => {
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       const dueInMs = Math.max(0, sentAtMs + ttlMs / 3 - clock.monotonicMs());
       const delayMs = failures === 0 ? dueInMs : jitteredBackoffMs(context, failures);
       await pause(context, delayMs, closing.signal);

@@ -9,8 +9,7 @@ export interface RunOnceOptions {
 
 /** The job's result, or `ran: false` if another caller had already started the job or held its lock. */
 export type Run<T> =
-  | { readonly ran: true; readonly value: T }
-  | { readonly ran: false; readonly value?: undefined };
+  { readonly ran: true; readonly value: T } | { readonly ran: false; readonly value?: undefined };
 
 const ttlMsDefault = 30 * 86_400_000;
 /** How long to retry while the cluster is unavailable. Nothing reschedules a missed job. */

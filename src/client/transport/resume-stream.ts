@@ -14,7 +14,7 @@ export async function* resumeStream<Response>(
   open: () => AsyncIterable<Response>,
   hasMore: () => boolean = () => true,
 ): AsyncIterable<Response> {
-  for (let wasRefused = false; ; ) {
+  for (let wasRefused = false; ;) {
     let hasProgressed = false;
     try {
       for await (const response of open()) {

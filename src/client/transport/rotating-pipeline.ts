@@ -119,7 +119,7 @@ export class RotatingPipeline implements PipelineStream {
 function countResponses(message: Buffer): number {
   let count = 0;
   try {
-    for (const reader = new PipelineResponseReader(message); reader.next(); ) count++;
+    for (const reader = new PipelineResponseReader(message); reader.next();) count++;
   } catch {
     // The sender parses the same message and reports the error.
   }

@@ -80,7 +80,7 @@ export async function writeInBulk(
 ): Promise<void> {
   // Most of the time must remain for the records that are written one by one.
   const endMs = batch.clock.monotonicMs() + timeLeftMs(batch) / 3;
-  for (let start = 0; start < pending.length && batch.clock.monotonicMs() < endMs; ) {
+  for (let start = 0; start < pending.length && batch.clock.monotonicMs() < endMs;) {
     const part = firstMessageOf(pending.slice(start, start + bulkRecordsMax));
     start += part.length;
     const bytes = part.reduce((sum, { key, record }) => sum + recordBytes(key, record), 0);

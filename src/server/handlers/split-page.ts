@@ -22,7 +22,7 @@ const splitPages = new Memo<Records, { messages: readonly Records[]; retained: R
 export function splitPage(page: Records, { retain }: StreamContext): readonly Records[] {
   const { messages, retained } = splitPages.of(page, () => {
     const messages: Records[] = [];
-    for (let remaining = page; remaining.length > 0; ) {
+    for (let remaining = page; remaining.length > 0;) {
       const message = firstMessageOf(remaining);
       messages.push(message);
       remaining = remaining.slice(message.length);

@@ -34,11 +34,7 @@ export interface MigrationComponents {
 }
 
 export type MigrationStep =
-  | 'keys read'
-  | 'keys copied'
-  | 'keys verified'
-  | 'directories installed'
-  | 'directories finished';
+  'keys read' | 'keys copied' | 'keys verified' | 'directories installed' | 'directories finished';
 
 export interface MigrationOptions extends KeyMappingOptions {
   readonly paths: readonly string[];

@@ -94,7 +94,7 @@ export class BackgroundTask {
   }
 
   async #run(firstDelayMs: number): Promise<void> {
-    for (let delayMs: number | undefined = firstDelayMs; delayMs !== undefined; ) {
+    for (let delayMs: number | undefined = firstDelayMs; delayMs !== undefined;) {
       const isDue = delayMs === 0 || (await this.#wait(delayMs));
       if (isDue && !this.#isStopped) await this.#step();
       delayMs = this.#isStopped ? undefined : this.#job.delayMs();

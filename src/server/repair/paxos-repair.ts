@@ -108,7 +108,7 @@ export class PaxosRepair {
   /** @returns how many keys were resolved. */
   async #finishAll(keys: readonly Uint8Array[], batchSizeMax: number): Promise<number> {
     let finished = 0;
-    for (let from = 0, batchSize = concurrency; from < keys.length && !this.#task.isStopped; ) {
+    for (let from = 0, batchSize = concurrency; from < keys.length && !this.#task.isStopped;) {
       const batch = keys.slice(from, from + batchSize);
       const areDone = await Promise.all(batch.map((key) => this.#finish(key)));
       const done = areDone.filter(Boolean).length;
@@ -145,7 +145,7 @@ export class PaxosRepair {
     const { clock, storage } = this.#context;
     const seen = new Map<string, number>();
     const abandoned: Uint8Array[] = [];
-    for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
+    for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined;) {
       const { found, next } = storage.proposals.list(start, pageSize);
       for (const { key, record } of found) {
         const name = `${formatVersion(record.version)} ${bytesToMapKey(key)}`;

@@ -137,7 +137,7 @@ function squaresOf(nodeWeights: ReadonlyMap<string, number>): number {
 
 /** Runs of tokens at either end of an owned range. Long runs are sampled at increasing steps. */
 function* runsAtEnds(owners: readonly string[]): Iterable<{ first: number; last: number }> {
-  for (let start = 0; start < owners.length; ) {
+  for (let start = 0; start < owners.length;) {
     let end = start;
     while (end + 1 < owners.length && owners[end + 1] === owners[start]) end++;
     for (let length = 1; length <= end + 1 - start; length += Math.ceil(length / 8)) {

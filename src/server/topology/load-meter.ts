@@ -83,7 +83,7 @@ export class LoadMeter {
     const { partitioner } = ring.current;
     const sizes = emptySizes();
     this.#entries = storage.entryCount();
-    for (let start: Uint8Array | undefined = new Uint8Array(); start && !this.#task.isStopped; ) {
+    for (let start: Uint8Array | undefined = new Uint8Array(); start && !this.#task.isStopped;) {
       const beganMs = clock.monotonicMs();
       let passed = 0;
       let next: Uint8Array | undefined;

@@ -184,7 +184,7 @@ export async function* keySlices(
   { clock, pause, storage }: Pick<RangeHandoffContext, 'clock' | 'pause' | 'storage'>,
   times: number,
 ): AsyncIterable<{ readonly keys: readonly Uint8Array[]; readonly range: KeyRange }> {
-  for (let start: Uint8Array = new Uint8Array(); !pause.isStopped; ) {
+  for (let start: Uint8Array = new Uint8Array(); !pause.isStopped;) {
     const beganMs = clock.monotonicMs();
     const keys = storage.keys({ start, end: undefined }, sliceKeys);
     const last = keys.at(-1);
@@ -227,7 +227,7 @@ export async function removeProposals(
   storage: Pick<Storage, 'dropProposal' | 'proposals'>,
   isRemoved: (key: Uint8Array) => boolean,
 ): Promise<void> {
-  for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
+  for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined;) {
     const { found, next } = storage.proposals.list(start, sliceKeys);
     const removed = found.filter(({ key }) => isRemoved(key));
     await Promise.all(removed.map(({ key, ...proposal }) => storage.dropProposal(key, proposal)));

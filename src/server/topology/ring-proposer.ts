@@ -100,7 +100,7 @@ export class RingProposer {
    */
   async #freshBallot(epoch: number): Promise<RingVote['ballot'] | undefined> {
     const { node, random } = this.#context;
-    for (let clock = this.#preemptedAt + 1n; ; ) {
+    for (let clock = this.#preemptedAt + 1n; ;) {
       const ballot = { clock, node };
       const vote = { ballot, ring: undefined };
       const reply = await this.#send(node, { operation: 'promise-ring', epoch, vote });

@@ -30,7 +30,7 @@ export async function estimateKeys(
   onCount: (count: KeyCount) => boolean,
 ): Promise<void> {
   let [keys, bytes] = [0, 0];
-  for (let start: Uint8Array | undefined = range.start; start !== undefined; ) {
+  for (let start: Uint8Array | undefined = range.start; start !== undefined;) {
     const nowMs = clock.realtimeMs();
     const slice: KeyRange = { start, end: range.end };
     let sample: Uint8Array | undefined;

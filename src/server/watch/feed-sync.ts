@@ -96,7 +96,7 @@ export class FeedSync {
     const isFirst = !core.hasSynced;
     let isCounted = core.generation > 0;
     core.beginSync(clock.monotonicMs());
-    for (let remaining: KeyRange | undefined = range; remaining !== undefined; ) {
+    for (let remaining: KeyRange | undefined = range; remaining !== undefined;) {
       const page = await this.#readPage(reader, remaining);
       if (page === undefined || reader.compared.length === 0) return [];
       ({ remaining } = page);

@@ -98,7 +98,7 @@ export class MissedKeys {
   async #compare(nodes: readonly string[]): Promise<readonly string[]> {
     const { coordinator, hasEnded, range, resyncs } = this.#context;
     const reader = coordinator.compare(nodes);
-    for (let remaining: KeyRange | undefined = range; remaining !== undefined; ) {
+    for (let remaining: KeyRange | undefined = range; remaining !== undefined;) {
       const from: KeyRange = remaining;
       const page = await resyncs.run(() => reader.read(from));
       if (page instanceof QuorateError) throw page;

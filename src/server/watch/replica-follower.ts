@@ -94,7 +94,7 @@ export class ReplicaFollower {
   }
 
   async #readLog(position: ChangePosition, onKey: (mapKey: string) => boolean): Promise<boolean> {
-    for (let since = position; !this.#context.hasEnded(); ) {
+    for (let since = position; !this.#context.hasEnded();) {
       const reply = await this.#ask(this.#pollRequest(since, false));
       if (reply?.outcome !== 'changes' || !reply.isComplete) return false;
       if (!reply.changes.every(({ key }) => onKey(bytesToMapKey(key)))) return false;

@@ -77,7 +77,7 @@ class JsonDecoder {
   #struct(end: number, depth: number): boolean {
     const names = this.#names.open();
     this.#output[this.#written++] = openBrace;
-    for (const start = this.#read; this.#read < end; ) {
+    for (const start = this.#read; this.#read < end;) {
       if (this.#read > start) this.#output[this.#written++] = comma;
       if (!this.#member(this.#enter(elementTag, end), depth)) return false;
     }
@@ -98,7 +98,7 @@ class JsonDecoder {
 
   #list(end: number, depth: number): boolean {
     this.#output[this.#written++] = openBracket;
-    for (const start = this.#read; this.#read < end; ) {
+    for (const start = this.#read; this.#read < end;) {
       if (this.#read > start) this.#output[this.#written++] = comma;
       if (!this.#value(this.#enter(elementTag, end), depth + 1)) return false;
     }

@@ -71,7 +71,7 @@ describe('a request that only reads its session', () => {
     it(`renews it by default only if Expires changes, with rolling: ${rolling}`, async (test) => {
       const { key, visit, stored } = await start(test, {}, { cookie: { maxAge: hourMs }, rolling });
       const secondOf = async () => Math.floor(Date.parse((await stored()).cookie.expires) / 1_000);
-      for (let skips = 0; skips < 3; ) {
+      for (let skips = 0; skips < 3;) {
         const [before, startMs] = [await secondOf(), Date.now()];
         const calls = await visit();
         const isSkipped = (await secondOf()) === before;

@@ -130,7 +130,7 @@ describe('a cluster whose disks are all full', async () => {
       skip,
     }, async () => {
       const batches: string[][] = [];
-      for (let outcomes: string[] = []; !outcomes.includes('DISK_FULL'); ) {
+      for (let outcomes: string[] = []; !outcomes.includes('DISK_FULL');) {
         assert.ok(batches.length < 1_000, 'the disks fill up');
         const keys = Array.from(
           { length: batchSize },
@@ -177,7 +177,7 @@ describe('a cluster whose disks are all full', async () => {
 function fill(path: string): void {
   const descriptor = openSync(path, 'w');
   try {
-    for (let bytes = 64 * 1024; bytes >= 1; ) {
+    for (let bytes = 64 * 1024; bytes >= 1;) {
       try {
         writeSync(descriptor, Buffer.alloc(bytes));
       } catch {

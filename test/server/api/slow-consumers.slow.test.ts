@@ -122,7 +122,7 @@ async function setUp(context: TestContext, processes: number, engine = new Strea
   });
   /** Waits until every stream has filled its buffers, then lets time pass: an hour by default. */
   const stall = async (durationMs = 3_600_000) => {
-    for (let quietCalls = 0; quietCalls < 30; ) {
+    for (let quietCalls = 0; quietCalls < 30;) {
       const { sent } = engine;
       await client.get('key');
       quietCalls = sent === engine.sent ? quietCalls + 1 : 0;

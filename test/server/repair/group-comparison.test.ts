@@ -99,7 +99,7 @@ describe('GroupComparison', () => {
   };
   const compare = async (comparison = comparisonOf('a')) => {
     const found: { start: Uint8Array; end: Uint8Array | undefined; node: string }[] = [];
-    for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
+    for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined;) {
       const slice = await comparison.next(start);
       if (slice === undefined) return undefined;
       const { end, differing } = slice;

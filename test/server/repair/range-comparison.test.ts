@@ -69,7 +69,7 @@ describe('RangeComparison', () => {
   const differing = async () => {
     const compared = comparison();
     const found: KeyRange[] = [];
-    for (let key: Uint8Array | undefined = new Uint8Array(); key !== undefined; ) {
+    for (let key: Uint8Array | undefined = new Uint8Array(); key !== undefined;) {
       const slice = await compared.next({ start: key, end: undefined });
       assert.ok(slice !== undefined);
       found.push(...slice.differing);

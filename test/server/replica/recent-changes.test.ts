@@ -143,7 +143,7 @@ describe('RecentChanges', () => {
   it('paginates a large result', async () => {
     for (let number = 0; number < 3_000; number++) store(`a:${number}`, number);
     const seen: string[] = [];
-    for (let since = start, hasMore = true; hasMore; ) {
+    for (let since = start, hasMore = true; hasMore;) {
       const reply = await ask('a:', since);
       seen.push(...told(reply));
       ({ hasMore, position: since } = reply);

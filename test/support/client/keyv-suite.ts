@@ -26,8 +26,8 @@ export function loadKeyvSuite(): Promise<Record<'default' | 'keyvIteratorTests',
 /** Keyv 6, with the types of Keyv 5. It declares Node.js 22.19 or later, but also runs on 20. */
 export function loadKeyv6(): Promise<{ Keyv: typeof Keyv }> {
   const integrity =
-    'sha512-stcmPgmJT57t6PEYcjgkYsNXz2f46tklCoT/fTTOR8MEEexWTbu836wYFHDXA5QbJPmYhcy8yAcJlbjEbLJkJw==';
-  const folder = install('keyv@6.2.0', integrity);
+    'sha512-V251M5o3iwqnyf+9idQcOfiqmWFTmabAG6OBt4VuumveU7H8aI7x0TsITDi75HzWZyY79aSZtOiSDEwXSYeP0g==';
+  const folder = install('keyv@6.3.0', integrity);
   install(
     'hookified@3.3.1',
     'sha512-ORUEDMQ9CkwDKKg4hAwMiCQ4famgD9kSsVzpfsDlyviBRWJ1As3M9yaJvpIH702Ru7MJGFnOLeabeHKxwqE/5A==',

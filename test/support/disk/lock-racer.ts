@@ -29,7 +29,7 @@ if (mode === 'hold') {
   system.schedule(600_000, () => undefined);
 } else {
   let collisions = 0;
-  for (let left = Number(rounds); left > 0; ) {
+  for (let left = Number(rounds); left > 0;) {
     const lock = await DirectoryLock.take(directory, components, 'node racer');
     if (!(lock instanceof DirectoryLock)) continue;
     left--;

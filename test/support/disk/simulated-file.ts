@@ -103,7 +103,7 @@ export class SimulatedFile {
   }
 
   #store(bytes: Uint8Array, position: number): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const index = Math.floor((position + at) / pageBytes);
       const offset = (position + at) % pageBytes;
       const part = bytes.subarray(at, at + pageBytes - offset);

@@ -105,7 +105,7 @@ export function decodeRequest(frame: Buffer): { readonly xid: number; request: R
 
 function decodeMulti(frame: Buffer, start: number): readonly FakeOperation[] {
   const operations: FakeOperation[] = [];
-  for (let offset = start; ; ) {
+  for (let offset = start; ;) {
     const header = decode('MultiHeader', frame, offset);
     if (header.record['done'] === true) return operations;
     const kind = kinds[Number(header.record['type'])] ?? 'unknown';

@@ -26,8 +26,7 @@ function requireKey(user: User, verb: KeyVerb, key: Uint8Array): void {
 
 /** The fields of a read or write request that decide which permissions it needs. */
 type KeyAccess =
-  | { readonly range: KeyRange }
-  | { readonly kind?: string; readonly key: Uint8Array };
+  { readonly range: KeyRange } | { readonly kind?: string; readonly key: Uint8Array };
 
 /** @throws QuorateError PERMISSION_DENIED unless the user may make the request. */
 export function requirePermission(user: User, verb: Verb, request: KeyAccess): void {

@@ -34,7 +34,7 @@ export class FrameReader {
    * @returns false if a frame is empty or too large. The rest of the stream is then unreadable.
    */
   read(chunk: Buffer, onFrame: (frame: Buffer) => void): boolean {
-    for (let offset = 0; offset < chunk.length; ) {
+    for (let offset = 0; offset < chunk.length;) {
       const target = this.#target;
       const copiedBytes = chunk.copy(target, this.#filledBytes, offset);
       offset += copiedBytes;

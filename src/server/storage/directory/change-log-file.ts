@@ -79,7 +79,7 @@ function decode(bytes: Buffer): SavedChanges {
 }
 
 function* decodeEntries(bytes: Buffer, start: number): SavedChanges['entries'] {
-  for (let at = start; at < bytes.length; ) {
+  for (let at = start; at < bytes.length;) {
     const keyStart = at + entryHeaderBytes + bytes.readUInt8(at + 16);
     const end = keyStart + bytes.readUInt16BE(at + 17);
     const node = nodeNameAt(bytes, at + entryHeaderBytes, keyStart);

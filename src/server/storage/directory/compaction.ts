@@ -151,7 +151,7 @@ function copyRows(source: Tables, copy: Tables, onProgress: CompactionOptions['o
   const total = tableNames.reduce((sum, table) => sum + source.count(table), 0);
   let copied = 0;
   for (const table of tableNames) {
-    for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
+    for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined;) {
       const rows = collectRange(source, table, { start, ...batch });
       copy.writeNow(rows.map((row) => ({ table, ...row })));
       copied += rows.length;

@@ -59,7 +59,7 @@ export class DurableState<State> {
 
   /** Waits for pending writes, so that the file can be closed. Later updates never settle. */
   async stop(): Promise<void> {
-    for (let awaited: Promise<void> | undefined; awaited !== this.#lastWrite; ) {
+    for (let awaited: Promise<void> | undefined; awaited !== this.#lastWrite;) {
       awaited = this.#lastWrite;
       await awaited.catch(() => undefined);
     }

@@ -39,7 +39,7 @@ function openPipeline({ channel }: SecureApi) {
   const events: string[] = [];
   const stream = channel.openPipeline({
     onMessage: (message) => {
-      for (const reader = new PipelineResponseReader(message); reader.next(); )
+      for (const reader = new PipelineResponseReader(message); reader.next();)
         events.push(reader.kind === 'error' ? reader.error(false).code : 'served');
     },
     onDrain: () => undefined,

@@ -13,7 +13,7 @@ interface Outcome {
 /** The reference: parses a whole stream at once. */
 function parse(stream: Buffer): Outcome {
   const frames: Buffer[] = [];
-  for (let rest = stream; rest.length >= 4; ) {
+  for (let rest = stream; rest.length >= 4;) {
     const length = rest.readUInt32BE();
     if (length === 0 || length > messageBytesMax) return { frames, isValid: false };
     if (rest.length < 4 + length) break;
@@ -27,7 +27,7 @@ function parse(stream: Buffer): Outcome {
 function readInChunks(stream: Buffer, chunkBytes: () => number): Outcome {
   const reader = new FrameReader();
   const frames: Buffer[] = [];
-  for (let offset = 0; offset < stream.length; ) {
+  for (let offset = 0; offset < stream.length;) {
     const chunk = Buffer.from(stream.subarray(offset, offset + chunkBytes()));
     offset += chunk.length;
     if (!reader.read(chunk, (frame) => frames.push(frame))) return { frames, isValid: false };

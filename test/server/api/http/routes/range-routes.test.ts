@@ -21,7 +21,7 @@ const page = async (path: string) => (await (await api.fetch(path)).json()) as P
 describe('listing keys', () => {
   it('returns pages that link to the next', async () => {
     const pages: (readonly string[])[] = [];
-    for (let path: string | undefined = '/v1/keys?prefix=user:&limit=2'; path !== undefined; ) {
+    for (let path: string | undefined = '/v1/keys?prefix=user:&limit=2'; path !== undefined;) {
       const { keys, next } = await page(path);
       pages.push(keys);
       path = next;
