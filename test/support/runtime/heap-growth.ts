@@ -3,7 +3,9 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
+setFlagsFromString('--allow-natives-syntax');
+/** A pending job of V8's optimizing compiler keeps its closure reachable, so this awaits those jobs first. */
+const collectGarbage = runInNewContext('() => { %FinalizeOptimization(); gc(); }') as () => void;
 
 /** The bytes of heap that `work` leaves reachable. */
 export async function heapGrowth(work: () => Promise<unknown>): Promise<number> {
