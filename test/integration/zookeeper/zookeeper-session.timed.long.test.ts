@@ -241,7 +241,8 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
         await closeFromOutside(session);
         await until('connected again', () => session.state === 'connected');
       }
-      assert.deepEqual(statesOf(changes).slice(-3), ['suspended', 'lost', 'connected']);
+      // No suspension precedes the loss if the server answers a request with SESSION_EXPIRED.
+      assert.deepEqual(statesOf(changes).slice(-2), ['lost', 'connected']);
       assert.equal(changes.at(-1)?.isNewSession, true);
       await until('its znode is gone', () =>
         session.exists('/again').then(
