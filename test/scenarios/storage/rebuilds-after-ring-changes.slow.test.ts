@@ -34,7 +34,8 @@ async function withRegainedToken(): Promise<SimulatedCluster> {
 }
 
 /** Requests that only a bootstrap sends: before it unblocks its tokens, and after. */
-const isUnblocking = ({ operation }: ReplicaRequest) => operation === 'read-closed-timestamps';
+const isUnblocking = ({ operation, epoch }: ReplicaRequest) =>
+  operation === 'read-closed-timestamps' && epoch !== undefined;
 const isStreaming = ({ operation, epoch }: ReplicaRequest) =>
   operation === 'list-proposals' && epoch !== undefined;
 

@@ -133,6 +133,8 @@ describe('a rebuilding node with an unconfirmed ring', () => {
     partition(cluster, stale);
     await deleteAndCollect(cluster, 'replica5');
     await rebuildBeside(cluster, 'replica4', stale);
+    // The closed timestamps of the former replicas are too low to keep the deleted key out.
+    assert.ok(cluster.engine('replica4').parts.bootstrap.hasBlockedTokens);
     await assertStaysDeleted(cluster, 'replica4');
   });
 });
