@@ -15,6 +15,14 @@ describe('the quorum rules', () => {
     assert.equal(rules.stalenessOf('a', 'second disk', older), undefined);
   });
 
+  it('let a delayed reply miss only what was acknowledged after its read arrived', () => {
+    const rules = new QuorumRules();
+    const earlier = rules.beginRead('a', 'disk');
+    rules.addAcknowledgement('a', 'disk', newer);
+    assert.equal(earlier(older), undefined);
+    assert.match(rules.beginRead('a', 'disk')(older) ?? '', /after it has acknowledged/);
+  });
+
   it('require a majority to hold a reported version, which an acceptance does not show', () => {
     const rules = new QuorumRules();
     rules.addAcknowledgement('a', 'a', newer);

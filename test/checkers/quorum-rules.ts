@@ -69,6 +69,20 @@ export class QuorumRules {
     };
   }
 
+  /**
+   * Call when a read reaches a replica. An export can delay the reply, so acknowledgements after the
+   * read's arrival are concurrent with it.
+   *
+   * @returns a function that takes the reply's version, and returns the violation of rule 1, if any.
+   */
+  beginRead(node: string, copy: string) {
+    const acknowledged = this.#acknowledged.get(copy);
+    return (version: Version | undefined) =>
+      compareVersions(version, acknowledged) < 0
+        ? this.stalenessOf(node, copy, version)
+        : undefined;
+  }
+
   /** Call when a replica serves a version, or becomes ready to. @returns the violation of rule 1, if any. */
   stalenessOf(node: string, copy: string, version: Version | undefined): string | undefined {
     const acknowledged = this.#acknowledged.get(copy);

@@ -125,11 +125,12 @@ export class RuleAudit {
     // Repair reads without an epoch, and its replies count toward no quorum.
     if (epoch === undefined) return undefined;
     const addReply = rules.beginReply(node, copy);
+    const stalenessOf = rules.beginRead(node, copy);
     return (reply) => {
       if (reply.outcome === 'prepared') addReply('record', reply.version);
       if (reply.outcome !== 'ok') return;
       if (operation !== 'accept') {
-        this.#report(key, rules.stalenessOf(node, copy, reply.version));
+        this.#report(key, stalenessOf(reply.version));
         return addReply('record', reply.version);
       }
       addReply('proposal', request.proposal.version);
