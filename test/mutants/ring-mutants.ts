@@ -59,6 +59,20 @@ export const ringScenarioMutants: readonly ScenarioMutant[] = [
     ],
   },
   {
+    name: 'hands off a record that the new replicas have yet to flush',
+    edits: [
+      {
+        file: 'src/server/replica/replica-reads.js',
+        find: 'epoch === undefined ?',
+        replace: 'true ?',
+      },
+    ],
+    test: [
+      'test/scenarios/membership/leaving-nodes.slow.test.js',
+      'until the new replicas have flushed it',
+    ],
+  },
+  {
     name: 'deletes a moved range without handing it off',
     edits: [
       {

@@ -100,15 +100,20 @@ export class ReplicaReads {
   /**
    * Reports the keys whose local version differs from the one that a read returned. Skips keys that
    * this node does not own, corrupt records, and newer versions that are still being flushed.
+   *
+   * Only a handoff sends an epoch. It deletes its copy unless the key is reported, so a version that is
+   * still being flushed does not count for it.
    */
-  compare({ compared }: CompareRequest): ReplicaReply {
+  compare({ compared, epoch }: CompareRequest): ReplicaReply {
     const differences: VersionDifference[] = [];
+    const newestOf = (key: Uint8Array) =>
+      epoch === undefined ? this.#storage.newestVersionOf(key) : undefined;
     for (const [index, { key, version }] of compared.entries()) {
       const token = this.#ring.current.partitioner.tokenOf(key);
       if (!this.#ring.current.holds(this.#node, token)) continue;
       try {
         // The versions usually match, which the in-memory version shows without a disk read.
-        const newest = this.#storage.newestVersionOf(key);
+        const newest = newestOf(key);
         if (version !== undefined && compareVersions(newest, version) === 0) continue;
         const held = this.read(token, { operation: 'read-version', key }).version;
         const order = compareVersions(held, version);

@@ -2,7 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ChangeRingRequest } from '../../../generated/quorate/v1/cluster.ts';
 import { everything } from '../../../src/model/key-range.ts';
-import { areTokensSettled, resumeChange } from '../../../src/server/ring/ring-change.ts';
+import {
+  areTokensSettled,
+  beginChange,
+  resumeChange,
+} from '../../../src/server/ring/ring-change.ts';
 import { ringActions } from '../../../src/wire/cluster-proto.ts';
 import { OperatedCluster } from '../../simulation/operated-cluster.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
@@ -106,5 +110,48 @@ describe('a node that leaves the ring', () => {
       cluster.ask('replica0', (handlers) => handlers.changeRing(request, { timeoutMs: 5_000 })),
     );
     await time.until(() => hasLeft(cluster, 'replica2'), 60_000, 100);
+  });
+});
+
+describe('a former replica with the only copy of a write', () => {
+  it('keeps it until the new replicas have flushed it', async () => {
+    const cluster = await filled(4);
+    const { network, time } = cluster;
+    const key = 101;
+    const clock = BigInt(Math.floor(cluster.host('replica2').realtimeMs())) << 16n;
+    network.isolate('replica2');
+    const record = { version: { clock, node: 'replica2' }, value: textValue('mine') };
+    await cluster.give('replica2', Uint8Array.of(key), record);
+    await time.advance(5_000);
+    const owners = cluster.ring.owners.map((owner) => (owner === 'replica2' ? 'replica3' : owner));
+    const change = { id: '', command: '', isPaused: false, without: ['replica2'], owners };
+    const { ringChanges } = cluster.engine('replica0').parts;
+    await time.settle(
+      ringChanges.decide((ring) => (ring.change ? undefined : beginChange(ring, change))),
+    );
+    await time.until(() => cluster.ring.change === undefined, 120_000, 100);
+    const holders = cluster.replicasOf(Uint8Array.of(key));
+    const stalled = new Set<string>();
+    for (const node of holders) {
+      const { replica } = cluster.engine(node).parts;
+      const handle = replica.handle.bind(replica);
+      replica.handle = (requests, ...rest) => {
+        if (requests.some((request) => 'record' in request && request.key[0] === key)) {
+          cluster.disk(node).fileSystem.stall();
+          stalled.add(node);
+        }
+        handle(requests, ...rest);
+      };
+    }
+    network.heal();
+    await time.until(() => stalled.size === holders.length, 60_000, 100);
+    await time.advance(20_000);
+    for (const node of holders) {
+      cluster.kill(node);
+      cluster.disk(node).fileSystem.resume();
+    }
+    await time.settle(Promise.all(holders.map((node) => cluster.boot(node))));
+    await time.until(() => cluster.held('replica2', key) === undefined, 60_000, 100);
+    assert.equal(await cluster.get('replica0', key, 'ALL'), 'mine');
   });
 });
