@@ -124,7 +124,8 @@ export class Exporters {
       const engine = cluster.engine(node);
       if (this.#disturbed.has(engine)) continue;
       this.#disturbed.add(engine);
-      shortenSlices(engine, this.#sliceKeysMax);
+      // The export that follows the load must finish within a time limit, also on slow links.
+      shortenSlices(engine, () => (this.#isLoaded ? this.#sliceKeysMax : Infinity));
       this.#delayOpenings(engine, cluster.host(node));
     }
   }
@@ -149,12 +150,12 @@ export async function exportAll(cluster: SimulatedCluster, by: string): Promise<
 }
 
 /** Limits the keys in each slice of a view, so that an export of a few keys has many pages. */
-export function shortenSlices({ parts: { replica } }: Engine, keysMax: number): void {
+export function shortenSlices({ parts: { replica } }: Engine, keysMax: () => number): void {
   const handle = replica.handle.bind(replica);
   replica.handle = (requests, ...rest) => {
     const shortened = requests.map((request) =>
       request.operation === 'read-view'
-        ? { ...request, limit: Math.min(request.limit, keysMax) }
+        ? { ...request, limit: Math.min(request.limit, keysMax()) }
         : request,
     );
     handle(shortened, ...rest);

@@ -17,7 +17,7 @@ export async function startCluster(
   prepare: (cluster: SimulatedCluster) => void = () => undefined,
 ): Promise<SimulatedCluster> {
   const cluster = new SimulatedCluster({ nodes: 3, isDurable: true, ...options });
-  cluster.onEngine = (engine) => shortenSlices(engine, 2);
+  cluster.onEngine = (engine) => shortenSlices(engine, () => 2);
   prepare(cluster);
   await Promise.all([cluster.time.advance(3_000), ...cluster.names.map((n) => cluster.boot(n))]);
   await putAll(cluster, 'old');
