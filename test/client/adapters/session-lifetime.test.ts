@@ -99,6 +99,8 @@ it('no session ends before a cookie that was sent for it', async () => {
       const isLatest = before.version === loaded.version;
       if (isSave) seen.slowSave += Number(!isLatest);
       else if (isLatest) seen[isUnchanged ? 'skipped' : 'renewed']++;
+      // A later save through the same store cancels a touch, and renews the session in its place.
+      await records.get('a');
       await check(session);
     };
     const browse = async () => {
