@@ -162,7 +162,9 @@ describe('after a GC round on full disks', () => {
     await setSpace('reserve-only');
     await addTombstone();
     // The records are placed between two rounds, because `give` bypasses tracking.
-    await time.until(() => threshold() > 0n, 120_000, 50);
+    const earlier = threshold();
+    const isRaised = (node: string) => cluster.gcThresholdOf(node, 7) > earlier;
+    await time.until(() => cluster.names.every(isRaised), 120_000, 50);
 
     const keyAbsentSince = threshold();
     const ballot = { clock: clockAtMs(cluster.host('replica0').realtimeMs()), node: 'replica0' };
