@@ -5,9 +5,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { testFlags } from './test-file.js';
 import { TestReport } from './test-report.js';
 
 const nodeArguments = [
+  ...testFlags,
   // The simulator allocates quickly, and a larger young generation needs fewer collections.
   '--max-semi-space-size=64',
   `--test-reporter=${new URL('shared-test-reporter.js', import.meta.url)}`,

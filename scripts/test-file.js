@@ -2,6 +2,9 @@
 import { run } from 'node:test';
 import { TestReport } from './test-report.js';
 
+/** The V8 flags of every test process. src/runtime/fast-api-calls.ts gives the reason. */
+export const testFlags = ['--no-turbo-fast-api-calls'];
+
 /**
  * @param options.label the file's name in the report.
  * @param options.isVerbose also prints passed tests, diagnostics and the file's own output.
@@ -12,7 +15,8 @@ export async function runTestFile(file, { label, timeoutMs, signal, isVerbose })
   const report = new TestReport(label, isVerbose);
   // The `timeout` option of run() applies per file in Node.js 20 but per test in 24.
   const timeout = AbortSignal.timeout(timeoutMs);
-  for await (const event of run({ files: [file], signal: AbortSignal.any([signal, timeout]) })) {
+  const options = { execArgv: testFlags, signal: AbortSignal.any([signal, timeout]) };
+  for await (const event of run({ files: [file], ...options })) {
     const isAbort = event.data.details?.error?.failureType === 'testAborted';
     if (!(isAbort && timeout.aborted)) report.add(event);
   }

@@ -7,6 +7,7 @@
 import { Execution } from '../base/execution.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import { settingsOfEnvironment } from '../config/settings.ts';
+import { disableFastApiCalls } from '../runtime/fast-api-calls.ts';
 import { versionCommand } from './commands/version-command.ts';
 import { closedOutput } from './framework/closed-output.ts';
 import { runWords } from './framework/command-line.ts';
@@ -40,6 +41,8 @@ const init = {
 };
 // Outside the `try`, because bin/quorate.js explains a failure to load modules.
 const commands = await loadCommands(words, init);
+// After loading, because a changed V8 flag invalidates the code cache of Node's own modules.
+disableFastApiCalls();
 
 try {
   process.exitCode = /^(--version|-v|-V)$/.test(process.argv.slice(2).join(' '))

@@ -6,11 +6,13 @@
  */
 import { writeFileSync } from 'node:fs';
 import { Session } from 'node:inspector';
+import { disableFastApiCalls } from '../../src/runtime/fast-api-calls.ts';
 
 /** Excludes the errors with which built-in parsers reject invalid input. */
 const programmingError =
   /^(Reference|Syntax|Type)Error\b(?!.*(JSON|Invalid URL|to a BigInt|encoding))/;
 
+disableFastApiCalls();
 const session = new Session();
 session.connect();
 session.on('Debugger.paused', ({ params }) => {

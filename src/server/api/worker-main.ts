@@ -9,6 +9,7 @@
 
 import { Socket } from 'node:net';
 import type { ClientConnection } from '../../model/client-connection.ts';
+import { disableFastApiCalls } from '../../runtime/fast-api-calls.ts';
 import { limitYoungGeneration, scavengeBuffersEarly } from '../../runtime/heap-growth.ts';
 import { ignoreSignals } from '../../runtime/ignore-signals.ts';
 import { type Logger, silentLogger } from '../../runtime/logger.ts';
@@ -35,6 +36,7 @@ import {
 /** File descriptors reserved for the worker itself. */
 const reservedFiles = 32;
 
+disableFastApiCalls();
 limitYoungGeneration();
 scavengeBuffersEarly();
 const clock = new SystemClock();
