@@ -171,9 +171,10 @@ it('reports a root that predates the password, until the printed commands close 
   };
   await until('no node has a warning', async () => (await warnings()).length === 0);
   for (const name of cluster.names) await restart(name);
-  const [warning = '', ...others] = await warnings();
+  // A peer's warning from before it joined stays until its next heartbeat.
+  await until('one warning remains', async () => (await warnings()).length === 1);
+  const [warning = ''] = await warnings();
   assert.match(warning, /without the password can change \/quorate/);
-  assert.deepEqual(others, []);
   assert.ok(cluster.nodes.node('replica0').stderr.includes('without the password can change'));
 
   const commands = [...warning.matchAll(/"(.*?)"/g)].map(([, command]) => `${command}\n`);
