@@ -1,10 +1,9 @@
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import type { Clock, Timer } from '../../src/runtime/clock.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import type { OpenConnection, ServerAddress } from '../../src/zookeeper/connection.ts';
 import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
+import { collectGarbage } from '../support/runtime/heap-growth.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../support/simulated-time.ts';
 import { FakeZookeeper } from '../support/zookeeper/fake-zookeeper.ts';
 import { recordChanges, type SessionChange } from '../support/zookeeper/session-changes.ts';
@@ -156,9 +155,6 @@ export function codeOf(promise: Promise<unknown>): Promise<string> {
     (error: unknown) => (error as { code?: string }).code ?? String(error),
   );
 }
-
-setFlagsFromString('--expose-gc');
-const collectGarbage: () => void = runInNewContext('gc');
 
 /** Heap usage after garbage collection. */
 export function heapBytes(): number {

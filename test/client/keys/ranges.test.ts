@@ -2,8 +2,6 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { describe, it } from 'node:test';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import type {
   KeyValue,
   ListResponse,
@@ -12,10 +10,8 @@ import type {
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { Change } from '../../../src/client/keys/range-options.ts';
 import { FakeCluster, type FakeNode } from '../../support/client/fake-cluster.ts';
+import { collectGarbage } from '../../support/runtime/heap-growth.ts';
 import { settlePromises } from '../../support/simulated-time.ts';
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
 
 function entry(key: string | Buffer, value: string | undefined = 'x'): KeyValue {
   return {

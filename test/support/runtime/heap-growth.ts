@@ -5,7 +5,9 @@ import { runInNewContext } from 'node:vm';
 setFlagsFromString('--expose-gc');
 setFlagsFromString('--allow-natives-syntax');
 /** A pending job of V8's optimizing compiler keeps its closure reachable, so this awaits those jobs first. */
-const collectGarbage = runInNewContext('() => { %FinalizeOptimization(); gc(); }') as () => void;
+export const collectGarbage: () => void = runInNewContext(
+  '() => { %FinalizeOptimization(); gc(); }',
+);
 
 /** The bytes of heap that `work` leaves reachable. */
 export async function heapGrowth(work: () => Promise<unknown>): Promise<number> {
