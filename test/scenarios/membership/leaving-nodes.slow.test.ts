@@ -2,13 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ChangeRingRequest } from '../../../generated/quorate/v1/cluster.ts';
 import { everything } from '../../../src/model/key-range.ts';
-import {
-  areTokensSettled,
-  beginChange,
-  resumeChange,
-} from '../../../src/server/ring/ring-change.ts';
+import { clockAtMs } from '../../../src/model/version.ts';
+import { areTokensSettled, resumeChange } from '../../../src/server/ring/ring-change.ts';
 import { ringActions } from '../../../src/wire/cluster-proto.ts';
 import { OperatedCluster } from '../../simulation/operated-cluster.ts';
+import { declareLost } from '../../support/cluster/declare-lost.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 
 const keys = Array.from({ length: 32 }, (_, index) => index * 8);
@@ -52,7 +50,7 @@ describe('a node that leaves the ring', () => {
     const cluster = await filled(5);
     const { time } = cluster;
     // Key 101 is held by replicas 1, 2 and 3. This write at ONE has reached replica 2 alone.
-    const clock = BigInt(Math.floor(cluster.host('replica2').realtimeMs())) << 16n;
+    const clock = clockAtMs(Math.floor(cluster.host('replica2').realtimeMs()));
     const record = { version: { clock, node: 'replica2' }, value: textValue('mine') };
     await cluster.give('replica2', Uint8Array.of(101), record);
     await time.settle(cluster.leave('replica0', 'replica2'));
@@ -118,17 +116,12 @@ describe('a former replica with the only copy of a write', () => {
     const cluster = await filled(4);
     const { network, time } = cluster;
     const key = 101;
-    const clock = BigInt(Math.floor(cluster.host('replica2').realtimeMs())) << 16n;
+    const clock = clockAtMs(Math.floor(cluster.host('replica2').realtimeMs()));
     network.isolate('replica2');
     const record = { version: { clock, node: 'replica2' }, value: textValue('mine') };
     await cluster.give('replica2', Uint8Array.of(key), record);
     await time.advance(5_000);
-    const owners = cluster.ring.owners.map((owner) => (owner === 'replica2' ? 'replica3' : owner));
-    const change = { id: '', command: '', isPaused: false, without: ['replica2'], owners };
-    const { ringChanges } = cluster.engine('replica0').parts;
-    await time.settle(
-      ringChanges.decide((ring) => (ring.change ? undefined : beginChange(ring, change))),
-    );
+    await declareLost(cluster, { coordinator: 'replica0', lost: 'replica2', heir: 'replica3' });
     await time.until(() => cluster.ring.change === undefined, 120_000, 100);
     const holders = cluster.replicasOf(Uint8Array.of(key));
     const stalled = new Set<string>();

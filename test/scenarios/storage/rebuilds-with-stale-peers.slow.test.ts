@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Ring } from '../../../src/model/ring.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
-import { beginChange } from '../../../src/server/ring/ring-change.ts';
+import { declareLost } from '../../support/cluster/declare-lost.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 const key = 10;
@@ -50,12 +50,7 @@ async function withFormerReplica(nodes: number, replicationFactor = 3): Promise<
   await cluster.put('replica0', key, 'deleted', 'ALL');
   partition(cluster, ['replica1']);
   await cluster.time.advance(5_000);
-  const owners = cluster.ring.owners.map((owner) => (owner === 'replica1' ? 'replica2' : owner));
-  const change = { id: '', command: '', isPaused: false, without: ['replica1'], owners };
-  const { ringChanges } = cluster.engine('replica2').parts;
-  await cluster.time.settle(
-    ringChanges.decide((ring) => (ring.change ? undefined : beginChange(ring, change))),
-  );
+  await declareLost(cluster, { coordinator: 'replica2', lost: 'replica1', heir: 'replica2' });
   await deleteAndCollect(cluster, 'replica2');
   return cluster;
 }
