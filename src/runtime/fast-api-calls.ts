@@ -1,7 +1,7 @@
 /**
  * Works around a V8 defect in Node.js 26 (nodejs/node#66870). Optimized code calls `Buffer.copy`,
  * `Buffer.compare` and other native methods through V8's fast API. If such a call starts a garbage
- * collection that deoptimizes its caller, V8 aborts the process. Node.js 24 and earlier are unaffected.
+ * collection that deoptimizes its caller, V8 aborts the process. Up to Node.js 24, V8 has no such abort.
  */
 
 /** Disables fast API calls in all threads of the process. Call it before any code becomes hot. */

@@ -8,6 +8,7 @@
  */
 
 import type { Database } from 'lmdb';
+import { disableFastApiCalls } from '../../../runtime/fast-api-calls.ts';
 import { SystemClock } from '../../../runtime/system-clock.ts';
 import { lmdb } from '../tables/lmdb-library.ts';
 import { findCorruptRow } from '../tables/meta-rows.ts';
@@ -21,6 +22,8 @@ const leavesMax = 16_384;
 const checkMsMax = 800;
 const recordsAtEachEnd = 64;
 
+// The node would take an abort for corruption.
+disableFastApiCalls();
 const [path = ''] = process.argv.slice(2);
 const clock = new SystemClock();
 const endMs = clock.monotonicMs() + checkMsMax;
