@@ -26,7 +26,7 @@ export interface ConditionalListener {
   /**
    * An accept phase starts.
    *
-   * @param interrupted the ballot of an unfinished write that this phase completes or preempts, if any.
+   * @param inherited the ballot of the in-progress proposal that it completes, if any.
    */
-  readonly onPropose: (interrupted: Version | undefined) => void;
+  readonly onPropose: (inherited: Version | undefined) => void;
 }

@@ -67,10 +67,15 @@ export class PromisedBallots {
 
   /** The greatest ballot that counts as promised for a key. */
   of(key: Uint8Array): Version {
-    const promised = this.#recent.get(bytesToMapKey(key));
+    const promised = this.recentOf(key);
     return compareVersions(promised, this.#all) > 0 && promised !== undefined
       ? promised
       : this.#all;
+  }
+
+  /** The last ballot that was promised for the key itself, unless it has been evicted. */
+  recentOf(key: Uint8Array): Version | undefined {
+    return this.#recent.get(bytesToMapKey(key));
   }
 
   /**
