@@ -4,9 +4,9 @@
  * collection that deoptimizes its caller, V8 aborts the process. Up to Node.js 24, V8 has no such abort.
  */
 
-/** Disables fast API calls in all threads of the process. Call it before any code becomes hot. */
+/** Disables V8's fast API in all threads of this process, except in code that is already optimized. */
 export function disableFastApiCalls(): void {
   if (Number.parseInt(process.versions.node, 10) <= 24) return;
-  // Loaded on demand, because the module would slow the start of every command.
+  // Not imported, so that commands on unaffected versions start without this module.
   process.getBuiltinModule('node:v8').setFlagsFromString('--no-turbo-fast-api-calls');
 }

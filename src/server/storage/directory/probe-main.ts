@@ -22,7 +22,7 @@ const leavesMax = 16_384;
 const checkMsMax = 800;
 const recordsAtEachEnd = 64;
 
-// The node would take an abort for corruption.
+// The node would report an abort of this process as corruption.
 disableFastApiCalls();
 const [path = ''] = process.argv.slice(2);
 const clock = new SystemClock();
