@@ -122,7 +122,8 @@ describe('a refusal of an outage that is over', () => {
       while (!isOver) await client.get('b', { consistency: 'ONE' });
     };
     const readers = Promise.all([0, 10].map(readAtOne));
-    await assert.rejects(time.settle(client.get('a')), { code: refusal });
+    // The call times out instead if its last retry is still in flight at the deadline.
+    assert.ok((await time.settle(causeOf(client.get('a')))).includes(refusal));
     await scene.recover();
     await assertNotNamed(scene);
     isOver = true;

@@ -77,9 +77,12 @@ describe('a GC round that a power cut interrupts', () => {
         for (const node of survivors) void cluster.boot(node);
         await cluster.time.advance(5_000);
         const [coordinator = ''] = survivors;
+        const hasCommitted = () => cluster.gcThresholdOf(coordinator, token) > 0n;
+        // If the first round after the restart fails too, the leader retries 5 s later.
+        if (!replicas.includes(absent)) await cluster.time.until(hasCommitted, 5_000, 100);
         const result = await cluster.writeIf(coordinator, token, create);
         assert.ok(result.isApplied, `crash after ${delayMs} ms`);
-        outcomes.add(cluster.gcThresholdOf(coordinator, token) > 0n);
+        outcomes.add(hasCommitted());
 
         void cluster.boot(absent);
         await cluster.time.advance(5_000);
