@@ -48,7 +48,8 @@ for (const workers of [0, 1]) {
     const cluster = await startCluster({ nodes: 2, args: [`--workers=${workers}`] });
     context.after(() => cluster.stop());
     const target = cluster.address('replica1');
-    const typed = await QuorateClient.connect(`quorate://${target}?timeout=10s`);
+    // A hedged read is a second request, and would be counted too.
+    const typed = await QuorateClient.connect(`quorate://${target}?timeout=10s&hedging=false`);
     context.after(() => typed.close());
     const report = await sampled(cluster.client('replica0'), 18, async () => {
       await call(target, 'Get', { textKey: 'unary' });
