@@ -14,7 +14,8 @@ import { probeBind } from '../server/api/listen-addresses.ts';
 /** The address on which the ports are free. */
 export const host = '127.0.0.1';
 
-const firstPort = 10_000;
+/** Browsers and `fetch` refuse to connect to some ports, the highest of which is 10,080. */
+const firstPort = 10_081;
 const portCount = 10_000;
 let offset = (process.pid * 61) % portCount;
 
