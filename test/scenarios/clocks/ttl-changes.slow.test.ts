@@ -100,6 +100,45 @@ describe('Expire', () => {
     assert.equal(await run(client.exists('k')), false);
   });
 
+  for (const rank of [0, 2, 3]) {
+    const through = rank < 3 ? `replica ${rank + 1} of the key` : 'a node that is not a replica';
+    it(`succeeds through ${through} while a counter is incremented without a pause`, async () => {
+      const cluster = await SimulatedCluster.start({
+        nodes: 4,
+        isDurable: true,
+        flushMs: () => 10,
+      });
+      const { time } = cluster;
+      const nodes = [...new Set([...cluster.replicasOf(key), ...cluster.names])];
+      const connect = (coordinator?: string) =>
+        time.settle(connectClient(cluster, { coordinator }));
+      const [counting, expiring] = [await connect(nodes[1]), await connect(nodes[rank])];
+      const endMs = time.nowMs + 1_000;
+      let count = 0;
+      const running = (async () => {
+        while (time.nowMs < endMs) assert.equal((await counting.increment('k')).value, ++count);
+      })();
+      for (let hours = 1; hours <= 5; hours++) {
+        await time.advance(50);
+        assert.equal(await time.settle(expiring.expire('k', hours * 3_600_000)), true);
+      }
+      assert.ok(time.nowMs < endMs, 'Expire waited until the increments had ended');
+      await time.settle(running);
+      assert.equal(Math.round(Number(await time.settle(counting.ttl('k'))) / 3_600_000), 5);
+    });
+  }
+
+  it('keeps a long value that a concurrent put has stored only on other replicas', async () => {
+    const { cluster, client, run, expireAround } = await start();
+    const other = await run(connectClient(cluster, { coordinator: 'replica1' }));
+    const value = 'x'.repeat(5_000);
+    await run(client.put('k', 'old'));
+    cluster.disk(by).fileSystem.slownessMs = 500;
+    assert.equal((await expireAround(() => other.put('k', value))).isApplied, true);
+    assert.equal(await run(client.get('k')), value);
+    assert.ok(Number(await run(client.ttl('k'))) <= 60_000);
+  });
+
   it('serves many concurrent calls for a long value', async () => {
     const { client, run } = await start();
     const value = 'x'.repeat(5_000);

@@ -57,7 +57,8 @@ export class ExportAudit {
     });
     node.before(coordinator, 'writeIf', (request) => {
       const { change } = request;
-      const write = change.kind === 'write' ? writeOf(change.value, change.ttlMs) : anyWrite;
+      const isValueKnown = change.kind === 'write' && change.readVersion === undefined;
+      const write = isValueKnown ? writeOf(change.value, change.ttlMs) : anyWrite;
       return this.#record(node, request, write, reportOf);
     });
     node.before(coordinator, 'expire', (request) =>

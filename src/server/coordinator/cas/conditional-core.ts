@@ -25,12 +25,13 @@ import {
   absenceOf,
   applyChange,
   incrementProblem,
+  isTtlChange,
   type Outcome,
   type WriteOutcome,
 } from './change.ts';
 import { forgottenMessage } from './conditional-error.ts';
 import type { Phase, ReadPhase } from './conditional-phase.ts';
-import { requiresLiveValue, withdrawalOf } from './expire.ts';
+import { withdrawalOf } from './expire.ts';
 import { OwnBallots } from './own-ballots.ts';
 import type { Base, PrepareCore } from './prepare-core.ts';
 import { endsSoon, isBlockedByLease, presumedRunning, writeTimeOf } from './takeover.ts';
@@ -229,7 +230,10 @@ export class ConditionalCore {
       return this.#awaitLease(phase.unmet, current);
     // The read has already evaluated expiry.
     const base = { version: record?.version, record, hasFullValue: true };
-    if (applyChange(change, base, 0, undefined).kind !== 'unmet') return prepare;
+    // Another prepare could omit the value again, so `expire` retries a TTL change with the result of the read.
+    const mayApply =
+      !isTtlChange(change) && applyChange(change, base, 0, undefined).kind !== 'unmet';
+    if (mayApply) return prepare;
     if (change.kind === 'write') return { kind: 'done', result: { isApplied: false, current } };
     return { kind: 'failed', code: 'NOT_A_NUMBER', message: incrementProblem(record?.value) };
   }
@@ -245,7 +249,7 @@ export class ConditionalCore {
 
   #outcomeOn(base: Base): Outcome {
     const { change } = this.#request;
-    const atMs = requiresLiveValue(change) ? this.#clocks.trustedMs : this.#judgedAtMs;
+    const atMs = isTtlChange(change) ? this.#clocks.trustedMs : this.#judgedAtMs;
     return applyChange(change, base, atMs, this.#expireTimeMs);
   }
 
@@ -280,7 +284,7 @@ export class ConditionalCore {
     const isExpired = isPresent(base.record, this.#clocks.trustedMs) === false;
     // A TTL change must not revive an expired key. A tombstone takes its version, so that no other
     // proposer can complete it.
-    if (isExpired && requiresLiveValue(change)) return this.#accept(withdrawalOf(own));
+    if (isExpired && isTtlChange(change)) return this.#accept(withdrawalOf(own));
     // A client that got no response derives the attempt from the version that it expected, with that
     // version's clock as the write time. Such an attempt may never have been proposed.
     if (own.origin.madeAt <= own.version.clock) {

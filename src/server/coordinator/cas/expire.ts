@@ -1,15 +1,17 @@
 /**
- * Changes a TTL by reading the value and rewriting its stored bytes with compare-and-set.
+ * Changes a TTL by rewriting the stored bytes of the value in a conditional write.
  *
- * An expired value still matches its version, so the write also requires a live value, judged
- * immediately before each proposal. Reads do not see proposals: a proposal that was sent in time
- * but is committed after the old expiry time still takes effect.
+ * Compare-and-set on the version that was read would starve on a busy counter, because an increment would
+ * always come first. Like an increment, the write therefore takes its value from the record that it
+ * replaces. The read lets admission control count the value, and supplies a long one that a prepare omits.
+ *
+ * The write requires a live value, judged immediately before each proposal. Reads do not see proposals: a
+ * proposal that was sent in time but is committed after the old expiry time still takes effect.
  */
 import { Execution } from '../../../base/execution.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { reached } from '../../../base/rare-paths.ts';
 import type {
-  ConditionalChange,
   ConditionalRequest,
   ConditionalResult,
   ExpireRequest,
@@ -44,15 +46,15 @@ export async function expire(
       const { version, value } = current.record;
       const change = {
         kind: 'write',
-        condition: { kind: 'version', version },
-        requiresLiveValue: true,
+        condition: { kind: 'present' },
+        readVersion: version,
         value: { kind: value.kind, bytes: value.bytes },
         ttlMs,
       } as const;
       const write = () => keys.writeIf({ timeoutMs: leftMs, change, ...request });
       const result = await execution.run(write, ({ isApplied }) => isApplied);
       if (result.isApplied) return result;
-      reached('expire: key changes between read and write');
+      reached('expire: write is not applied');
       current = result.current;
     }
     return { isApplied: false, current };
@@ -63,11 +65,6 @@ export async function expire(
     const writeCode = code === 'READ_TIMEOUT' ? 'WRITE_TIMEOUT' : code;
     throw new QuorateError(writeCode, known, message, { cause });
   }
-}
-
-/** Whether a change must not be proposed once the value that it replaces has expired. */
-export function requiresLiveValue(change: ConditionalChange): boolean {
-  return change.kind === 'write' && change.requiresLiveValue === true;
 }
 
 /**

@@ -99,3 +99,34 @@ describe('an addition', () => {
     assert.equal(textIn(add(-1n, holding('9223372036854775807'))), '9223372036854775806');
   });
 });
+
+describe('a TTL change', () => {
+  const change = (readVersion: typeof version, base: Base, expireTimeMs?: number) =>
+    applyChange(
+      { kind: 'write', condition: { kind: 'present' }, value, readVersion },
+      base,
+      nowMs,
+      expireTimeMs,
+    );
+  const [older, newer] = [versionAt(0), versionAt(2)];
+  const omitted = { ...holding(''), hasFullValue: false };
+
+  it('keeps the bytes and the type of a newer value, but not its expiry time', () => {
+    const base = holding('7', 'json', nowMs + 1);
+    const kept = { kind: 'json', bytes: encodeText('7') };
+    for (const expiry of [{}, { expireTimeMs: nowMs + 9 }]) {
+      const outcome = change(older, base, expiry.expireTimeMs);
+      assert.deepEqual(outcome.kind === 'write' && outcome.value, { ...kept, ...expiry });
+    }
+  });
+
+  it('uses its own copy of an omitted value only for the version that it has read', () => {
+    assert.equal(textIn(change(version, omitted)), 'new');
+    assert.equal(change(older, omitted).kind, 'unmet');
+  });
+
+  it('does not apply to an expired value, or to an older one than it has read', () => {
+    assert.equal(change(older, holding('7', 'text', nowMs)).kind, 'unmet');
+    assert.equal(change(newer, holding('7')).kind, 'unmet');
+  });
+});
