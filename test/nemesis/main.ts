@@ -1,5 +1,6 @@
 /** The command line of `npm run nemesis`; see {@link help}. */
 import { parseArgs } from 'node:util';
+import { disableFastApiCalls } from '../../src/runtime/fast-api-calls.ts';
 import { busyFaultKinds } from './busy-faults.ts';
 import { calibrate } from './calibrate.ts';
 import { type FaultKind, faultKinds } from './faults.ts';
@@ -30,6 +31,8 @@ It ends with 1 if a promise was broken, a call was lost while only operators wer
 of the calls at QUORUM succeeded while a node was faulty. It also ends with 1 if a procedure failed or if, in a
 run of at least ${everyProcedureMinutes} minutes, a procedure never completed or a fault never took effect.
 `;
+
+disableFastApiCalls();
 
 const successPercentMin = 99.9;
 const { values } = parseArgs({

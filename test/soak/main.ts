@@ -1,6 +1,7 @@
 /** The command line of `npm run soak`. */
 import { parseArgs } from 'node:util';
 import { parseDuration } from '../../src/model/duration.ts';
+import { disableFastApiCalls } from '../../src/runtime/fast-api-calls.ts';
 import { freePorts } from '../support/processes.ts';
 import { Deployment, nodeNames } from './deployment.ts';
 import { SoakRun } from './soak-run.ts';
@@ -41,6 +42,7 @@ function readOptions(): { phaseMs: number; load: number; keep: boolean; help: bo
   }
 }
 
+disableFastApiCalls();
 const options = readOptions();
 if (options.help) process.stdout.write(help);
 else {
