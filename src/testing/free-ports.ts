@@ -16,7 +16,7 @@ export const host = '127.0.0.1';
 
 /** Browsers and `fetch` refuse to connect to some ports, the highest of which is 10,080. */
 const firstPort = 10_081;
-const portCount = 10_000;
+const portCount = 20_000 - firstPort;
 let offset = (process.pid * 61) % portCount;
 
 /** Reserves unused ports whose peer ports are also unused. */
