@@ -4,8 +4,9 @@ import { encodeText } from '../../../src/base/bytes.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { leaseDurationOf } from '../../../src/model/lease.ts';
 import { expire } from '../../../src/server/coordinator/cas/expire.ts';
+import type { ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
 import { connectClient } from '../../support/simulated-client.ts';
-import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 
 const by = 'replica0';
 const key = encodeText('k');
@@ -76,6 +77,52 @@ describe('Expire', () => {
       assert.equal(cluster.engine(node).parts.storage.proposals.count, 0);
   });
 
+  for (const ending of ['deleted', 'expired'] as const) {
+    it(`does not erase a put on a minority if the majority's older value is ${ending}`, async () => {
+      const { cluster, time, client, run } = await start();
+      const delay = (from: string, to: string, delayOf: (request: ReplicaRequest) => number) => {
+        const replica = cluster.engine(from).parts.replicas.clientOf(to);
+        const send = replica.send.bind(replica);
+        replica.send = (request, ...rest) => {
+          const delayMs = delayOf(request);
+          if (delayMs === 0) send(request, ...rest);
+          else time.at(time.nowMs + delayMs, () => send(request, ...rest));
+        };
+      };
+      await run(client.increment('k', 1, ending === 'expired' ? { ttlMs: 100 } : {}));
+      const [first, second, third] = cluster.names.map(
+        (node) => cluster.engine(node).parts.coordinator,
+      );
+      assert.ok(first && second && third);
+      const request = { key, level: 'QUORUM', isExplained: false, timeoutMs: 5_000 } as const;
+      const { version } = await run(client.getEntry('k'));
+      // Only replica0 stores the put, and only its first promise reaches the coordinator of the Expire.
+      for (const to of ['replica1', 'replica2'])
+        delay(by, to, ({ operation }) => (operation === 'store' ? 2_000 : 0));
+      delay('replica2', by, () => 2_000);
+      const put = first.write({ ...request, value: textValue('new') });
+      await time.advance(20);
+      const endMs = time.nowMs + 20;
+      for (const to of [by, 'replica1', 'replica2']) {
+        delay('replica1', to, ({ operation }) => {
+          const isFirstBallot = time.nowMs < endMs;
+          if (operation === 'accept') return isFirstBallot ? 300 : 0;
+          return to === (isFirstBallot ? 'replica2' : by) ? 2_000 : 0;
+        });
+      }
+      const expiring = second.expire({ ...request, ttlMs: 60_000 });
+      await time.advance(30);
+      // Either call preempts the first ballot.
+      if (ending === 'expired') await run(third.completePaxosRound(key));
+      else {
+        const other = await run(connectClient(cluster, { coordinator: 'replica2' }));
+        assert.equal((await run(other.delete('k', { ifVersion: version }))).applied, true);
+      }
+      const [{ isApplied }] = await run(Promise.all([expiring, put]));
+      assert.deepEqual([isApplied, await run(client.get('k'))], [true, 'new']);
+    });
+  }
+
   it('with an unknown outcome cannot revive a key after an unconditional delete', async () => {
     const { cluster, time, client, run, expireAround } = await start();
     const other = await run(connectClient(cluster, { coordinator: 'replica1' }));
@@ -128,13 +175,11 @@ describe('Expire', () => {
     });
   }
 
-  it('keeps a long value that a concurrent put has stored only on other replicas', async () => {
-    const { cluster, client, run, expireAround } = await start();
-    const other = await run(connectClient(cluster, { coordinator: 'replica1' }));
+  it('keeps a long value that replaces a counter after the read', async () => {
+    const { client, run, expireAround } = await start();
     const value = 'x'.repeat(5_000);
-    await run(client.put('k', 'old'));
-    cluster.disk(by).fileSystem.slownessMs = 500;
-    assert.equal((await expireAround(() => other.put('k', value))).isApplied, true);
+    await run(client.increment('k'));
+    assert.equal((await expireAround(() => client.put('k', value))).isApplied, true);
     assert.equal(await run(client.get('k')), value);
     assert.ok(Number(await run(client.ttl('k'))) <= 60_000);
   });

@@ -145,9 +145,10 @@ function problemOfChange(
     if (!value || !base?.value) return undefined;
     return problemOfVerdict(call, base, value.expireTimeMs === base.value.expireTimeMs);
   }
-  const { condition, ttlMs, value } = change;
+  const { condition, isTtlChange, ttlMs, value } = change;
   const ofTtl = value?.expireTimeMs === undefined ? problemOfTtl(call, version, ttlMs) : undefined;
-  if (condition.kind === 'present') return ofTtl ?? problemOfVerdict(call, base, true);
+  if (isTtlChange || condition.kind === 'present')
+    return ofTtl ?? problemOfVerdict(call, base, true);
   // The replicas time a lease, which is a conditional write, on their monotonic clocks.
   const isAbsent = condition.kind === 'absent' && base?.origin === undefined;
   return ofTtl ?? (isAbsent ? problemOfVerdict(call, base, false) : undefined);

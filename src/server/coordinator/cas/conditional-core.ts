@@ -13,7 +13,6 @@
 
 import { assert } from '../../../base/assert.ts';
 import { reached } from '../../../base/rare-paths.ts';
-import { isPresent } from '../../../model/condition.ts';
 import type { ConditionalRequest, Explanation, ReadResult } from '../../../model/request.ts';
 import { compareVersions, laterClock, versionAfter } from '../../../model/version.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
@@ -25,13 +24,12 @@ import {
   absenceOf,
   applyChange,
   incrementProblem,
-  isTtlChange,
   type Outcome,
   type WriteOutcome,
 } from './change.ts';
 import { forgottenMessage } from './conditional-error.ts';
 import type { Phase, ReadPhase } from './conditional-phase.ts';
-import { withdrawalOf } from './expire.ts';
+import { isTtlChange, withdrawalOf } from './expire.ts';
 import { OwnBallots } from './own-ballots.ts';
 import type { Base, PrepareCore } from './prepare-core.ts';
 import { endsSoon, isBlockedByLease, presumedRunning, writeTimeOf } from './takeover.ts';
@@ -84,6 +82,8 @@ export class ConditionalCore {
   /** The record that this request has proposed and that may still take effect. */
   #own: VersionedValue | undefined;
   #ownBallots = new OwnBallots();
+  /** The expiry time of the record that `#own` replaces. */
+  #baseExpireTimeMs: number | undefined;
   /** The last base whose large value a promise omitted. It may be the request's own record. */
   #abridged: VersionedValue | undefined;
   #forcesPromise: boolean;
@@ -230,10 +230,7 @@ export class ConditionalCore {
       return this.#awaitLease(phase.unmet, current);
     // The read has already evaluated expiry.
     const base = { version: record?.version, record, hasFullValue: true };
-    // Another prepare could omit the value again, so `expire` retries a TTL change with the result of the read.
-    const mayApply =
-      !isTtlChange(change) && applyChange(change, base, 0, undefined).kind !== 'unmet';
-    if (mayApply) return prepare;
+    if (applyChange(change, base, 0, undefined).kind !== 'unmet') return prepare;
     if (change.kind === 'write') return { kind: 'done', result: { isApplied: false, current } };
     return { kind: 'failed', code: 'NOT_A_NUMBER', message: incrementProblem(record?.value) };
   }
@@ -261,6 +258,7 @@ export class ConditionalCore {
     const origin = { madeAt: made, requestId: this.#request.requestId, keyAbsentSince };
     const record = { version: versionAfter(base.version), value, origin };
     this.#own = raiseRecord(record, this.#clocks.versionBaseline);
+    this.#baseExpireTimeMs = base.record?.value?.expireTimeMs;
     this.#ownBallots = new OwnBallots();
     return this.#accept(this.#own);
   }
@@ -281,9 +279,10 @@ export class ConditionalCore {
     if (own?.origin === undefined) return prepare;
     // A stored record was chosen, so every later majority reports it, or a successor, as a record or proposal.
     assert(own !== this.#abridged, 'a record is never proposed without its value');
-    const isExpired = isPresent(base.record, this.#clocks.trustedMs) === false;
     // A TTL change must not revive an expired key. A tombstone takes its version, so that no other
-    // proposer can complete it.
+    // proposer can complete it. `base` cannot decide this: if the attempt replaces a put that has reached
+    // only a minority, `base` may be an older record, and the tombstone would erase the put.
+    const isExpired = (this.#baseExpireTimeMs ?? Infinity) <= (this.#clocks.trustedMs ?? 0);
     if (isExpired && isTtlChange(change)) return this.#accept(withdrawalOf(own));
     // A client that got no response derives the attempt from the version that it expected, with that
     // version's clock as the write time. Such an attempt may never have been proposed.

@@ -1,24 +1,26 @@
 /**
- * Changes a TTL by rewriting the stored bytes of the value in a conditional write.
+ * Changes a TTL by reading the value and rewriting its stored bytes with compare-and-set.
  *
- * Compare-and-set on the version that was read would starve on a busy counter, because an increment would
- * always come first. Like an increment, the write therefore takes its value from the record that it
- * replaces. The read lets admission control count the value, and supplies a long one that a prepare omits.
+ * That alone would starve on a busy counter, because an increment would always come first. If the value is
+ * short and comes from a conditional write, the write therefore requires only that the key is present, and
+ * takes the value from the record that it replaces, as an increment does.
  *
- * The write requires a live value, judged immediately before each proposal. Reads do not see proposals: a
- * proposal that was sent in time but is committed after the old expiry time still takes effect.
+ * An expired value still matches its version, so the write also requires a live value, judged
+ * immediately before each proposal. Reads do not see proposals: a proposal that was sent in time
+ * but is committed after the old expiry time still takes effect.
  */
 import { Execution } from '../../../base/execution.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { reached } from '../../../base/rare-paths.ts';
 import type {
+  ConditionalChange,
   ConditionalRequest,
   ConditionalResult,
   ExpireRequest,
   ReadRequest,
   ReadResult,
 } from '../../../model/request.ts';
-import type { VersionedValue } from '../../../model/versioned-value.ts';
+import { shortValueBytesMax, type VersionedValue } from '../../../model/versioned-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 
 interface Keys {
@@ -44,17 +46,19 @@ export async function expire(
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0) throw new QuorateError('WRITE_TIMEOUT');
       const { version, value } = current.record;
-      const change = {
+      // After a restore, plain versions can share a successor, so a write on one must name its version.
+      const mayBeCounter = version.number !== undefined && value.bytes.length <= shortValueBytesMax;
+      const change: ConditionalChange = {
         kind: 'write',
-        condition: { kind: 'present' },
-        readVersion: version,
+        condition: mayBeCounter ? { kind: 'present' } : { kind: 'version', version },
+        isTtlChange: true,
         value: { kind: value.kind, bytes: value.bytes },
         ttlMs,
-      } as const;
+      };
       const write = () => keys.writeIf({ timeoutMs: leftMs, change, ...request });
       const result = await execution.run(write, ({ isApplied }) => isApplied);
       if (result.isApplied) return result;
-      reached('expire: write is not applied');
+      reached('expire: key changes between read and write');
       current = result.current;
     }
     return { isApplied: false, current };
@@ -65,6 +69,11 @@ export async function expire(
     const writeCode = code === 'READ_TIMEOUT' ? 'WRITE_TIMEOUT' : code;
     throw new QuorateError(writeCode, known, message, { cause });
   }
+}
+
+/** Whether a change is the write of an `Expire`. */
+export function isTtlChange(change: ConditionalChange): boolean {
+  return change.kind === 'write' && change.isTtlChange === true;
 }
 
 /**

@@ -6,10 +6,7 @@ import type { CoordinatorContext } from '../plan/context.ts';
 import { trustedTimeMs } from '../plan/expiry.ts';
 import type { Base } from './prepare-core.ts';
 
-/**
- * Returns the local record if this node is an acceptor and that record is at least as new as `cached`,
- * which omits a long value.
- */
+/** Returns the local record if this node is an acceptor and holds a newer one than `cached`. */
 export function newestLocalBase(
   context: CoordinatorContext,
   acceptors: readonly string[],
@@ -17,7 +14,7 @@ export function newestLocalBase(
   cached: Base,
 ): Base {
   const local = acceptors.includes(context.node) ? readLocally(context, key) : undefined;
-  return local && compareVersions(local.version, cached.version) >= 0 ? local : cached;
+  return local && compareVersions(local.version, cached.version) > 0 ? local : cached;
 }
 
 /**

@@ -100,33 +100,26 @@ describe('an addition', () => {
   });
 });
 
-describe('a TTL change', () => {
-  const change = (readVersion: typeof version, base: Base, expireTimeMs?: number) =>
-    applyChange(
-      { kind: 'write', condition: { kind: 'present' }, value, readVersion },
-      base,
-      nowMs,
-      expireTimeMs,
-    );
-  const [older, newer] = [versionAt(0), versionAt(2)];
-  const omitted = { ...holding(''), hasFullValue: false };
+describe('a TTL change that requires only a present key', () => {
+  const change = {
+    kind: 'write',
+    condition: { kind: 'present' },
+    value,
+    isTtlChange: true,
+  } as const;
 
-  it('keeps the bytes and the type of a newer value, but not its expiry time', () => {
+  it('keeps the bytes and the type of its base, but not the expiry time', () => {
     const base = holding('7', 'json', nowMs + 1);
     const kept = { kind: 'json', bytes: encodeText('7') };
     for (const expiry of [{}, { expireTimeMs: nowMs + 9 }]) {
-      const outcome = change(older, base, expiry.expireTimeMs);
+      const outcome = applyChange(change, base, nowMs, expiry.expireTimeMs);
       assert.deepEqual(outcome.kind === 'write' && outcome.value, { ...kept, ...expiry });
     }
   });
 
-  it('uses its own copy of an omitted value only for the version that it has read', () => {
-    assert.equal(textIn(change(version, omitted)), 'new');
-    assert.equal(change(older, omitted).kind, 'unmet');
-  });
-
-  it('does not apply to an expired value, or to an older one than it has read', () => {
-    assert.equal(change(older, holding('7', 'text', nowMs)).kind, 'unmet');
-    assert.equal(change(newer, holding('7')).kind, 'unmet');
+  it('fails on a value that is absent, expired, long or omitted', () => {
+    const [expired, long] = [holding('7', 'text', nowMs), holding('x'.repeat(1_025))];
+    for (const base of [nothing, expired, long, { ...holding(''), hasFullValue: false }])
+      assert.equal(applyChange(change, base, nowMs, undefined).kind, 'unmet');
   });
 });
