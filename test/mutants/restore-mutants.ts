@@ -29,6 +29,20 @@ export const restoreScenarioMutants: readonly ScenarioMutant[] = [
     isRare: true,
   },
   {
+    name: 'denies a preempted CAS on a restored version without proof',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/conditional-core.js',
+        find: 'if (expectsStaleVersion(change, base.version, this.#clocks.versionBaseline))',
+        replace: `if (expectsStaleVersion(change, base.version, this.#clocks.versionBaseline))
+          return this.#evaluate(base);
+          if (false)`,
+      },
+    ],
+    test: ['test/scenarios/backup/restored-versions.slow.test.js', 'never deny a preempted CAS'],
+    isRare: true,
+  },
+  {
     name: 'rejects the rest of a restore after a GC round',
     edits: [
       {

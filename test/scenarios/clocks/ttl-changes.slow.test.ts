@@ -4,7 +4,7 @@ import { encodeText } from '../../../src/base/bytes.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { leaseDurationOf } from '../../../src/model/lease.ts';
 import { expire } from '../../../src/server/coordinator/cas/expire.ts';
-import type { ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
+import { delayRequests } from '../../support/network/delay-requests.ts';
 import { connectClient } from '../../support/simulated-client.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 
@@ -80,15 +80,6 @@ describe('Expire', () => {
   for (const ending of ['deleted', 'expired'] as const) {
     it(`does not erase a put on a minority if the majority's older value is ${ending}`, async () => {
       const { cluster, time, client, run } = await start();
-      const delay = (from: string, to: string, delayOf: (request: ReplicaRequest) => number) => {
-        const replica = cluster.engine(from).parts.replicas.clientOf(to);
-        const send = replica.send.bind(replica);
-        replica.send = (request, ...rest) => {
-          const delayMs = delayOf(request);
-          if (delayMs === 0) send(request, ...rest);
-          else time.at(time.nowMs + delayMs, () => send(request, ...rest));
-        };
-      };
       await run(client.increment('k', 1, ending === 'expired' ? { ttlMs: 100 } : {}));
       const [first, second, third] = cluster.names.map(
         (node) => cluster.engine(node).parts.coordinator,
@@ -98,13 +89,13 @@ describe('Expire', () => {
       const { version } = await run(client.getEntry('k'));
       // Only replica0 stores the put, and only its first promise reaches the coordinator of the Expire.
       for (const to of ['replica1', 'replica2'])
-        delay(by, to, ({ operation }) => (operation === 'store' ? 2_000 : 0));
-      delay('replica2', by, () => 2_000);
+        delayRequests(cluster, by, to, ({ operation }) => (operation === 'store' ? 2_000 : 0));
+      delayRequests(cluster, 'replica2', by, () => 2_000);
       const put = first.write({ ...request, value: textValue('new') });
       await time.advance(20);
       const endMs = time.nowMs + 20;
       for (const to of [by, 'replica1', 'replica2']) {
-        delay('replica1', to, ({ operation }) => {
+        delayRequests(cluster, 'replica1', to, ({ operation }) => {
           const isFirstBallot = time.nowMs < endMs;
           if (operation === 'accept') return isFirstBallot ? 300 : 0;
           return to === (isFirstBallot ? 'replica2' : by) ? 2_000 : 0;
@@ -208,6 +199,30 @@ describe('Expire', () => {
     cluster.network.delayMs = () => 1_000;
     const call = run(client.expire('k', 1_000, { timeoutMs: 600 }));
     await assert.rejects(call, { code: 'WRITE_TIMEOUT', mayHaveApplied: false });
+  });
+
+  it('does not end a lock if it is preempted while the clocks step forward', async () => {
+    const { cluster, time, client, run } = await start();
+    const take = (holder: string) =>
+      run(client.put('lock:a', holder, { ifAbsent: true, ttlMs: 30_000 }));
+    await take('first');
+    await time.advance(50);
+    const endMs = time.nowMs + 1_000;
+    for (const to of cluster.names) {
+      delayRequests(cluster, 'replica1', to, ({ operation }) =>
+        operation === 'accept' ? Math.max(0, endMs - time.nowMs) : 0,
+      );
+    }
+    const lock = encodeText('lock:a');
+    const request = { key: lock, level: 'QUORUM', isExplained: false, timeoutMs: 5_000 } as const;
+    const renewal = cluster
+      .engine('replica1')
+      .parts.coordinator.expire({ ...request, ttlMs: 40_000 });
+    await time.advance(30);
+    await run(cluster.engine('replica2').parts.coordinator.completePaxosRound(lock));
+    time.wallOffsetMs += 60_000;
+    await run(Promise.all([renewal, time.sleep(3_000)]));
+    assert.equal((await take('second')).applied, false);
   });
 
   it('forces the release of a lock', async () => {

@@ -57,7 +57,7 @@ export class ExportAudit {
     });
     node.before(coordinator, 'writeIf', (request) => {
       const { change } = request;
-      const isValueKnown = change.kind === 'write' && !change.isTtlChange;
+      const isValueKnown = change.kind === 'write' && !change.readVersion;
       const write = isValueKnown ? writeOf(change.value, change.ttlMs) : anyWrite;
       return this.#record(node, request, write, reportOf);
     });

@@ -145,9 +145,9 @@ function problemOfChange(
     if (!value || !base?.value) return undefined;
     return problemOfVerdict(call, base, value.expireTimeMs === base.value.expireTimeMs);
   }
-  const { condition, isTtlChange, ttlMs, value } = change;
+  const { condition, readVersion, ttlMs, value } = change;
   const ofTtl = value?.expireTimeMs === undefined ? problemOfTtl(call, version, ttlMs) : undefined;
-  if (isTtlChange || condition.kind === 'present')
+  if (readVersion || condition.kind === 'present')
     return ofTtl ?? problemOfVerdict(call, base, true);
   // The replicas time a lease, which is a conditional write, on their monotonic clocks.
   const isAbsent = condition.kind === 'absent' && base?.origin === undefined;

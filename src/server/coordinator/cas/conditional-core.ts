@@ -13,6 +13,7 @@
 
 import { assert } from '../../../base/assert.ts';
 import { reached } from '../../../base/rare-paths.ts';
+import { isLeaseKey } from '../../../model/lease.ts';
 import type { ConditionalRequest, Explanation, ReadResult } from '../../../model/request.ts';
 import { compareVersions, laterClock, versionAfter } from '../../../model/version.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
@@ -272,18 +273,19 @@ export class ConditionalCore {
 
   /** Proposes the record of the earlier attempt again. */
   #repropose(base: Base): Phase {
-    const { change } = this.#request;
-    if (expectsStaleVersion(change, base.version, this.#clocks.versionBaseline))
-      return this.#evaluate(base);
+    const { change, key } = this.#request;
+    // The attempt must not be repeated, but a replica that has not replied may hold it and complete it.
+    if (expectsStaleVersion(change, base.version, this.#clocks.versionBaseline)) return forgotten;
     const own = this.#own;
     if (own?.origin === undefined) return prepare;
     // A stored record was chosen, so every later majority reports it, or a successor, as a record or proposal.
     assert(own !== this.#abridged, 'a record is never proposed without its value');
-    // A TTL change must not revive an expired key. A tombstone takes its version, so that no other
-    // proposer can complete it. `base` cannot decide this: if the attempt replaces a put that has reached
-    // only a minority, `base` may be an older record, and the tombstone would erase the put.
+    // Judge by the record that the attempt replaces. If that is a put on a minority, `base` may be older.
     const isExpired = (this.#baseExpireTimeMs ?? Infinity) <= (this.#clocks.trustedMs ?? 0);
-    if (isExpired && isTtlChange(change)) return this.#accept(withdrawalOf(own));
+    // A TTL change must not revive an expired key. A tombstone takes its version, so that no other
+    // proposer can complete it. A lease is exempt, because the wall clock alone must never end it.
+    if (isExpired && isTtlChange(change) && !isLeaseKey(key))
+      return this.#accept(withdrawalOf(own));
     // A client that got no response derives the attempt from the version that it expected, with that
     // version's clock as the write time. Such an attempt may never have been proposed.
     if (own.origin.madeAt <= own.version.clock) {

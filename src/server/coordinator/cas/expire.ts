@@ -46,12 +46,13 @@ export async function expire(
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0) throw new QuorateError('WRITE_TIMEOUT');
       const { version, value } = current.record;
-      // After a restore, plain versions can share a successor, so a write on one must name its version.
+      // Only conditional writes have a number. Restored versions have none and share one successor, so a
+      // write on them must name the version that it replaces.
       const mayBeCounter = version.number !== undefined && value.bytes.length <= shortValueBytesMax;
       const change: ConditionalChange = {
         kind: 'write',
         condition: mayBeCounter ? { kind: 'present' } : { kind: 'version', version },
-        isTtlChange: true,
+        readVersion: version,
         value: { kind: value.kind, bytes: value.bytes },
         ttlMs,
       };
@@ -73,7 +74,7 @@ export async function expire(
 
 /** Whether a change is the write of an `Expire`. */
 export function isTtlChange(change: ConditionalChange): boolean {
-  return change.kind === 'write' && change.isTtlChange === true;
+  return change.kind === 'write' && change.readVersion !== undefined;
 }
 
 /**

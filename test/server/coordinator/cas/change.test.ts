@@ -105,7 +105,7 @@ describe('a TTL change that requires only a present key', () => {
     kind: 'write',
     condition: { kind: 'present' },
     value,
-    isTtlChange: true,
+    readVersion: version,
   } as const;
 
   it('keeps the bytes and the type of its base, but not the expiry time', () => {
@@ -115,6 +115,11 @@ describe('a TTL change that requires only a present key', () => {
       const outcome = applyChange(change, base, nowMs, expiry.expireTimeMs);
       assert.deepEqual(outcome.kind === 'write' && outcome.value, { ...kept, ...expiry });
     }
+  });
+
+  it('fails on an older base than it has read', () => {
+    const later = { ...change, readVersion: versionAt(2) };
+    assert.equal(applyChange(later, holding('7'), nowMs, undefined).kind, 'unmet');
   });
 
   it('fails on a value that is absent, expired, long or omitted', () => {
