@@ -45,7 +45,7 @@ export const expireScenarioMutants: readonly ScenarioMutant[] = [
   },
   {
     name: 'withdraws the TTL change of a lease by the wall clock',
-    edits: [{ file: core, find: '!isLeaseKey(key)', replace: 'true' }],
+    edits: [{ file: core, find: '!base.isLeaseRunning', replace: 'true' }],
     test: [scenarios, 'does not end a lock'],
     isRare: true,
   },

@@ -13,7 +13,6 @@
 
 import { assert } from '../../../base/assert.ts';
 import { reached } from '../../../base/rare-paths.ts';
-import { isLeaseKey } from '../../../model/lease.ts';
 import type { ConditionalRequest, Explanation, ReadResult } from '../../../model/request.ts';
 import { compareVersions, laterClock, versionAfter } from '../../../model/version.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
@@ -273,7 +272,7 @@ export class ConditionalCore {
 
   /** Proposes the record of the earlier attempt again. */
   #repropose(base: Base): Phase {
-    const { change, key } = this.#request;
+    const { change } = this.#request;
     // The attempt must not be repeated, but a replica that has not replied may hold it and complete it.
     if (expectsStaleVersion(change, base.version, this.#clocks.versionBaseline)) return forgotten;
     const own = this.#own;
@@ -283,8 +282,8 @@ export class ConditionalCore {
     // Judge by the record that the attempt replaces. If that is a put on a minority, `base` may be older.
     const isExpired = (this.#baseExpireTimeMs ?? Infinity) <= (this.#clocks.trustedMs ?? 0);
     // A TTL change must not revive an expired key. A tombstone takes its version, so that no other
-    // proposer can complete it. A lease is exempt, because the wall clock alone must never end it.
-    if (isExpired && isTtlChange(change) && !isLeaseKey(key))
+    // proposer can complete it. A running lease is exempt, because the wall clock must not end it.
+    if (isExpired && isTtlChange(change) && !base.isLeaseRunning)
       return this.#accept(withdrawalOf(own));
     // A client that got no response derives the attempt from the version that it expected, with that
     // version's clock as the write time. Such an attempt may never have been proposed.

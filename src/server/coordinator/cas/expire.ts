@@ -6,7 +6,7 @@
  * takes the value from the record that it replaces, as an increment does.
  *
  * An expired value still matches its version, so the write also requires a live value, judged
- * immediately before each proposal. Reads do not see proposals: a proposal that was sent in time
+ * immediately before the proposal. Reads do not see proposals: a proposal that was sent in time
  * but is committed after the old expiry time still takes effect.
  */
 import { Execution } from '../../../base/execution.ts';
