@@ -8,6 +8,7 @@
  */
 import { bytesToMapKey, formatHex } from '../../../src/base/bytes.ts';
 import { requestLifeMsMax } from '../../../src/base/limits.ts';
+import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { isLinearizable } from '../../../src/model/consistency-level.ts';
 import type { ReadRequest } from '../../../src/model/request.ts';
 import type { Ring } from '../../../src/model/ring.ts';
@@ -169,7 +170,14 @@ export class RuleAudit {
     const ring = context.ring.current;
     const token = ring.partitioner.tokenOf(key);
     if (!ring.holds(context.node, token)) return;
-    const version = visibleVersion(parts.storage, key, parts.gcThresholds.gcThresholdOf(token));
+    let version: Version | undefined;
+    try {
+      version = visibleVersion(parts.storage, key, parts.gcThresholds.gcThresholdOf(token));
+    } catch (error: unknown) {
+      // A corrupt key is not served. This runs inside a storage write, which an error would never let end.
+      if (QuorateError.from(error).code === 'RECORD_DAMAGED') return;
+      throw error;
+    }
     const rules = this.#findings.rulesOf(key);
     this.#report(key, rules.stalenessOf(context.node, this.#copyOf(key), version));
   }
