@@ -86,7 +86,8 @@ function http2(origin: string): Send {
   let watches = 0;
   return async ({ method, path, headers, body }) => {
     // Leaving a watch resets its stream, and Node.js closes a session after a burst of 1,000 resets.
-    if (path.startsWith('/v1/watch') && ++watches % 500 === 0) session?.close();
+    // The old session stays open, because closing it would refuse the requests that it has yet to send.
+    if (path.startsWith('/v1/watch') && ++watches % 500 === 0) session = undefined;
     if (session === undefined || session.closed) session = connect(origin);
     const allHeaders = { ':method': method, ':path': path, ...headers };
     const stream = session.request(allHeaders, { endStream: body === undefined });
