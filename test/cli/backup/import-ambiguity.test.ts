@@ -120,6 +120,7 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
     [{ delimiter: ',' }, { a: '1', b: 'id|name|value', c: 'S|M|L' }],
   ],
   ['in', 'a|1\nb|"name|value"\nc|"x|y"\n'],
+  ['in', 'a\t"5"" disk"\n', [tsv, { a: '5" disk' }], [unquoted, { a: '"5"" disk"' }]],
   ['in.csv', 'sku,cols,note\n1,id|name|value|size,x\n2,a|S|M|L,y\n'],
   ['in.csv', 'sku,cols,note\n1,id|name|value|size,x\n\n'],
   ['in.csv', 'a,"x\nname|value\ny|z",note\n'],

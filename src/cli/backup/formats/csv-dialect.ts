@@ -80,19 +80,23 @@ async function detectDialect(
   plain: Survey,
 ): Promise<CsvDialect> {
   if (await isQuoted(input, layout, plain)) return 'quoted';
-  // `quorate list -o raw` has no header, and escapes control characters but not backslashes.
-  const line =
-    plain.escapeLine ?? (layout.header || layout.delimiter !== '\t' ? undefined : plain.listLine);
+  const line = plain.escapeLine ?? (mayBeRawList(layout) ? plain.listLine : undefined);
   if (line === undefined) return 'unquoted';
   throw new UnreadableInput(
     `line ${line} may have escapes; use --format escaped${layout.delimiter === '\t' ? '' : ' with --delimiter'} to decode them, as jq and databases write them, or --format unquoted to keep the text unchanged; to copy keys from Quorate, use list -o json`,
   );
 }
 
+/** `quorate list -o raw` has no header. It escapes control characters, but not backslashes or quotes. */
+function mayBeRawList({ header, delimiter }: CsvLayout): boolean {
+  return !header && delimiter === '\t';
+}
+
 async function isQuoted(input: ImportInput, layout: CsvLayout, plain: Survey): Promise<boolean> {
   if (plain.quoteLine === undefined) return false;
   const { fits, mergedLine } = await survey(input, layout, strict);
-  if (fits && (!plain.fits || (plain.hasDoubledQuote && !mergedLine))) return true;
+  const showsQuoting = plain.hasDoubledQuote && !mergedLine && !mayBeRawList(layout);
+  if (fits && (!plain.fits || showsQuoting)) return true;
   if (fits && !plain.hasQuotedPair && !mergedLine) return false;
   if (!fits && plain.fits && !plain.hasQuotedPair) {
     // A writer may quote only the cells that span lines, and leave other quotes as they are.
@@ -138,7 +142,7 @@ class Survey {
   startsQuoted: boolean | undefined;
   /** Whether a key or a value starts with a quote. */
   hasQuotedPair = false;
-  /** Whether a quoted key or value has `""` inside, which only a writer of quoted cells produces. */
+  /** Whether a quoted key or value has `""` inside, as a writer of quoted cells produces. */
   hasDoubledQuote = false;
   /** Whether a cell spans lines. */
   hasLineBreak = false;
