@@ -231,7 +231,8 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   ['in', 'key\tvalue\na\t"x\ny"\nb\t5" disk\n', [tsv, { a: 'x\ny', b: '5" disk' }]],
   ['in.tsv', 'a\tx\\ty\n', [{ format: 'escaped' }, { a: 'x\ty' }], [unquoted, { a: 'x\\ty' }]],
   ['in', 'HOSTS=a,b\n', [env, { HOSTS: 'a,b' }], [csv, { 'HOSTS=a': 'b' }]],
-  ['in', `${longKey}  a.  b\n`, [{ format: 'list' }, { [longKey]: 'a.  b' }]],
+  ['in', `${longKey}  a. b\n`, [{ format: 'list' }, { [longKey]: 'a. b' }]],
+  ['in', `${'k'.padEnd(26)}a.  b\n`, [{ format: 'list' }, { k: 'a.  b' }]],
   ['in.env', 'A=1\nB="C:\\temp"\n', [env, { A: '1', B: 'C:\\temp' }]],
   ['in.env', 'A=1\nB=$\x7bA}/x\n', [env, { A: '1', B: '$\x7bA}/x' }]],
   ['in.env', "A='C:\\'\nB=5'\n", [env, { A: "C:\\'\nB=5" }]],
@@ -309,6 +310,12 @@ describe('an import', () => {
     const { entries, code, messages } = await read('in', 'a,1\nb,2\nname,value\nc,3\n', options);
     assert.deepEqual([entries.length, code], [0, 4]);
     assert.match(messages, /remove the rows above the header/);
+  });
+
+  it('rejects a row of a list whose long key may end at either of two gaps', async () => {
+    const { entries, code, messages } = await read('in', `${longKey}  a.  b\n`, { format: 'list' });
+    assert.deepEqual([entries.length, code], [0, 4]);
+    assert.match(messages, /may include two spaces \(use list -o json\)/);
   });
 
   it('rejects a repeated header and the rule of a table', async () => {

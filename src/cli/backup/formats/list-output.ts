@@ -34,6 +34,9 @@ function readRow(bytes: Buffer): ImportedEntry | string {
   if (padded === undefined || text === undefined) return 'it is not a key and a value';
   const key = raw === null ? padded.trimEnd() : padded;
   if (raw === null && text === '(absent)') return 'it may be an absent key (use -o json)';
+  // Only padding shows where a key ends, and a key that fills its column has none.
+  if (raw === null && key === padded && text.includes('  '))
+    return 'its key may include two spaces (use list -o json)';
   if (!alteredValue.test(`${key}\t${text}`)) return newEntry(key, { kind: 'text', text });
   return 'list may have escaped or shortened it (use list -o json, or --format unquoted to import it literally)';
 }
