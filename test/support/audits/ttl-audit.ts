@@ -22,9 +22,11 @@ interface Call {
   readonly key: AuditedKey;
   readonly startMs: number;
   readonly endMs: number;
+  /** How far that clock has drifted from the monotonic one during the call. */
+  readonly driftMs: number;
 }
 
-/** Covers rounding and drift. */
+/** Covers rounding. */
 const toleranceMs = 2;
 
 export class TtlAudit {
@@ -95,7 +97,8 @@ function check<Result>(
   const { host } = node;
   const [key, startMs, steps] = [node.keyOf(bytes), host.realtimeMs(), host.clockSteps];
   return node.onFulfilled((result: Result) => {
-    const call = { key, startMs, endMs: host.realtimeMs() };
+    const endMs = host.realtimeMs();
+    const call = { key, startMs, endMs, driftMs: Math.abs(host.drift) * (endMs - startMs) };
     if (host.clockSteps === steps) node.report(problemOf(call, result), key);
   });
 }
@@ -117,7 +120,8 @@ function problemOfVerdict(call: Call, record: VersionedValue | undefined, isLive
   if (record?.value === undefined) return undefined;
   const { expireTimeMs = Infinity } = record.value;
   const errorMs = isLive ? call.startMs - expireTimeMs : expireTimeMs - call.endMs;
-  if (errorMs <= toleranceMs) return undefined;
+  // A read derives the time of its query from the monotonic time that has passed since.
+  if (errorMs <= toleranceMs + call.driftMs) return undefined;
   const verdict = isLive ? 'live after' : 'expired before';
   return `finds ${formatVersion(record.version)} ${verdict} its expiry time`;
 }
