@@ -8,7 +8,6 @@
  */
 import { bytesToMapKey, formatHex } from '../../../src/base/bytes.ts';
 import { requestLifeMsMax } from '../../../src/base/limits.ts';
-import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { isLinearizable } from '../../../src/model/consistency-level.ts';
 import type { ReadRequest } from '../../../src/model/request.ts';
 import type { Ring } from '../../../src/model/ring.ts';
@@ -19,7 +18,10 @@ import type {
   ReplicaReply,
   ReplicaRequest,
 } from '../../../src/server/protocol/replica-messages.ts';
-import { versionUnlessCorrupt } from '../../../src/server/replica/replica-reads.ts';
+import {
+  isCorruptionError,
+  versionUnlessCorrupt,
+} from '../../../src/server/replica/replica-reads.ts';
 import type { Doubt } from '../../../src/server/storage/records/proposals.ts';
 import { visibleVersion } from '../../../src/server/storage/records/visible-version.ts';
 import type { IsQuorum } from '../../checkers/paxos-rules.ts';
@@ -175,7 +177,7 @@ export class RuleAudit {
       version = visibleVersion(parts.storage, key, parts.gcThresholds.gcThresholdOf(token));
     } catch (error: unknown) {
       // A corrupt key is not served. This runs inside a storage write, which an error would never let end.
-      if (QuorateError.from(error).code === 'RECORD_DAMAGED') return;
+      if (isCorruptionError(error)) return;
       throw error;
     }
     const rules = this.#findings.rulesOf(key);
