@@ -23,6 +23,7 @@ const long = 'x'.repeat(60_000);
 const consul = { key: 'a', flags: 0, value: Buffer.from(long).toString('base64') };
 
 const unambiguous: readonly (readonly [name: string, text: string, values: Values])[] = [
+  ['in', `A='["a",\n"b",\n"c"]'\n`, { A: '["a",\n"b",\n"c"]' }],
   ['in', 'cache:eviction,ttl\n', { 'cache:eviction': 'ttl' }],
   ['in', 'theme,dark\nsize,10\n', { theme: 'dark', size: '10' }],
   ['in', 'Settings,\nOur shop,\n# saved, by Ada\n\nkey,value\na,1\n', { a: '1' }],
@@ -230,6 +231,8 @@ const ambiguous: readonly (readonly [string, string, ...(readonly [Options, Valu
   ['in.tsv', 'a\t"x"\n', [tsv, { a: 'x' }], [unquoted, { a: '"x"' }]],
   ['in', 'key\tvalue\na\t"x\ny"\nb\t5" disk\n', [tsv, { a: 'x\ny', b: '5" disk' }]],
   ['in.tsv', 'a\tx\\ty\n', [{ format: 'escaped' }, { a: 'x\ty' }], [unquoted, { a: 'x\\ty' }]],
+  ['in', 'a=b;1\n"""c";""""\n', [csv, { 'a=b': '1', '"c': '"' }]],
+  ['in', '#""|"\n'],
   ['in', 'HOSTS=a,b\n', [env, { HOSTS: 'a,b' }], [csv, { 'HOSTS=a': 'b' }]],
   ['in', `${longKey}  a. b\n`, [{ format: 'list' }, { [longKey]: 'a. b' }]],
   ['in', `${'k'.padEnd(26)}a.  b\n`, [{ format: 'list' }, { k: 'a.  b' }]],

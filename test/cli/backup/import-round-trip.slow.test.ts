@@ -128,7 +128,8 @@ const values = fc.oneof(
   textOf([...words, ...punctuation, '\t', '\n', 'hex:00'], 0),
 );
 
-const runs = 40;
+/** The lowest acceptance rate is about 40%. With fewer runs, chance takes it below the minimum. */
+const runs = 100;
 const folder = temporaryFolder();
 after(() => folder.remove());
 

@@ -48,6 +48,11 @@ const otherSyntax: readonly (readonly [pattern: RegExp, reading: string])[] = [
 const mayBeComment = /^(?!["'`])[^#]*\s(?!(?<=\s{2})#\s)#/;
 const severalCommands = /^\s*export\s(?:[^"'`#]*\s)?[^\s"'`#=]*=\S*\s+\w+=|^[^"'`#]*;\s*export\s/;
 
+/** Whether lines without comments are all parts of assignments; false if there is no line. */
+export function areAssignments(lines: readonly string[]): boolean {
+  return [...lines.join('\n').matchAll(statement)].every(([raw]) => assignment.test(raw));
+}
+
 /**
  * @param detectedName the name of the input, unless the user has named its format.
  * @throws UnreadableInput if the format was detected, and a value depends on it.
