@@ -1,17 +1,29 @@
 /** Makes gRPC resolve host names through the shared {@link systemResolver}. */
-import { experimental, status } from '@grpc/grpc-js';
+import { type ChannelOptions, experimental, status } from '@grpc/grpc-js';
 import { systemResolver } from './host-resolver.ts';
 
 const scheme = 'quorate-dns';
 /** Shorter than a peer link's handshake timeout, so that the link reports DNS as the cause. */
 export const lookupMsMax = 1_500;
 
+/**
+ * The channel option for an `AbortSignal` that destroys the channel's sockets. grpc-js does not cancel
+ * a pending TCP connection when a channel closes, but it passes each resolved address to `net.connect`.
+ */
+export const socketSignalOption = 'quorate.socket_signal';
+
 class SharedResolver implements experimental.Resolver {
   readonly #target: experimental.GrpcUri;
+  readonly #signal: AbortSignal | undefined;
   #listener: experimental.ResolverListener | undefined;
 
-  constructor(target: experimental.GrpcUri, listener: experimental.ResolverListener) {
+  constructor(
+    target: experimental.GrpcUri,
+    listener: experimental.ResolverListener,
+    options: ChannelOptions,
+  ) {
     this.#target = target;
+    this.#signal = options[socketSignalOption];
     this.#listener = listener;
   }
 
@@ -23,7 +35,9 @@ class SharedResolver implements experimental.Resolver {
     const { host = '', port = 0 } = experimental.splitHostPort(this.#target.path) ?? {};
     systemResolver.resolve(host, lookupMsMax).then(
       (found) => {
-        const endpoints = found.map(({ address }) => ({ addresses: [{ host: address, port }] }));
+        const endpoints = found.map(({ address }) => ({
+          addresses: [{ host: address, port, signal: this.#signal }],
+        }));
         this.#report(experimental.statusOrFromValue(endpoints));
       },
       ({ message: details }: Error) =>

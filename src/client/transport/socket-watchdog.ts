@@ -25,6 +25,7 @@ export class SocketWatchdog {
   #socket: WatchedSocket | undefined;
   #openCalls = 0;
   #timer: Timer | undefined;
+  #onIdle: (() => void) | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -50,8 +51,16 @@ export class SocketWatchdog {
   watch(call: EventEmitter): void {
     if (this.#openCalls++ === 0) this.#scheduleCheck(0);
     call.once('status', () => {
-      if (--this.#openCalls === 0) this.#timer?.cancel();
+      if (--this.#openCalls > 0) return;
+      this.#timer?.cancel();
+      this.#onIdle?.();
     });
+  }
+
+  /** Calls back as soon as no call is open. */
+  whenIdle(callback: () => void): void {
+    if (this.#openCalls === 0) callback();
+    else this.#onIdle = callback;
   }
 
   #scheduleCheck(silentChecks: number): void {
