@@ -23,7 +23,7 @@ const long = 'x'.repeat(60_000);
 const consul = { key: 'a', flags: 0, value: Buffer.from(long).toString('base64') };
 
 const unambiguous: readonly (readonly [name: string, text: string, values: Values])[] = [
-  ['in', `A='["a",\n"b",\n"c"]'\n`, { A: '["a",\n"b",\n"c"]' }],
+  ['in', `A='${'"a",\n'.repeat(25)}#'\n`, { A: `${'"a",\n'.repeat(25)}#` }],
   ['in', 'cache:eviction,ttl\n', { 'cache:eviction': 'ttl' }],
   ['in', 'theme,dark\nsize,10\n', { theme: 'dark', size: '10' }],
   ['in', 'Settings,\nOur shop,\n# saved, by Ada\n\nkey,value\na,1\n', { a: '1' }],

@@ -26,6 +26,7 @@ const lineTail = /[ \t]*(?:#.*)?$/.source;
 const quotedValue = new RegExp(`^(?:${quoted})${lineTail}`);
 /** An assignment with a quoted value, which may span lines, or else any single line. */
 const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`, 'gm');
+const commentOrBlank = /^[ \t]*(#|$)/;
 /** Values that dotenv and other readers of such files read differently. */
 const otherSyntax: readonly (readonly [pattern: RegExp, reading: string])[] = [
   [
@@ -48,9 +49,10 @@ const otherSyntax: readonly (readonly [pattern: RegExp, reading: string])[] = [
 const mayBeComment = /^(?!["'`])[^#]*\s(?!(?<=\s{2})#\s)#/;
 const severalCommands = /^\s*export\s(?:[^"'`#]*\s)?[^\s"'`#=]*=\S*\s+\w+=|^[^"'`#]*;\s*export\s/;
 
-/** Whether lines without comments are all parts of assignments; false if there is no line. */
-export function areAssignments(lines: readonly string[]): boolean {
-  return [...lines.join('\n').matchAll(statement)].every(([raw]) => assignment.test(raw));
+/** Whether the text has an assignment, and otherwise only comments and blank lines. */
+export function hasOnlyAssignments(text: string): boolean {
+  const statements = [...text.matchAll(statement)].filter(([raw]) => !commentOrBlank.test(raw));
+  return statements.length > 0 && statements.every(([raw]) => assignment.test(raw));
 }
 
 /**
@@ -64,7 +66,7 @@ export function* readEnv(bytes: Buffer, detectedName: string | undefined): Itera
   for (const [raw] of bytes.toString('latin1').replace(/\r\n?/g, '\n').matchAll(statement)) {
     const line = nextLine;
     nextLine += raw.split('\n').length;
-    if (/^[ \t]*(#|$)/.test(raw)) continue;
+    if (commentOrBlank.test(raw)) continue;
     const entry = readAssignment(decodeText(Buffer.from(raw, 'latin1')));
     if (typeof entry === 'string') {
       yield { line, problem: entry };
