@@ -7,14 +7,14 @@ const scheme = 'quorate-dns';
 export const lookupMsMax = 1_500;
 
 /**
- * The channel option for an `AbortSignal` that destroys the channel's sockets. grpc-js does not cancel
- * a pending TCP connection when a channel closes, but it passes each resolved address to `net.connect`.
+ * The channel option for a function that returns the `AbortSignal` of each new socket. grpc-js does not
+ * cancel a pending TCP connection when a channel closes, but it passes each address to `net.connect`.
  */
 export const socketSignalOption = 'quorate.socket_signal';
 
 class SharedResolver implements experimental.Resolver {
   readonly #target: experimental.GrpcUri;
-  readonly #signal: AbortSignal | undefined;
+  readonly #socketSignal: (() => AbortSignal) | undefined;
   #listener: experimental.ResolverListener | undefined;
 
   constructor(
@@ -23,7 +23,7 @@ class SharedResolver implements experimental.Resolver {
     options: ChannelOptions,
   ) {
     this.#target = target;
-    this.#signal = options[socketSignalOption];
+    this.#socketSignal = options[socketSignalOption];
     this.#listener = listener;
   }
 
@@ -36,7 +36,7 @@ class SharedResolver implements experimental.Resolver {
     systemResolver.resolve(host, lookupMsMax).then(
       (found) => {
         const endpoints = found.map(({ address }) => ({
-          addresses: [{ host: address, port, signal: this.#signal }],
+          addresses: [this.#addressOf(address, port)],
         }));
         this.#report(experimental.statusOrFromValue(endpoints));
       },
@@ -47,6 +47,17 @@ class SharedResolver implements experimental.Resolver {
 
   destroy(): void {
     this.#listener = undefined;
+  }
+
+  #addressOf(host: string, port: number) {
+    const socketSignal = this.#socketSignal;
+    return {
+      host,
+      port,
+      get signal() {
+        return socketSignal?.();
+      },
+    };
   }
 
   /** Reports once: each connection attempt has its own channel, and gRPC would retry without pause. */
