@@ -1,20 +1,39 @@
 /** Makes gRPC resolve host names through the shared {@link systemResolver}. */
 import { type ChannelOptions, experimental, status } from '@grpc/grpc-js';
 import { systemResolver } from './host-resolver.ts';
+import { onAbort } from './on-abort.ts';
 
 const scheme = 'quorate-dns';
 /** Shorter than a peer link's handshake timeout, so that the link reports DNS as the cause. */
 export const lookupMsMax = 1_500;
 
-/**
- * The channel option for a function that returns the `AbortSignal` of each new socket. grpc-js does not
- * cancel a pending TCP connection when a channel closes, but it passes each address to `net.connect`.
- */
+/** The channel option for an `AbortSignal` that ends its connection attempts, and prevents new ones. */
 export const socketSignalOption = 'quorate.socket_signal';
+
+/**
+ * grpc-js does not cancel a pending TCP connection when its channel closes, and can even start another.
+ * It passes each address to `net.connect`, though, which reads `signal` once per attempt.
+ */
+function abortableAddress(host: string, port: number, closed: AbortSignal | undefined) {
+  if (closed === undefined) return { host, port };
+  let attempt: AbortController | undefined;
+  onAbort(closed, () => attempt?.abort());
+  return {
+    host,
+    port,
+    get signal(): AbortSignal {
+      // Node.js would still connect with an aborted signal.
+      closed.throwIfAborted();
+      // A shared signal would retain every socket, even after it has closed.
+      attempt = new AbortController();
+      return attempt.signal;
+    },
+  };
+}
 
 class SharedResolver implements experimental.Resolver {
   readonly #target: experimental.GrpcUri;
-  readonly #socketSignal: (() => AbortSignal) | undefined;
+  readonly #signal: AbortSignal | undefined;
   #listener: experimental.ResolverListener | undefined;
 
   constructor(
@@ -23,7 +42,7 @@ class SharedResolver implements experimental.Resolver {
     options: ChannelOptions,
   ) {
     this.#target = target;
-    this.#socketSignal = options[socketSignalOption];
+    this.#signal = options[socketSignalOption];
     this.#listener = listener;
   }
 
@@ -36,7 +55,7 @@ class SharedResolver implements experimental.Resolver {
     systemResolver.resolve(host, lookupMsMax).then(
       (found) => {
         const endpoints = found.map(({ address }) => ({
-          addresses: [this.#addressOf(address, port)],
+          addresses: [abortableAddress(address, port, this.#signal)],
         }));
         this.#report(experimental.statusOrFromValue(endpoints));
       },
@@ -47,17 +66,6 @@ class SharedResolver implements experimental.Resolver {
 
   destroy(): void {
     this.#listener = undefined;
-  }
-
-  #addressOf(host: string, port: number) {
-    const socketSignal = this.#socketSignal;
-    return {
-      host,
-      port,
-      get signal() {
-        return socketSignal?.();
-      },
-    };
   }
 
   /** Reports once: each connection attempt has its own channel, and gRPC would retry without pause. */

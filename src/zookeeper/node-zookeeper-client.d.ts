@@ -1,5 +1,5 @@
 /**
- * Types for the parts of node-zookeeper-client 1.1.3 that Quorate uses. `connectionManager` is
+ * Types for the parts of node-zookeeper-client 1.2.1 that Quorate uses. `connectionManager` is
  * internal to the library, so the version is pinned; see `zookeeper-connection.ts`.
  */
 declare module 'node-zookeeper-client' {
