@@ -54,6 +54,8 @@ class SharedResolver implements experimental.Resolver {
     const { host = '', port = 0 } = experimental.splitHostPort(this.#target.path) ?? {};
     systemResolver.resolve(host, lookupMsMax).then(
       (found) => {
+        // Addresses that are never reported must not listen to the signal.
+        if (this.#listener === undefined) return;
         const endpoints = found.map(({ address }) => ({
           addresses: [abortableAddress(address, port, this.#signal)],
         }));
