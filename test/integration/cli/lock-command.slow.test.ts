@@ -19,8 +19,11 @@ function stateOf(pid: number): string {
   return stdout.trim().replace('Z', '');
 }
 
-/** A worker that records its PID, and ignores SIGTERM if its argument is an empty string. */
-const worker = `trap "$1" TERM; echo $$ >> workers; sleep 30 & wait; [ -z "$1" ] && sleep 30`;
+/**
+ * A worker that ignores SIGTERM if its argument is an empty string. Its child records the worker's PID,
+ * because a child forked after a test has seen the PID could miss the test's signal.
+ */
+const worker = `trap "$1" TERM; (echo $$ >> workers; exec sleep 30) & wait; [ -z "$1" ] && sleep 30`;
 
 describe('quorate lock', { skip, concurrency: 2 }, () => {
   let cluster: TestCluster;
