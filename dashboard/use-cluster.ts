@@ -32,6 +32,7 @@ export function useCluster(): PolledCluster {
     let isPolling = false;
     let latestMs = 0;
     let wasUnreachable = false;
+    const fetchState = stateFetcher();
     const poll = async () => {
       if (isPolling || document.hidden) return;
       isPolling = true;
@@ -72,13 +73,31 @@ export function useCluster(): PolledCluster {
   return cluster;
 }
 
-/** @returns `undefined` if the node rejects the credentials. */
-async function fetchState(afterMs: number): Promise<DashboardState | undefined> {
-  const signal = AbortSignal.timeout(timeoutMs);
-  const response = await fetch(`./dashboard/state?after=${afterMs}`, { signal });
-  if (response.status === 401) return undefined;
-  if (!response.ok) throw new Error(`the node responded with HTTP ${response.status}`);
-  return (await response.json()) as DashboardState;
+/**
+ * Returns a function that fetches the state, or `undefined` if the node rejects the credentials.
+ *
+ * Polls ask the node not to send a Basic challenge, because the browser would hold them behind its
+ * sign-in dialog, as if the node were down. A browser may send its credentials only after a challenge
+ * (RFC 7617, section 2.2), so challenges are allowed if the first response is a 401.
+ */
+function stateFetcher(): (afterMs: number) => Promise<DashboardState | undefined> {
+  let needsChallenge: boolean | undefined;
+  const request = (afterMs: number) =>
+    fetch(`./dashboard/state?after=${afterMs}`, {
+      headers: needsChallenge ? {} : { 'x-requested-with': 'XMLHttpRequest' },
+      signal: AbortSignal.timeout(timeoutMs),
+    });
+  return async (afterMs) => {
+    let response = await request(afterMs);
+    if (needsChallenge === undefined && response.status === 401) {
+      needsChallenge = true;
+      response = await request(afterMs);
+    }
+    if (response.status === 401) return undefined;
+    if (!response.ok) throw new Error(`the node responded with HTTP ${response.status}`);
+    needsChallenge ??= false;
+    return (await response.json()) as DashboardState;
+  };
 }
 
 /** Reloads the page if the node serves a different script, as it does after an upgrade. */

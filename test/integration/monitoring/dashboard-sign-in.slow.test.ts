@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import type { Browser, Page } from 'playwright-core';
+import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { hashOf } from '../../../src/tls/secret.ts';
 import {
   launchBrowser,
@@ -46,8 +46,12 @@ describe('signing in to the dashboard', { skip }, () => {
   });
 
   /** Opens a page that fills in the browser's first sign-in dialog, and leaves later ones open. */
-  async function signingIn(username: string, password: string): Promise<Page> {
-    const page = await browser.newPage();
+  async function signingIn(
+    username: string,
+    password: string,
+    opener: Browser | BrowserContext = browser,
+  ): Promise<Page> {
+    const page = await opener.newPage();
     const session = await page.context().newCDPSession(page);
     let dialogs = 0;
     session.on('Fetch.requestPaused', ({ requestId }) =>
@@ -97,24 +101,64 @@ describe('signing in to the dashboard', { skip }, () => {
     await page.close();
   });
 
-  it("hides the cluster's data from a user who is removed, but not the user's draft", async () => {
+  /** Adds a user, and returns functions that open a signed-in tab and remove the user. */
+  async function addUser(username: string) {
     const users = readFileSync(securityFile('users.txt'), 'utf8');
-    appendFileSync(securityFile('users.txt'), `user ada admin sha256:${hashOf('token')}\n`);
-    const probe = await browser.newPage({
-      httpCredentials: { username: 'ada', password: 'token' },
-    });
+    const password = `${username}-token`;
+    appendFileSync(
+      securityFile('users.txt'),
+      `user ${username} admin sha256:${hashOf(password)}\n`,
+    );
+    const probe = await browser.newPage({ httpCredentials: { username, password } });
     await until('the user exists', async () => {
       return (await probe.goto(`https://127.0.0.1:${port}/v1/keys`))?.status() === 200;
     });
-    const page = await signingIn('ada', 'token');
-    await page.goto(`https://127.0.0.1:${port}`);
+    const context = await browser.newContext();
+    const openTab = async () => {
+      const page = await signingIn(username, password, context);
+      await page.goto(`https://127.0.0.1:${port}`);
+      await page.getByText(`signed in as ${username}`).waitFor();
+      return page;
+    };
+    return { openTab, removeUser: () => writeFileSync(securityFile('users.txt'), users) };
+  }
+
+  it("hides the cluster's data from a user who is removed, but not the user's draft", async () => {
+    const { openTab, removeUser } = await addUser('ada');
+    const page = await openTab();
     await createKey(page, 'removed');
     const ui = keyPanelOf(page);
     await ui.turnTo('Write');
     await ui.editor.fill('my draft');
-    writeFileSync(securityFile('users.txt'), users);
+    removeUser();
     await page.getByRole('heading', { name: 'You are signed out' }).waitFor();
     assert.deepEqual(await page.locator('pre').allTextContents(), ['my draft']);
     assert.doesNotMatch(await page.content(), /confidential|not responding/);
+  });
+
+  it('signs a tab out after another request has made the browser discard the credentials', async () => {
+    const { openTab, removeUser } = await addUser('grace');
+    const first = await openTab();
+    const second = await openTab();
+    const session = await second.context().newCDPSession(second);
+    await session.send('Network.enable');
+    await session.send('Network.setBlockedURLs', { urls: ['*/dashboard/state*'] });
+    removeUser();
+    await first.getByRole('heading', { name: 'You are signed out' }).waitFor();
+    await session.send('Network.setBlockedURLs', { urls: [] });
+    await second.getByRole('heading', { name: 'You are signed out' }).waitFor();
+  });
+
+  it('works in a browser that sends credentials only after a Basic challenge', async () => {
+    const page = await browser.newPage({ httpCredentials: { username: 'admin', password: token } });
+    // Chromium sends credentials preemptively, so the node's response to such a browser is simulated.
+    await page.route('**/dashboard/state*', (route) =>
+      'x-requested-with' in route.request().headers()
+        ? route.fulfill({ status: 401 })
+        : route.continue(),
+    );
+    await page.goto(`https://127.0.0.1:${port}`);
+    await page.getByText('signed in as admin').waitFor();
+    await page.close();
   });
 });

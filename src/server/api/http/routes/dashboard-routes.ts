@@ -42,9 +42,9 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
       responses: {
         200: 'The cluster state, and the activity samples newer than `after` (Unix milliseconds).',
       },
-      // A Basic challenge would hold the poll behind the browser's dialog, as if the node were down.
-      unauthenticated: (response, { authorization }) =>
-        authorization ? { ...response, headers: { ...response.headers, ...bearer } } : response,
+      // The page sends this header to avoid the sign-in dialog that a Basic challenge opens.
+      unauthenticated: (response, { 'x-requested-with': isScript }) =>
+        isScript ? { ...response, headers: { ...response.headers, ...bearer } } : response,
       handle: async ({ query, context, user }) =>
         jsonResponse(200, {
           ...(await stateAfter(Number(query.get('after') ?? 0), context)),
