@@ -15,6 +15,8 @@ export interface PolledCluster {
 
 const pollIntervalMs = 1_000;
 const timeoutMs = 2_000;
+/** Leaves time to fill in the browser's sign-in dialog. */
+const signInTimeoutMs = 60_000;
 const pointsMax = 15 * 60;
 
 /**
@@ -78,24 +80,19 @@ export function useCluster(): PolledCluster {
  *
  * Polls ask the node not to send a Basic challenge, because the browser would hold them behind its
  * sign-in dialog, as if the node were down. A browser may send its credentials only after a challenge
- * (RFC 7617, section 2.2), so challenges are allowed if the first response is a 401.
+ * (RFC 7617, section 2.2), so a rejected poll is repeated with challenges until one succeeds without.
  */
 function stateFetcher(): (afterMs: number) => Promise<DashboardState | undefined> {
-  let needsChallenge: boolean | undefined;
-  const request = (afterMs: number) =>
-    fetch(`./dashboard/state?after=${afterMs}`, {
-      headers: needsChallenge ? {} : { 'x-requested-with': 'XMLHttpRequest' },
-      signal: AbortSignal.timeout(timeoutMs),
-    });
+  let mayNeedChallenge = true;
   return async (afterMs) => {
-    let response = await request(afterMs);
-    if (needsChallenge === undefined && response.status === 401) {
-      needsChallenge = true;
-      response = await request(afterMs);
-    }
+    const url = `./dashboard/state?after=${afterMs}`;
+    const headers = { 'x-requested-with': 'XMLHttpRequest' };
+    let response = await fetch(url, { headers, signal: AbortSignal.timeout(timeoutMs) });
+    if (response.ok) mayNeedChallenge = false;
+    if (response.status === 401 && mayNeedChallenge)
+      response = await fetch(url, { signal: AbortSignal.timeout(signInTimeoutMs) });
     if (response.status === 401) return undefined;
     if (!response.ok) throw new Error(`the node responded with HTTP ${response.status}`);
-    needsChallenge ??= false;
     return (await response.json()) as DashboardState;
   };
 }

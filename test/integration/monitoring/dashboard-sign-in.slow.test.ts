@@ -45,7 +45,7 @@ describe('signing in to the dashboard', { skip }, () => {
     folder.remove();
   });
 
-  /** Opens a page that fills in the browser's first sign-in dialog, and leaves later ones open. */
+  /** Opens a page that fills in the first sign-in dialog of a navigation, and leaves all others open. */
   async function signingIn(
     username: string,
     password: string,
@@ -57,9 +57,9 @@ describe('signing in to the dashboard', { skip }, () => {
     session.on('Fetch.requestPaused', ({ requestId }) =>
       session.send('Fetch.continueRequest', { requestId }).catch(() => undefined),
     );
-    session.on('Fetch.authRequired', async ({ requestId }) => {
+    session.on('Fetch.authRequired', async ({ requestId, resourceType }) => {
       const authChallengeResponse = { response: 'ProvideCredentials', username, password } as const;
-      if (++dialogs === 1)
+      if (resourceType === 'Document' && ++dialogs === 1)
         await session.send('Fetch.continueWithAuth', { requestId, authChallengeResponse });
     });
     await session.send('Fetch.enable', { handleAuthRequests: true });
@@ -159,6 +159,11 @@ describe('signing in to the dashboard', { skip }, () => {
     );
     await page.goto(`https://127.0.0.1:${port}`);
     await page.getByText('signed in as admin').waitFor();
+    // The page stops allowing challenges if the browser turns out not to need them.
+    await page.unrouteAll({ behavior: 'wait' });
+    await page.waitForResponse(
+      (each) => each.ok() && 'x-requested-with' in each.request().headers(),
+    );
     await page.close();
   });
 });
