@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { ZookeeperMembership } from '../../../src/server/membership/zookeeper-membership.ts';
-import { encodeMember } from '../../../src/zookeeper/znode-data.ts';
+import { decodeMember, encodeMember } from '../../../src/zookeeper/znode-data.ts';
 import type { ZookeeperSession } from '../../../src/zookeeper/zookeeper-session.ts';
 import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
 import { isLong, isSoak } from '../../support/long-suite.ts';
@@ -82,11 +82,12 @@ describe('a node that comes back', { skip }, () => {
     const noticesOf = (other: string) =>
       cluster.logged(other, 'member is registered').filter(({ data }) => data['member'] === name);
     const noticedBefore = others.map((other) => noticesOf(other).length);
-    const watcher = new RegistrationWatcher(await cluster.openSession(), name);
+    const session = await cluster.openSession();
+    const watcher = new RegistrationWatcher(session, name);
     const times: RestartTimes[] = [];
     for (let round = 0; round < rounds; round++) {
       watcher.ignoreGaps();
-      times.push(await restartAndWait(cluster, name, watcher));
+      times.push(await restartAndWait(cluster, session, name, watcher));
       for (const [index, other] of others.entries()) {
         const noticed = noticesOf(other).length - (noticedBefore[index] ?? 0);
         assert.equal(noticed, round + 1, `${other} noticed ${noticed} of ${round + 1} restarts`);
@@ -199,6 +200,7 @@ interface RestartTimes {
 
 async function restartAndWait(
   cluster: ZookeeperCluster,
+  session: ZookeeperSession,
   name: string,
   watcher: RegistrationWatcher,
 ): Promise<RestartTimes> {
@@ -214,8 +216,10 @@ async function restartAndWait(
   watcher.countGaps();
   await ready;
   const readyAtMs = Date.now();
-  const { nodes } = await cluster.seenBy(name);
-  const incarnation = nodes.find((node) => node.name === name)?.incarnation;
+  // The node's own view can still hold the previous registration, until it rereads the members.
+  const znode = await session.get(`/members/${name}`);
+  const record = (znode && decodeMember(znode.data)) ?? assert.fail(`${name} is not registered`);
+  const incarnation = record.incarnation.toString(16).padStart(16, '0');
   await until('every view has it', () => cluster.isSeen(name, incarnation));
   const seenAtMs = Date.now();
   const registeredAtMs = cluster.logged(name, 'registered in ZooKeeper')[0]?.atMs ?? 0;
