@@ -113,6 +113,7 @@ export class Lockers {
     await Promise.all([
       ...calls.map((_, call) => this.#contend(locker, `locker ${index}.${call}`)),
       index < 2 && this.#campaign(locker, `candidate ${index}`),
+      index === 0 && locker instanceof QuorateClient && this.#expireLate(locker),
     ]);
     if (locker instanceof LockServiceCaller) locker.isErratic = false;
     return locker;
@@ -150,6 +151,18 @@ export class Lockers {
           isExplainedByFaults(error, signal) || this.#problems.push(`${name} failed with ${error}`),
       );
       await this.#cluster.time.sleep(1 + this.#random.below(600));
+    }
+  }
+
+  /** Acts like a former holder that renews with `expire`. That must not shorten the current lease. */
+  async #expireLate(client: QuorateClient): Promise<void> {
+    const { signal } = this.#stop;
+    while (!signal.aborted) {
+      await this.#cluster.time.sleep(1_300);
+      await client.expire(`lock:${contendedLock}`, 1).catch((error: QuorateError) => {
+        if (error.code !== 'INVALID_ARGUMENT' && !isExplainedByFaults(error, signal))
+          this.#problems.push(`a late expire failed with ${error}`);
+      });
     }
   }
 

@@ -3965,7 +3965,8 @@ export const KeyValueServiceService = {
    * Atomically sets or removes the TTL of a key. The value keeps its exact bytes and gets a new
    * version, and no concurrent write is lost. An absent or expired key stays absent: the response
    * has `found: false`. A call that fails with mayHaveApplied=true may take effect later, and a
-   * retry is a second write.
+   * retry is a second write. Fails with INVALID_ARGUMENT if the key holds the lease of a lock, a
+   * leader or a claim: renew a lease with `if_version`.
    */
   expire: {
     path: "/quorate.v1.KeyValueService/Expire" as const,
@@ -4053,7 +4054,8 @@ export interface KeyValueServiceServer extends UntypedServiceImplementation {
    * Atomically sets or removes the TTL of a key. The value keeps its exact bytes and gets a new
    * version, and no concurrent write is lost. An absent or expired key stays absent: the response
    * has `found: false`. A call that fails with mayHaveApplied=true may take effect later, and a
-   * retry is a second write.
+   * retry is a second write. Fails with INVALID_ARGUMENT if the key holds the lease of a lock, a
+   * leader or a claim: renew a lease with `if_version`.
    */
   expire: handleUnaryCall<ExpireRequest, ExpireResponse>;
   /**
@@ -4159,7 +4161,8 @@ export interface KeyValueServiceClient extends Client {
    * Atomically sets or removes the TTL of a key. The value keeps its exact bytes and gets a new
    * version, and no concurrent write is lost. An absent or expired key stays absent: the response
    * has `found: false`. A call that fails with mayHaveApplied=true may take effect later, and a
-   * retry is a second write.
+   * retry is a second write. Fails with INVALID_ARGUMENT if the key holds the lease of a lock, a
+   * leader or a claim: renew a lease with `if_version`.
    */
   expire(
     request: ExpireRequest,
