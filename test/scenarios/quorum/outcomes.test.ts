@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { QuorateError } from '../../../src/base/quorate-error.ts';
+import { delayRequests } from '../../support/network/delay-requests.ts';
 import { SimulatedCluster, textValue } from '../../support/simulated-cluster.ts';
 
 async function errorOf(promise: Promise<unknown>): Promise<QuorateError> {
@@ -185,5 +186,40 @@ describe('a node', () => {
     assert.deepEqual([...codes].sort(), ['OVERLOADED', 'WRITE_TIMEOUT']);
     const refused = outcomes.find((o) => o.status === 'rejected' && o.reason.code === 'OVERLOADED');
     assert.equal(refused?.status === 'rejected' && refused.reason.mayHaveApplied, false);
+  });
+});
+
+describe('a timeout after enough replicas have responded', () => {
+  const key = Uint8Array.of(7);
+  const request = { key, level: 'QUORUM', isExplained: false, timeoutMs: 400 } as const;
+
+  async function startWithSlow(...slow: readonly string[]) {
+    const cluster = await SimulatedCluster.start();
+    for (const to of ['replica1', 'replica2'])
+      delayRequests(cluster, 'replica0', to, ({ operation }) =>
+        slow.includes(operation) ? 5_000 : 0,
+      );
+    return { cluster, ...cluster.engine('replica0').parts };
+  }
+
+  function assertExplained({ details, message }: QuorateError): void {
+    assert.deepEqual([details['required'], details['received']], [undefined, undefined]);
+    assert.match(message, /a later step was too slow/);
+  }
+
+  it('does not report the replies to the prepare of a conditional write', async () => {
+    const { cluster, coordinator } = await startWithSlow('accept');
+    const change = { kind: 'write', condition: { kind: 'absent' }, value: textValue('x') } as const;
+    const error = await errorOf(cluster.time.settle(coordinator.writeIf({ ...request, change })));
+    assert.equal(error.code, 'WRITE_TIMEOUT');
+    assertExplained(error);
+  });
+
+  it('does not report the replies to a read whose write-back is slow', async () => {
+    const { cluster, coordinator } = await startWithSlow('store', 'replicate');
+    await cluster.write('replica0', 7, textValue('x'), 'ONE', 400);
+    const error = await errorOf(cluster.time.settle(coordinator.get(request)));
+    assert.equal(error.code, 'READ_TIMEOUT');
+    assertExplained(error);
   });
 });

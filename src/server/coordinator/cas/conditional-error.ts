@@ -3,7 +3,7 @@ import {
   type QuorateErrorCode,
   type QuorateErrorDetails,
 } from '../../../base/quorate-error.ts';
-import { describeReplicas } from '../plan/explanation.ts';
+import { describeReplicas, replyCounts } from '../plan/explanation.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 
 /** How far a conditional write had got when it failed. */
@@ -41,8 +41,7 @@ export function conditionalError(
     return code === 'WRITE_TIMEOUT' ? 'timed-out' : 'pending';
   });
   const merged = {
-    required: plan.required,
-    received: responders.length,
+    ...replyCounts(plan, responders.length, code),
     replicas,
     ...overrides,
     mayHaveApplied,

@@ -1,3 +1,4 @@
+import type { QuorateErrorCode, QuorateErrorDetails } from '../../../base/quorate-error.ts';
 import type { ReplicaState } from '../../../model/request.ts';
 import type { ReplicaPlan } from './replica-plan.ts';
 
@@ -27,4 +28,18 @@ export function describeReplicas(
   stateOf: (node: string) => ReplicaState,
 ): string {
   return plan.replicas.map((node) => `${node}=${stateOf(node)}`).join(' ');
+}
+
+/**
+ * The reply counts for the details of an error. They describe one step of the request, and only the old
+ * replicas during a ring change. If they are sufficient, they do not explain a timeout, so a reason replaces them.
+ */
+export function replyCounts(
+  { required, quorums }: ReplicaPlan,
+  received: number,
+  code: QuorateErrorCode,
+): QuorateErrorDetails {
+  if (received < required || !code.endsWith('_TIMEOUT')) return { required, received };
+  const orRingChange = quorums.length > 1 ? ", or the key's new replicas did not respond" : '';
+  return { reason: `a later step was too slow or was preempted${orRingChange}` };
 }
