@@ -6,6 +6,8 @@ import { failedReply } from '../../src/server/protocol/replica-messages.ts';
 import { planLeave } from '../../src/server/ring/ring-plan.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 import { startSharedLock } from '../support/workloads/shared-lock.ts';
+import { takeSnapshots } from './backups.ts';
+import { OperatedCluster } from './operated-cluster.ts';
 
 /** Initially replicated on nodes 0, 1 and 2 of the four. */
 const key = 7;
@@ -13,6 +15,21 @@ const keyBytes = Uint8Array.of(key);
 
 /** Each scenario takes the path that names it, and asserts the result. */
 export const rarePathScenarios = {
+  'snapshot: disk has too little space': async () => {
+    const cluster = new OperatedCluster({ nodes: 3 });
+    const { names, time } = cluster;
+    await time.settle(Promise.all(names.map((node) => cluster.boot(node))));
+    const { fileSystem } = cluster.disk('replica0');
+    // The copy alone would fit, but would leave the node too little space for new values.
+    fileSystem.spaceLevel = 'nearly-full';
+    await assert.rejects(time.settle(takeSnapshots(cluster)), {
+      code: 'INVALID_ARGUMENT',
+      message: /cannot hold the snapshot.* needs at least 9\d MiB .* 64 MiB are free/,
+    });
+    await cluster.put('replica0', key, 'still writable', 'ALL');
+    fileSystem.spaceLevel = 'ample';
+    assert.equal((await time.settle(takeSnapshots(cluster)))?.size, 3);
+  },
   'gc: full replica copies a record over a proposal': async () => {
     const cluster = await SimulatedCluster.start({
       nodes: 3,

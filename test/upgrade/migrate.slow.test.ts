@@ -21,6 +21,7 @@ import { DataDirectory } from '../../src/server/storage/directory/data-directory
 import { currentProcess } from '../../src/server/storage/directory/process-identity.ts';
 import { encodeHint, hintRowKey } from '../../src/server/storage/records/hint-row.ts';
 import { LmdbTables } from '../../src/server/storage/tables/lmdb-tables.ts';
+import { systemFileAccess } from '../../src/server/storage/tables/system-file-access.ts';
 import type { TableChange } from '../../src/server/storage/tables/tables.ts';
 import { runCli } from '../support/processes.ts';
 import { fixtureNodes, fixtureTimeMs, GoldenFixture, readAll } from './golden-fixture.ts';
@@ -59,6 +60,20 @@ function hint(key: string, writtenMs: number): TableChange {
 }
 
 describe('migration from data format 1', () => {
+  it('copies nothing if the copies of all nodes do not fit on their shared disk', async (t) => {
+    const fixture = new GoldenFixture(t, 'format-1');
+    const space = { sizeBytes: 2 ** 30, freeBytes: 100, blockBytes: 4_096 };
+    const { mock } = t.mock.method(systemFileAccess, 'space', () => space);
+    const steps = new Set<string>();
+    await assert.rejects(
+      run(fixture, {}, (step) => steps.add(step)),
+      /needs at least \d+ MiB of disk space.*The original files are kept/,
+    );
+    assert.deepEqual([...steps], ['keys read']);
+    mock.restore();
+    assert.ok(await run(fixture));
+  });
+
   it('survives an interruption at each step and keeps the originals', async (t) => {
     const fixture = new GoldenFixture(t, 'format-1');
     const files = (folder: string) =>

@@ -11,9 +11,13 @@
  */
 import { statSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { tokenCount } from '../../model/partitioner.ts';
+import type { Ring } from '../../model/ring.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import { LegacyDatabase } from '../storage/directory/legacy-database.ts';
+import { spaceShortage } from '../storage/directory/space-shortage.ts';
+import { systemFileAccess } from '../storage/tables/system-file-access.ts';
 import { checkLegacyCluster, type LegacyNode } from './legacy-cluster.ts';
 import { LegacyRecords } from './legacy-records.ts';
 import {
@@ -148,11 +152,38 @@ async function copy(
     total = done;
   }
   // The first pass finds corruption before anything is written.
-  for (const record of pass('keys read')) report.add(record);
+  const bytesByToken = Array<number>(tokenCount).fill(0);
+  for (const migrated of pass('keys read')) {
+    report.add(migrated);
+    for (const key of migrated.keys) {
+      const token = ring.partitioner.tokenOf(key);
+      bytesByToken[token] =
+        (bytesByToken[token] ?? 0) + key.length + (migrated.record.value?.bytes.length ?? 0);
+    }
+  }
   if (options.isDryRun) return report;
+  // This also frees the space that an interrupted run has taken.
   for (const { directory } of nodes) directory.beginStaging();
+  requireSpace(nodes, ring, bytesByToken);
   const staged = new StagedCluster(components, nodes, ring);
   await staged.write(pass('keys copied'));
   await staged.verify(pass('keys verified'));
   return report;
+}
+
+/** Checks a lower bound of the staged data's size against each file system, which directories may share. */
+function requireSpace(
+  nodes: readonly SourceNode[],
+  ring: Ring,
+  bytesByToken: readonly number[],
+): void {
+  const bytesByDevice = new Map<number, number>();
+  for (const { path, identity } of nodes) {
+    const { dev } = statSync(path);
+    const held = bytesByToken.filter((_, token) => ring.holds(identity.node, token));
+    const bytes = held.reduce((sum, each) => sum + each, bytesByDevice.get(dev) ?? 0);
+    bytesByDevice.set(dev, bytes);
+    const shortage = spaceShortage(systemFileAccess.space(path), bytes);
+    if (shortage !== undefined) throw new Error(`the copy in ${path} ${shortage}`);
+  }
 }

@@ -153,7 +153,7 @@ describe('a cluster whose disks are all full', async () => {
     assert.match((await compact()).stderr, /Stop the node first/);
     await cluster.kill('replica0');
     fill(join(directory, 'other'));
-    assert.match((await compact()).stderr, /No data was lost.*--temp-dir/);
+    assert.match((await compact()).stderr, /needs at least \d+ MiB.*No data was lost.*--temp-dir/);
     const { bytesBefore, bytesAfter } = JSON.parse((await compact('--temp-dir', temp.path)).stdout);
     assert.ok(bytesAfter < bytesBefore / 3, `${bytesBefore} became ${bytesAfter}`);
 

@@ -106,6 +106,10 @@ export class SimulatedDatabase extends MemoryTables implements Database {
     this.#apply(changes);
   }
 
+  get copyBytes(): number {
+    return this.#image.allocatedBytes;
+  }
+
   async copyTo(path: string): Promise<void> {
     const { volume } = this.#device;
     if (volume.exists(path)) throw systemError('EEXIST', path);

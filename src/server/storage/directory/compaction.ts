@@ -22,6 +22,7 @@ import {
 import { dirname, join, resolve } from 'node:path';
 import { keyAfter } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import { everything } from '../../../model/key-range.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Random } from '../../../runtime/random.ts';
 import { LmdbTables } from '../tables/lmdb-tables.ts';
@@ -32,6 +33,7 @@ import { DirectoryLock } from './directory-lock.ts';
 import { dataFileName } from './files.ts';
 import { probe } from './probe.ts';
 import * as refusal from './refusal.ts';
+import { spaceShortage } from './space-shortage.ts';
 
 interface Components {
   readonly clock: Clock;
@@ -128,6 +130,11 @@ async function writeCopy(
 ): Promise<void> {
   const source = new LmdbTables(components, from);
   try {
+    // An interrupted run may have left a copy.
+    rmSync(to, { force: true });
+    // The node's reserve is inside its data file, so the copy may take all of the free space.
+    const shortage = spaceShortage(systemFileAccess.space(dirname(to)), rowBytesOf(source));
+    if (shortage !== undefined) throw new Error(`its copy in ${dirname(to)} ${shortage}`);
     // LMDB can crash the process if it cannot create its files, so test the directory first.
     writeFileSync(to, Buffer.alloc(emptyDatabaseBytesMax));
     rmSync(to);
@@ -144,6 +151,18 @@ async function writeCopy(
     rmSync(`${to}-lock`, { force: true });
     await source.close();
   }
+}
+
+/** A lower bound of the copy's size. The pages in use are no bound, because deletes leave them partly empty. */
+function rowBytesOf(tables: Tables): number {
+  let bytes = 0;
+  for (const table of tableNames) {
+    tables.visit(table, everything, false, (key, value) => {
+      bytes += key.length + value.length;
+      return true;
+    });
+  }
+  return bytes;
 }
 
 /** Inserting in key order also repacks pages that deletes have left partly empty. */

@@ -31,6 +31,8 @@ export interface FileSystem extends FileAccess {
 /** Tables in one file; see {@link LmdbTables}. */
 export interface Database extends Tables {
   keepReserve(): DiskReserve;
+  /** The size of the file that {@link copyTo} would write now. */
+  readonly copyBytes: number;
   copyTo(path: string): Promise<void>;
 }
 

@@ -17,7 +17,7 @@ import { reached } from '../../../base/rare-paths.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 import { isOutOfSpace } from '../../../runtime/out-of-space.ts';
 import type { Ballast, QuotaSpace } from './ballast.ts';
-import type { FileAccess } from './file-access.ts';
+import type { FileAccess, FileSystemSpace } from './file-access.ts';
 
 /** Page usage of a database file. */
 export interface PageUsage {
@@ -52,6 +52,18 @@ const preallocateBelowBytes = 4_096 * mebibyte;
  */
 const checkpointBytes = 96 * mebibyte;
 const checkIntervalMs = 1_000;
+/** The alarm is raised and cleared when the available space passes these multiples of the reserve. */
+const raiseFactor = 1.25;
+const clearFactor = 1.5;
+
+function reserveBytesOf({ sizeBytes, blockBytes }: FileSystemSpace): number {
+  return Math.min(reserveBytesMax, Math.floor(sizeBytes / blockBytes / 8) * blockBytes);
+}
+
+/** The free space with which no node on this file system refuses new values. */
+export function headroomBytesOf(space: FileSystemSpace): number {
+  return reserveBytesOf(space) * clearFactor;
+}
 
 /**
  * Maintains the reserve, and raises an alarm when little more than the reserve is available. The
@@ -127,20 +139,20 @@ export class DiskReserve implements SpaceAlarm {
   }
 
   #measure(): void {
-    const { sizeBytes, freeBytes, blockBytes } = this.#files.space(this.#path);
+    const space = this.#files.space(this.#path);
+    const { sizeBytes, freeBytes } = space;
     const { allocatedBytes, reusableBytes } = this.#usage();
     this.#reusableBytes = reusableBytes;
     // Grows the filler file by one step if necessary, or measures a known quota again.
     this.#allocate(() => this.#ballast?.maintain(allocatedBytes, freeBytes));
     const { quota } = this;
-    const reserveBytes =
-      quota?.reserveBytes ??
-      Math.min(reserveBytesMax, Math.floor(sizeBytes / blockBytes / 8) * blockBytes);
+    const reserveBytes = quota?.reserveBytes ?? reserveBytesOf(space);
     const preallocatedBytes = Math.max(0, this.#files.size(this.#path) - allocatedBytes);
     const growthBytes = Math.min(freeBytes, quota?.freeBytes ?? freeBytes) + preallocatedBytes;
     // Reusable pages do not count here: they may be too fragmented for large values.
     this.#isNearlyFull = sizeBytes > 0 && growthBytes < reserveBytes + checkpointBytes;
-    this.#isRaised = growthBytes + reusableBytes < reserveBytes * (this.#isRaised ? 1.5 : 1.25);
+    this.#isRaised =
+      growthBytes + reusableBytes < reserveBytes * (this.#isRaised ? clearFactor : raiseFactor);
     this.#spareBytes = Math.max(0, growthBytes + reusableBytes - reserveBytes / 2);
     const missingBytes = Math.min(reserveBytes - preallocatedBytes, freeBytes);
     if (quota === undefined && missingBytes > 0 && freeBytes < preallocateBelowBytes) {

@@ -190,6 +190,10 @@ export class LmdbTables implements Tables {
     }
   }
 
+  get copyBytes(): number {
+    return this.#usage().allocatedBytes;
+  }
+
   /**
    * Writes a consistent copy of all tables to a new file without blocking reads or writes. The copy
    * includes free pages. The source may grow meanwhile, because it cannot reuse pages.
