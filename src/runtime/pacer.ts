@@ -14,22 +14,31 @@ export function workOfBytes(bytes: number): number {
   return bytes / 4_096;
 }
 
+interface Waiting {
+  readonly task: () => void;
+  readonly work: number;
+  readonly isCancelled: (() => boolean) | undefined;
+}
+
 /**
  * Spreads a burst of work over event loop iterations, in FIFO order, so that heartbeats and other
  * requests are served in between. Outside a burst, work runs at once.
  */
 export class Pacer {
   readonly #clock: Clock;
-  readonly #waiting = new Queue<{ readonly task: () => void; readonly work: number }>();
+  readonly #waiting = new Queue<Waiting>();
   #work = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** @param work the cost of the task and of the promise callbacks that it triggers. */
-  run(task: () => void, work = 1): void {
-    this.#waiting.push({ task, work });
+  /**
+   * @param work the cost of the task and of the promise callbacks that it triggers.
+   * @param isCancelled if it returns true when the task is due, the task is dropped and delays no other.
+   */
+  run(task: () => void, work = 1, isCancelled?: () => boolean): void {
+    this.#waiting.push({ task, work, isCancelled });
     this.#runWaiting();
   }
 
@@ -37,6 +46,7 @@ export class Pacer {
     while (this.#work < workMax) {
       const next = this.#waiting.shift();
       if (next === undefined) return;
+      if (next.isCancelled?.()) continue;
       if (this.#work === 0) this.#scheduleNextIteration();
       this.#work += next.work;
       next.task();

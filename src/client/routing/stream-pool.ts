@@ -8,7 +8,7 @@ import { type ConnectionComponents, verifyConnection } from './verify-connection
 
 /** Below the concurrent stream limits of nodes (256) and nginx (128). */
 const activeStreamsMax = 100;
-/** Below nghttp2's burst of 1,000 stream resets and nginx's 1,000 requests per connection. */
+/** Below the 1,000 stream resets that nodes up to 2.0.0 allow, and nginx's 1,000 requests per connection. */
 const lifetimeStreamsMax = 500;
 /** Limits how often failing streams replace a connection that is itself intact. */
 const connectionAgeMsMin = 1_000;

@@ -119,6 +119,7 @@ export class ClientListener {
     routeHttp2Streams(components, (session) => {
       const connection = connectionOf(session.socket);
       if (connection instanceof SocketConnection) connection.session = session;
+      session.on('error', (error) => this.#reportHttp2Error(error, connection));
     });
     const onSecure = (socket: TLSSocket, proof: Proof): void => {
       const connection = new SocketConnection(socket, proof);
@@ -240,6 +241,13 @@ export class ClientListener {
     // The HTTP server allows half-open sockets, which would outlive a disconnected HTTP/2 client.
     socket.allowHalfOpen = false;
     this.#injector.injectConnection(socket);
+  }
+
+  /** Node.js reports an exceeded limit on cancelled calls with the same code as a malformed frame. */
+  #reportHttp2Error({ code, message }: NodeJS.ErrnoException, { peer }: ClientConnection): void {
+    if (code !== 'ERR_HTTP2_ERROR') return;
+    const event = 'closed a connection whose client cancelled too many calls or violated HTTP/2';
+    this.#warnings.warn(event, { peer, reason: message });
   }
 
   #rejectOverLimit(socket: Socket): void {

@@ -3,7 +3,8 @@
 type Headers = Readonly<Record<string, string>>;
 
 export function frame(type: number, flags: number, streamId: number, payload: Uint8Array): Buffer {
-  const head = Buffer.of(0, 0, 0, type, flags, 0, 0, 0, streamId);
+  const head = Buffer.of(0, 0, 0, type, flags, 0, 0, 0, 0);
+  head.writeUInt32BE(streamId, 5);
   head.writeUIntBE(payload.length, 0, 3);
   return Buffer.concat([head, payload]);
 }

@@ -25,7 +25,7 @@ interface SessionWaiters {
 
 /** Counts the waiters of each connection. A worker's tunnel stands for its client's connection. */
 export class WaiterStreams {
-  /** The newest session of each connection; a worker replaces its tunnel from time to time. */
+  /** The newest session of each connection; a worker opens a new tunnel if the last one has closed. */
   readonly #sessions = new WeakMap<ClientConnection, SessionWaiters>();
 
   add(session: Http2Session): void {

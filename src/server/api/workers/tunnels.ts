@@ -6,7 +6,6 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
-import { streamsPerConnectionMax } from '../../../base/limits.ts';
 import type { ClientConnection } from '../../../model/client-connection.ts';
 import { Delivery, type ResponseQuota } from '../request/response-quota.ts';
 import { connectionOf, connectionOfStream } from '../request/socket-connection.ts';
@@ -14,9 +13,8 @@ import { Http2Tunnel } from './http2-tunnel.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 
 /**
- * The charge for a paused relay: the tunnel's flow control window and the client's write buffer. From
- * Node.js 22 on, a paused relay can hold about three times this, but a higher charge would reset slow
- * readers that 1.0.0 serves.
+ * The charge for a paused relay: the tunnel's flow control window and the client's write buffer.
+ * A paused relay can hold about three times this, but a higher charge would reset slow readers.
  */
 const pausedBytes = (64 + 16) * 1024;
 
@@ -30,8 +28,8 @@ export class Tunnels {
   readonly #address: TunnelAddress;
   readonly #clientOf: ClientOf;
   readonly #responseQuota: ResponseQuota;
-  /** The open tunnels of each client, oldest first. */
-  readonly #sessions = new WeakMap<Http2Session, Set<Http2Tunnel>>();
+  /** The newest tunnel of each client. The engine closes an idle one. */
+  readonly #tunnels = new WeakMap<Http2Session, Http2Tunnel>();
 
   constructor(address: TunnelAddress, clientOf: ClientOf, responseQuota: ResponseQuota) {
     this.#address = address;
@@ -79,30 +77,20 @@ export class Tunnels {
   }
 
   #tunnelFor(session: Http2Session): Http2Tunnel {
-    const tunnels = this.#tunnelsOf(session);
-    const newest = [...tunnels].at(-1);
-    if (newest?.acceptsStreams === true) return newest;
+    const known = this.#tunnels.get(session);
+    if (known?.acceptsStreams === true) return known;
     const connection = connectionOf(session.socket);
+    const destroy = (): void => tunnel.destroy();
     const tunnel = new Http2Tunnel(this.#open(connection, 'http2'), {
       // Node resets the streams of a lost connection with CANCEL, which clients do not retry. Close the
       // client's connection first, as the engine would have without a worker.
       onLost: () => connection.close(),
-      onClose: () => tunnels.delete(tunnel),
-      onExtraStreams: () => raiseStreamLimit(session, tunnels),
+      onClose: () => session.off('close', destroy),
+      onStreamLimit: (limit) => raiseStreamLimit(session, limit),
     });
-    tunnels.add(tunnel);
+    session.once('close', destroy);
+    this.#tunnels.set(session, tunnel);
     return tunnel;
-  }
-
-  #tunnelsOf(session: Http2Session): Set<Http2Tunnel> {
-    const known = this.#sessions.get(session);
-    if (known !== undefined) return known;
-    const tunnels = new Set<Http2Tunnel>();
-    this.#sessions.set(session, tunnels);
-    session.once('close', () => {
-      for (const tunnel of tunnels) tunnel.destroy();
-    });
-    return tunnels;
   }
 
   #open(connection: ClientConnection, protocol: TunnelHeader['protocol']): Socket {
@@ -124,11 +112,9 @@ type ClientOf = (connection: ClientConnection) => Pick<TunnelHeader, 'workerId' 
 
 function ignore(): void {}
 
-/** Gives a client the extra streams of all its tunnels; see WaiterStreams. */
-function raiseStreamLimit(session: Http2Session, tunnels: ReadonlySet<Http2Tunnel>): void {
+/** Gives a client the extra streams that the engine has granted its tunnel; see WaiterStreams. */
+function raiseStreamLimit(session: Http2Session, maxConcurrentStreams: number): void {
   if (session.destroyed) return;
-  let maxConcurrentStreams = streamsPerConnectionMax;
-  for (const { extraStreams } of tunnels) maxConcurrentStreams += extraStreams;
   // Lowering the limit would refuse calls in transit.
   if (maxConcurrentStreams > (session.localSettings.maxConcurrentStreams ?? 0))
     session.settings({ maxConcurrentStreams });
