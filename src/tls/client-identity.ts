@@ -1,10 +1,11 @@
+import { hash } from 'node:crypto';
 import { QuorateError } from '../base/quorate-error.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { checkReplacement } from './defects.ts';
-import { type IdentityFiles, readIdentity } from './identity-files.ts';
+import { type IdentityFiles, type PemSource, readIdentity, sourceName } from './identity-files.ts';
 import type { TlsIdentity } from './tls-identity.ts';
 
-/** The last usable content by paths. It outlives channels, because each reconnect creates a new one. */
+/** The last usable content by sources. It outlives channels, because each reconnect creates a new one. */
 const loaded = new Map<string, { readonly identity: TlsIdentity; warning?: string }>();
 const clock = new SystemClock();
 
@@ -14,15 +15,19 @@ const clock = new SystemClock();
  *
  * @throws QuorateError CONFIGURATION if this process has never loaded the files.
  */
-export function loadClientIdentity(files: IdentityFiles): TlsIdentity {
-  const paths = JSON.stringify([files.certificate, files.tlsKey, files.tlsCa]);
-  const previous = loaded.get(paths);
+export function loadClientIdentity(files: IdentityFiles<PemSource>): TlsIdentity {
+  const sources = [files.certificate, files.tlsKey, files.tlsCa];
+  const id = JSON.stringify(
+    sources.map((each) => (typeof each === 'object' ? [hash('sha256', each)] : each)),
+  );
+  const previous = loaded.get(id);
   try {
     const identity = readIdentity(files);
     if (previous !== undefined && files.certificate !== undefined) {
-      checkReplacement(previous.identity, identity, files.certificate, clock.realtimeMs());
+      const name = sourceName(files.certificate, 'certificate');
+      checkReplacement(previous.identity, identity, name, clock.realtimeMs());
     }
-    loaded.set(paths, { identity });
+    loaded.set(id, { identity });
     return identity;
   } catch (error: unknown) {
     if (previous === undefined) throw error;

@@ -1,43 +1,63 @@
 import { QuorateError } from '../base/quorate-error.ts';
+import { decodeFile } from '../runtime/text-encoding.ts';
 import { readTextFile } from '../runtime/text-file.ts';
 import { type PemContents, parsePem, unusableFile } from './pem.ts';
 import { buildIdentity, type TlsIdentity } from './tls-identity.ts';
 
-/** Paths of the PEM files that enable TLS. Nodes and clients reload them for new connections. */
-export interface IdentityFiles {
+/** The path of a PEM file, or its contents. */
+export type PemSource = string | Uint8Array;
+
+/** The PEM files that enable TLS. Nodes and clients reload each path for new connections. */
+export interface IdentityFiles<Source extends PemSource = string> {
   /**
    * A certificate with its intermediates. The file may also hold the key and the CA, as those from
    * `quorate certificates` do, or only the CA for a client without a certificate.
    */
-  readonly certificate?: string | undefined;
+  readonly certificate?: Source | undefined;
   /** The private key, if `certificate` does not contain it. */
-  readonly tlsKey?: string | undefined;
+  readonly tlsKey?: Source | undefined;
   /** The root or intermediate CAs to trust, instead of those in `certificate`. */
-  readonly tlsCa?: string | undefined;
+  readonly tlsCa?: Source | undefined;
 }
 
 /** @throws QuorateError CONFIGURATION naming the file and the cause. */
-export function readIdentity({ certificate, tlsKey, tlsCa }: IdentityFiles): TlsIdentity {
-  const trusted =
-    tlsCa === undefined ? undefined : buildIdentity({ ...readPem(tlsCa), keys: [] }, tlsCa);
+export function readIdentity(files: IdentityFiles<PemSource>): TlsIdentity {
+  const [certificate, tlsKey, tlsCa] = (['certificate', 'tlsKey', 'tlsCa'] as const).map(
+    (option) => (files[option] === undefined ? undefined : readPem(files[option], option)),
+  );
+  const trusted = tlsCa && buildIdentity({ ...tlsCa, keys: [] }, tlsCa.name);
   if (certificate === undefined) {
     if (trusted !== undefined && tlsKey === undefined) return trusted;
     throw new QuorateError('CONFIGURATION', {}, '--tls-key (tlsKey) requires a certificate');
   }
-  const bundle = readPem(certificate);
-  const { keys } = tlsKey === undefined ? bundle : readPem(tlsKey);
+  const { keys, name } = tlsKey ?? certificate;
   if (keys.length === 0 && (tlsKey ?? tlsCa) !== undefined) {
-    throw unusableFile(tlsKey ?? certificate, 'found no private key; pass its file with --tls-key');
+    throw unusableFile(name, 'found no private key; pass its file with --tls-key');
   }
-  const source = tlsKey === undefined ? certificate : `${certificate} with ${tlsKey}`;
-  return buildIdentity({ ...bundle, keys }, source, trusted?.authorities);
+  const source = tlsKey === undefined ? name : `${certificate.name} with ${name}`;
+  return buildIdentity({ ...certificate, keys }, source, trusted?.authorities);
 }
 
-function readPem(path: string): PemContents {
-  // Other libraries take the PEM text itself, and errors about a file repeat its path.
-  if (/-----BEGIN|LS0tLS1CRUdJT/.test(path)) {
+/** Whether a text is key material and not a path: PEM, PEM in base64, or the body of a PEM block. */
+export function isKeyMaterial(text: string): boolean {
+  return /-----BEGIN|LS0tLS1CRUdJT|^\s*M[A-Za-z\d+/]{60}/m.test(text);
+}
+
+/** How messages refer to a source. They never show its contents, which may include a private key. */
+export function sourceName(source: PemSource, option: keyof IdentityFiles): string {
+  return typeof source === 'string' ? source : `the ${option} option`;
+}
+
+function readPem(
+  source: PemSource,
+  option: keyof IdentityFiles,
+): PemContents & { readonly name: string } {
+  // Errors about a file repeat its path.
+  if (typeof source === 'string' && isKeyMaterial(source)) {
     const message = 'a certificate, key or CA must be given as the path of a file, not as PEM text';
     throw new QuorateError('CONFIGURATION', {}, message);
   }
-  return parsePem(readTextFile(path), path);
+  const name = sourceName(source, option);
+  const text = typeof source === 'string' ? readTextFile(source) : decodeFile(source, name);
+  return { ...parsePem(text, name), name };
 }
