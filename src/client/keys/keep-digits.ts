@@ -1,11 +1,12 @@
 /**
- * Keeps the stored digits of long numbers through a read-modify-write, in which the application sees
- * such a number as the nearest double.
+ * Keeps the stored spelling of numbers through a read-modify-write, in which the application sees a
+ * long decimal as the nearest double.
  */
-import { isDeepStrictEqual, types } from 'node:util';
+import { types } from 'node:util';
 import {
+  isLongInteger,
   LongNumber,
-  parseExact,
+  mapNumbers,
   parseIfRounded,
   significantDigits,
 } from '../../base/exact-json.ts';
@@ -34,73 +35,102 @@ export function keepDigits<T>(codec: Codec<T>): Codec<ReadValue<T>> {
       if (codec === anyKind && encoded.kind === 'text' && /^\s*"/.test(text))
         return { kind: 'json', json: value };
       if (encoded.kind !== 'json' || encoded.text !== undefined) return encoded;
-      const storedDigits = text.match(/\d{16,}/g);
-      if (storedDigits) rejectConverted(encoded.json, new Set(storedDigits));
-      const exact = parseIfRounded(text);
+      const exact = parseIfRounded(text, true);
       if (exact === undefined) return encoded;
-      const json = withStoredDigits(encoded.json, { exact, read: parseExact(text) });
-      return { kind: 'json', json };
+      const parse = (token: string) => (isLongInteger(token) ? BigInt(token) : Number(token));
+      return { kind: 'json', json: withStoredDigits(encoded.json, exact, parse) };
     },
   };
 }
 
-/** Refuses `BigInt(id)` of a long integer that was read as a `number`, if that has changed its digits. */
-function rejectConverted(json: unknown, storedDigits: ReadonlySet<string>): void {
-  mapParts(json, (part) => rejectConverted(part, storedDigits));
-  const isStored = (number: number | bigint) => storedDigits.has(String(number).replace('-', ''));
-  if (typeof json !== 'bigint' || isStored(json)) return;
-  const read = Number(json);
-  if (read.toFixed() !== String(json) || !isStored(read)) return;
-  throw invalidValue(`BigInt() has changed the stored ${read}: convert it with BigInt(String(n))`);
-}
-
-/** A stored value or a part of it, with its `LongNumber`s and as the application has read it. */
-interface Stored {
-  readonly exact: unknown;
-  readonly read: unknown;
-}
+/** Converts a part of a stored value to the form in which the application has read it. */
+type Read = (exact: unknown) => unknown;
 
 /**
- * Returns a copy of `json` in which each double that stands for a stored long number is that number.
- * Stored numbers that share a double could have changed places unnoticed, so the top-level members that
- * hold them must be unchanged.
+ * Returns `json` with the stored spelling of each number that is still in its place, and of each double
+ * that stands for a rounded number. Stored numbers that share a double could have changed places
+ * unnoticed, so the top-level members that hold them must be unchanged.
  *
+ * @param stored the stored value, with its `LongNumber`s.
+ * @param parse returns the value that the application has read for the text of a `LongNumber`.
  * @throws QuorateError INVALID_VALUE if a double may stand for more than one number.
  */
-export function withStoredDigits(json: unknown, stored: Stored): unknown {
-  const written = numbersIn({ exact: json, read: json });
-  const spellings = new Map(written.map((text) => [Number(text), new Set<string>()]));
-  for (const text of numbersIn(stored)) spellings.get(Number(text))?.add(text);
-  const restore = (part: unknown, read: unknown): unknown => {
-    if (typeof part === 'number') return restoreNumber(part, part === read, spellings.get(part));
-    return mapParts(part, (each, name) => restore(each, Object(read)[name]));
+export function withStoredDigits(
+  json: unknown,
+  stored: unknown,
+  parse: (text: string) => number | bigint,
+): unknown {
+  const read: Read = (exact) => (exact instanceof LongNumber ? parse(exact.text) : exact);
+  const spellings = spellingsOfRounded(json, stored, read);
+  const restore = (number: unknown, exact: unknown): unknown => {
+    const isInPlace = Object.is(number, read(exact));
+    const texts = spellings.get(number);
+    if (texts !== undefined) return restoreNumber(Number(number), isInPlace, texts);
+    return isInPlace ? exact : number;
   };
-  const restoreMember = (member: unknown, { exact, read }: Stored): unknown => {
-    if (isDeepStrictEqual(member, read)) return exact;
+  if (spellings.values().every(({ size }) => size === 1)) return mapNumbers(json, restore, stored);
+  const restoreMember = (member: unknown, exact: unknown): unknown => {
+    if (isUnchanged(member, exact, read)) return exact;
     // This throws if the change has removed a number that may now be in another's place.
-    restore(read, read);
-    return restore(member, read);
+    forEachNumber(exact, (number) => restore(read(number), number));
+    return mapNumbers(member, restore, exact);
   };
-  if (!isRecord(json) || !isRecord(stored.read)) return restoreMember(json, stored);
-  for (const name of Object.keys(stored.read))
-    if (!Object.hasOwn(json, name)) restoreMember(undefined, partOf(stored, name));
-  return mapParts(json, (member, name) => restoreMember(member, partOf(stored, name)));
+  if (!isRecord(json) || !isStoredRecord(stored)) return restoreMember(json, stored);
+  for (const [name, exact] of Object.entries(stored))
+    if (!Object.hasOwn(json, name)) restoreMember(undefined, exact);
+  return Object.fromEntries(
+    Object.entries(json).map(([name, member]) => [name, restoreMember(member, stored[name])]),
+  );
 }
 
-function mapParts(json: unknown, map: (part: unknown, name: string | number) => unknown): unknown {
-  if (Array.isArray(json)) return json.map(map);
-  if (!isRecord(json)) return json;
-  return Object.fromEntries(Object.entries(json).map(([name, part]) => [name, map(part, name)]));
+/** For each double in `json` that a rounded number was read as, the stored numbers that share it. */
+function spellingsOfRounded(
+  json: unknown,
+  stored: unknown,
+  read: Read,
+): ReadonlyMap<unknown, ReadonlySet<string>> {
+  const isRounded = (exact: unknown): exact is LongNumber =>
+    exact instanceof LongNumber && typeof read(exact) === 'number' && exact.isRounded;
+  const rounded = new Set<unknown>();
+  forEachNumber(stored, (exact) => isRounded(exact) && rounded.add(read(exact)));
+  const spellings = new Map<unknown, Set<string>>();
+  if (rounded.size === 0) return spellings;
+  forEachNumber(json, (number) => rounded.has(number) && spellings.set(number, new Set()));
+  forEachNumber(stored, (exact) =>
+    spellings.get(read(exact))?.add(isRounded(exact) ? exact.text : String(read(exact))),
+  );
+  return spellings;
 }
 
-function restoreNumber(number: number, isInPlace: boolean, spellings: Iterable<string> = []) {
-  const [only, ...others] = spellings;
-  if (only === undefined) return number;
+function forEachNumber(json: unknown, visit: (number: unknown) => unknown): void {
+  mapNumbers(json, (number) => {
+    visit(number);
+    return number;
+  });
+}
+
+function isUnchanged(json: unknown, exact: unknown, read: Read): boolean {
+  if (Array.isArray(exact)) {
+    if (!Array.isArray(json) || json.length !== exact.length) return false;
+    return exact.every((item, index) => isUnchanged(json[index], item, read));
+  }
+  if (!isStoredRecord(exact)) return Object.is(json, read(exact));
+  const names = Object.keys(exact);
+  if (!isRecord(json) || Object.keys(json).length !== names.length) return false;
+  return names.every((name) => isUnchanged(Reflect.get(json, name), exact[name], read));
+}
+
+function isStoredRecord(exact: unknown): exact is Readonly<Record<string, unknown>> {
+  if (typeof exact !== 'object' || exact === null) return false;
+  return !Array.isArray(exact) && !(exact instanceof LongNumber);
+}
+
+function restoreNumber(number: number, isInPlace: boolean, spellings: ReadonlySet<string>) {
   // In another place, a short double such as 1 may be unrelated to 1.00000000000000000001.
   const isShort = String(number).length <= 15;
-  if (others.length === 0 && (isInPlace || !isShort))
-    return only === String(number) ? number : new LongNumber(only);
-  const long = [only, ...others].find(
+  const [first = ''] = spellings;
+  if (spellings.size === 1 && (isInPlace || !isShort)) return new LongNumber(first);
+  const long = [...spellings].find(
     (text) => text !== String(number) && !(isShort && spellsDouble(text)),
   );
   if (long === undefined) return number;
@@ -114,16 +144,4 @@ function spellsDouble(text: string): boolean {
     text.includes('.') &&
     significantDigits(Number(text).toPrecision(17)) === significantDigits(text)
   );
-}
-
-/** The stored text of each number that was read as a double. */
-function numbersIn(stored: Stored): string[] {
-  const { exact, read } = stored;
-  if (typeof read === 'number') return [exact instanceof LongNumber ? exact.text : String(read)];
-  if (typeof read !== 'object' || read === null) return [];
-  return Object.keys(read).flatMap((name) => numbersIn(partOf(stored, name)));
-}
-
-function partOf({ exact, read }: Stored, name: string | number): Stored {
-  return { exact: Object(exact)[name], read: Object(read)[name] };
 }

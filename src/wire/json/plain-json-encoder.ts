@@ -2,6 +2,7 @@
  * Encodes a JavaScript value as a `google.protobuf.Value`, validating it in the same pass. It writes
  * the bytes itself, which takes a third of the time of the protobuf library's writer.
  */
+import { needsExponent } from '../../base/exact-json.ts';
 import { valueBytesMax } from '../../base/limits.ts';
 import { endField } from './end-field.ts';
 import * as layout from './json-layout.ts';
@@ -16,7 +17,8 @@ const { elementTag, nameTag, memberValueTag, textGrowth, space, quote, backslash
  * Encodes a value that consists only of plain objects, arrays and JSON scalars, exactly as the
  * generated encoder would.
  *
- * @returns `undefined` if the value has any other part or is invalid, and in a nested call.
+ * @returns `undefined` if the value has any other part or a number that {@link needsExponent}, if it
+ * is invalid, and in a nested call.
  */
 export function encodePlainJson(json: unknown): Buffer | undefined {
   return encoder.encode(json);
@@ -73,7 +75,7 @@ class PlainJsonEncoder {
   #scalar(at: number, json: unknown): number {
     const output = this.#output;
     this.#excessBytes += scalarExcessBytes;
-    if (typeof json === 'number' && Number.isFinite(json)) {
+    if (typeof json === 'number' && Number.isFinite(json) && !needsExponent(json)) {
       output[at] = numberTag;
       return output.writeDoubleLE(json, at + 1);
     }

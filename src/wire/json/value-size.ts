@@ -2,6 +2,7 @@
  * The size limits of a value, shared by every route. JSON has two: its text, and its encoding as a
  * `google.protobuf.Value`, which can be seven times longer and must fit in a gRPC response.
  */
+import { LongNumber } from '../../base/exact-json.ts';
 import { requestBytesMax, valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 
@@ -37,16 +38,16 @@ export function checkEncodedJson(json: unknown): void {
 
 /** The length of JSON as a `google.protobuf.Value`, computed without encoding it. */
 export function encodedJsonBytes(json: unknown): number {
-  if (typeof json === 'number') return 9;
+  if (typeof json === 'number' || typeof json === 'bigint' || json instanceof LongNumber) return 9;
   if (typeof json === 'string') return delimited(Buffer.byteLength(json));
   if (typeof json !== 'object' || json === null) return 2;
   let bytes = 0;
   if (Array.isArray(json)) {
     for (const item of json) bytes += delimited(encodedJsonBytes(item));
   } else {
-    for (const [name, item] of Object.entries(json)) {
+    for (const name of Object.keys(json)) {
       const nameBytes = name === '' ? 0 : delimited(Buffer.byteLength(name));
-      bytes += delimited(nameBytes + delimited(encodedJsonBytes(item)));
+      bytes += delimited(nameBytes + delimited(encodedJsonBytes(Reflect.get(json, name))));
     }
   }
   return delimited(bytes);

@@ -107,7 +107,7 @@ function formatWithJson(message: Fields): string {
       if (name === 'entries' || name === 'changes')
         return [name, (member as Fields[]).map(restore)];
       if (name !== 'value' || !valueIsJson) return [name, member];
-      const exact = parseIfRounded(String(member));
+      const exact = parseIfRounded(String(member), true);
       if (exact !== undefined) stringify = stringifyExact;
       return ['json', exact ?? JSON.parse(String(member))];
     });

@@ -86,6 +86,7 @@ function missedForm({ name, scalar, message }: DescField, text: string): string 
 
 /** ProtoJSON also accepts a number as a string, and only then does the library read it exactly. */
 function exactScalar(json: unknown, field: DescField | undefined): unknown {
+  if (json instanceof LongNumber && !json.isRounded) return exactScalar(Number(json.text), field);
   const isUnsafe = typeof json === 'number' && Math.abs(json) > Number.MAX_SAFE_INTEGER;
   if (!isUnsafe && !(json instanceof LongNumber)) return json;
   const text = json instanceof LongNumber ? json.text : String(json);
