@@ -2,7 +2,14 @@ import { types } from 'node:util';
 import { valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jsonDepthMax } from '../../wire/json/value-size.ts';
-import { describeObject, invalidValue, isRecord, type PlainValue } from '../../wire/value-proto.ts';
+import {
+  describeObject,
+  invalidValue,
+  isRecord,
+  jsonAsRead,
+  type PlainValue,
+} from '../../wire/value-proto.ts';
+import { asyncValidator, parserOf, type StandardSchema, synchronous } from './validator.ts';
 
 /**
  * Converts between application values and stored values. Stored values are tagged as text, bytes or
@@ -48,11 +55,18 @@ export const bytes: Codec<Uint8Array> = {
  * object. Values whose content would be lost, such as NaN, an invalid Date or a Map, are rejected.
  * The order of members is not kept. A `bigint` is stored as an exact JSON integer.
  *
- * @param parse builds a `T` from the stored JSON, or throws. Without it, reads are not validated.
+ * @param validator a Standard Schema, or a function that builds a `T` from the stored JSON or throws.
+ * It must be synchronous. Reads return its output. Each write runs it on the value as a read will
+ * return it, and discards its output. Without it, values are not validated.
  */
-export function json<T>(parse?: (value: unknown) => T): Codec<T> {
+export function json<T>(validator?: StandardSchema<T> | ((value: unknown) => T)): Codec<T> {
+  const parse = validator === undefined ? undefined : parserOf(validator);
   return {
-    encode: (value) => encodeJson(value, true),
+    encode: (value) => {
+      const encoded = encodeJson(value, true);
+      if (parse !== undefined) synchronous(parse(jsonAsRead(encoded.json)), asyncValidator);
+      return encoded;
+    },
     decode: (stored) => {
       if (stored.kind !== 'json') throw kindMismatch('json', stored);
       return parse === undefined ? (stored.json as T) : parse(stored.json);
@@ -87,7 +101,7 @@ interface Walk {
   bytes: number;
 }
 
-function encodeJson(value: unknown, isLenient: boolean): StoredValue {
+function encodeJson(value: unknown, isLenient: boolean): StoredValue & { kind: 'json' } {
   return { kind: 'json', json: toJson(value, { ancestors: [], path: [], isLenient, bytes: 0 }) };
 }
 

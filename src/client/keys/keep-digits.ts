@@ -2,7 +2,6 @@
  * Keeps the stored spelling of numbers through a read-modify-write, in which the application sees a
  * long decimal as the nearest double.
  */
-import { types } from 'node:util';
 import {
   isLongInteger,
   LongNumber,
@@ -12,6 +11,7 @@ import {
 } from '../../base/exact-json.ts';
 import { invalidValue, isRecord } from '../../wire/value-proto.ts';
 import { anyKind, type Codec } from './codec.ts';
+import { synchronous } from './validator.ts';
 
 /** A value, and the JSON text that its key had when it was read. */
 export interface ReadValue<T> {
@@ -22,13 +22,10 @@ export interface ReadValue<T> {
 /** Wraps a codec so that it writes back the digits of the long numbers that it has read. */
 export function keepDigits<T>(codec: Codec<T>): Codec<ReadValue<T>> {
   return {
-    decode: (stored) => {
-      const value = codec.decode(stored);
-      if (!types.isPromise(value))
-        return { value, text: stored.kind === 'json' ? stored.text : undefined };
-      value.catch(() => undefined);
-      throw invalidValue('update needs a codec that is not async', 'codec');
-    },
+    decode: (stored) => ({
+      value: synchronous(codec.decode(stored), 'update needs a codec that is not async'),
+      text: stored.kind === 'json' ? stored.text : undefined,
+    }),
     encode: ({ value, text = '' }) => {
       const encoded = codec.encode(value);
       // The default codec reads a JSON string and text alike.
