@@ -125,7 +125,7 @@ async function compile(folders: Record<string, Declarations['files']>): Promise<
     }
     symlinkSync(join(checkout, 'node_modules'), join(project.path, 'node_modules'));
     const flags =
-      '--noEmit --strict --skipLibCheck --noErrorTruncation --module nodenext --lib es2023 --types node';
+      '--noEmit --strict --skipLibCheck --noErrorTruncation --module nodenext --lib esnext --types node';
     const { code, stdout, stderr } = await execute(project.path, [
       'node_modules/.bin/tsc',
       ...flags.split(' '),

@@ -57,7 +57,7 @@ export interface Manifest {
   readonly snapshotTimeMs?: number | undefined;
 }
 
-/** The `skip` option of a fixture's tests. The fixture of 1.0.2 has everything that 0.3.0 to 1.0.1 stored. */
+/** The `skip` option of a fixture's tests. The fixture of 2.0.0 has everything that 0.3.0 to 1.0.2 stored. */
 export function skipIfSuperseded(name: string): string | false {
   const superseded = [
     'format-5-change-log',
@@ -67,6 +67,7 @@ export function skipIfSuperseded(name: string): string | false {
     'format-5-0.7.0',
     'format-5-1.0.0',
     'format-5-1.0.1',
+    'format-5-1.0.2',
   ];
   return superseded.includes(name) && skipUnlessLong;
 }

@@ -1,4 +1,4 @@
-/** While a cluster has nodes of the latest release, an export holds one instant or fails with the way out. */
+/** While a cluster has nodes of 1.0.2, an export holds one instant or fails with the way out. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,9 +10,8 @@ import { runLine } from '../support/cli/run-line.ts';
 import { CliProcess, freePorts, runCli } from '../support/processes.ts';
 import { duringNextExport, salesIn, TicketSales } from '../support/workloads/ticket-sales.ts';
 import { releaseProgram, skipWithoutRelease } from './release-build.ts';
-import { releases, UpgradeCluster } from './upgrade-cluster.ts';
+import { lastOfVersion1 as release, UpgradeCluster } from './upgrade-cluster.ts';
 
-const release = releases.find(({ version }) => version === '1.0.2') ?? assert.fail();
 const skip = skipWithoutRelease(release.commit);
 
 describe(`an export in a cluster with nodes of ${release.version}`, { skip }, () => {

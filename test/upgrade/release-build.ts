@@ -13,7 +13,7 @@ const root = fileURLToPath(new URL('../../../', import.meta.url));
 const cache = join(root, 'node_modules', '.cache', 'quorate-builds');
 
 /** The commit of the latest release. */
-export const latestRelease = 'fd448c4';
+export const latestRelease = '1241e5e';
 
 /**
  * The `skip` option of a test that runs these commits: `false`, or advice on how to provide them.

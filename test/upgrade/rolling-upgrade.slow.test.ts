@@ -1,7 +1,7 @@
 /**
  * Real processes of an earlier release and of this build in one cluster. See release-build.ts.
  * The slow suite upgrades from the latest release. The long suite runs both cases from 1.0.0 too,
- * each with and without TLS. An upgrade on a network address runs in a network namespace.
+ * each with and without TLS, and upgrades on a network address in a network namespace.
  */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -30,7 +30,7 @@ import {
   skipWithoutRelease,
 } from './release-build.ts';
 import { RoundRobinCaller } from './round-robin-caller.ts';
-import { type Release, releases, UpgradeCluster } from './upgrade-cluster.ts';
+import { lastOfVersion1, type Release, releases, UpgradeCluster } from './upgrade-cluster.ts';
 import { UpgradeTraffic } from './upgrade-traffic.ts';
 
 /** Keys that share token 0 with the key `0`, whose tombstone raises the GC threshold above them. */
@@ -57,19 +57,20 @@ for (const release of loopbackReleases) {
   });
 }
 
+const networkCommits = [lastOfVersion1.commit, latestRelease];
+
 describeInPrivateNetwork(
-  `a rolling upgrade from ${latestRelease} and a full rollback, on a network address`,
+  'a rolling upgrade and a full rollback, on a network address',
   {
     url: import.meta.url,
-    skip: skipWithoutRelease(latestRelease),
-    prepare: () => releaseProgram(latestRelease),
+    skip: skipUnlessLong || skipWithoutRelease(...networkCommits),
+    prepare: () => networkCommits.map(releaseProgram),
   },
   describeNetworkUpgrade,
 );
 
 /** Follows the upgrade steps of the changelog. */
 function describeNetworkUpgrade(): void {
-  const release = releases.at(-1) ?? assert.fail();
   const ports = [9090, 9091, 9092];
   const steps = (['new', 'old'] as const).flatMap((build) =>
     ports.map((_, index): Step => [`replica${index}`, build]),
@@ -77,9 +78,9 @@ function describeNetworkUpgrade(): void {
   let cluster: UpgradeCluster;
   afterEach(() => cluster.stop());
 
-  it('needs QUORATE_INSECURE without users, which the old release ignores', async (t) => {
+  it('needs QUORATE_INSECURE without users, which 1.0.2 ignores', async (t) => {
     const env: Record<string, string> = {};
-    cluster = new UpgradeCluster(release, ports, { host: networkHost, env });
+    cluster = new UpgradeCluster(lastOfVersion1, ports, { host: networkHost, env });
     await cluster.start();
     await cluster.stopNode('replica0');
     await assert.rejects(cluster.restartAs('replica0', 'new'), /set QUORATE_INSECURE=true/);
@@ -90,9 +91,8 @@ function describeNetworkUpgrade(): void {
     await assert.rejects(cluster.restart('replica0', '--insecure'), /insecure/);
   });
 
-  it('needs nothing new with users, and the old release restores the new snapshots', {
-    skip: skipUnlessLong,
-  }, async (t) => {
+  it('needs nothing new with users, and the latest release restores the new snapshots', async (t) => {
+    const release = releases.at(-1) ?? assert.fail();
     const args: string[] = [];
     cluster = new UpgradeCluster(release, ports, { host: networkHost, args });
     const users = join(cluster.folder.path, 'users.txt');

@@ -14,8 +14,11 @@ export interface Release {
 /** The oldest and the latest release that support a rolling upgrade. */
 export const releases: readonly Release[] = [
   { commit: '20cbb41', version: '1.0.0' },
-  { commit: latestRelease, version: '1.0.2' },
+  { commit: latestRelease, version: '2.0.0' },
 ];
+
+/** The last release that serves a network without users, and whose exports do not hold one instant. */
+export const lastOfVersion1: Release = { commit: 'fd448c4', version: '1.0.2' };
 
 /** Durable nodes that each run an earlier release, until they are restarted as this build. */
 export class UpgradeCluster extends ProcessCluster {
