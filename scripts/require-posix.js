@@ -1,6 +1,6 @@
 /**
- * Checks the platform before an npm script fails obscurely: cmd.exe on its `exec`, or an old Node.js on
- * its syntax. Like require-node.js, this file must load on Node.js 12.
+ * Also checks the platform, for the npm scripts on whose `exec` cmd.exe would fail obscurely. Like
+ * require-node.js, this file must load on Node.js 12.
  */
 import './require-node.js';
 
