@@ -285,6 +285,18 @@ function sleeping(files: readonly SourceFile[]): Findings {
     );
 }
 
+/** fast-check reports a failure through its promise, so a property that nothing awaits cannot fail its test. */
+function floatingProperties(files: readonly SourceFile[]): Findings {
+  return files.flatMap((file) =>
+    findLines(
+      file,
+      blank(file.text, true),
+      /(?<!\b(await|return) )\bfc\.(assert|check)\(/,
+      () => 'does not wait for its property: add await',
+    ),
+  );
+}
+
 function machinePaths(files: readonly SourceFile[]): Findings {
   const pattern = new RegExp(`(^|[\\s"'\`(=:<])/${'wo'}rk/|/${'ro'}ot/`);
   return files.flatMap((file) =>
@@ -466,6 +478,12 @@ const rules: readonly Rule[] = [
     check: sleeping,
     files: test,
     planted: [{ path: 'unit/bad.test.ts', text: 'await new Promise((r) => setTimeout(r, 10));' }],
+  },
+  {
+    name: 'tests wait for their properties',
+    check: floatingProperties,
+    files: test,
+    planted: [{ path: 'unit/bad.test.ts', text: 'fc.assert(property);' }],
   },
   {
     name: 'no file contains a machine-specific path',
