@@ -5,7 +5,7 @@
  *   node scripts/generate.js           writes generated/
  *   node scripts/generate.js --check   fails if generated/ is not what would be written
  */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { captureTool, fail, root } from './process.js';
@@ -50,20 +50,15 @@ function readTree(folder) {
 }
 
 async function check() {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-generated-'));
-  try {
-    await generate(folder);
-    const wanted = readTree(join(folder, 'generated'));
-    const found = readTree(join(root, 'generated'));
-    const paths = new Set([...wanted.keys(), ...found.keys()]);
-    const differing = [...paths].filter((path) => wanted.get(path) !== found.get(path)).sort();
-    for (const path of differing) process.stderr.write(`generated/${path} is not current\n`);
-    if (differing.length > 0)
-      process.stderr.write('Run `npm run generate` and commit the result.\n');
-    return differing.length === 0;
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'quorate-generated-'));
+  await generate(folder.path);
+  const wanted = readTree(join(folder.path, 'generated'));
+  const found = readTree(join(root, 'generated'));
+  const paths = new Set([...wanted.keys(), ...found.keys()]);
+  const differing = [...paths].filter((path) => wanted.get(path) !== found.get(path)).sort();
+  for (const path of differing) process.stderr.write(`generated/${path} is not current\n`);
+  if (differing.length > 0) process.stderr.write('Run `npm run generate` and commit the result.\n');
+  return differing.length === 0;
 }
 
 try {

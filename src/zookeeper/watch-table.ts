@@ -16,11 +16,10 @@ export class WatchTable {
   /** @returns a function that removes the listener, for reads that fail and leave no watch. */
   add(kind: ChangeKind, path: string, onChange: ZnodeListener): () => void {
     const key = `${kind} ${path}`;
-    const listeners = this.#listeners.get(key) ?? new Set();
+    const listeners = this.#listeners.getOrInsert(key, new Set());
     const wasThere = listeners.has(onChange);
     listeners.add(onChange);
     assert(listeners.size <= listenersMax, 'a caller watches with the same function each time');
-    this.#listeners.set(key, listeners);
     return () => {
       if (!wasThere) listeners.delete(onChange);
       if (listeners.size === 0 && this.#listeners.get(key) === listeners) {

@@ -35,9 +35,7 @@ export class StoredRecords {
       requestId: origin?.requestId,
       content: value && contentOf(value.bytes),
     };
-    const records = this.#records.get(name) ?? new Map<string, StoredRecord>();
-    const first = records.get(record.version) ?? record;
-    this.#records.set(name, records.set(record.version, first));
+    const first = this.#records.getOrInsert(name, new Map()).getOrInsert(record.version, record);
     if (first.content === record.content && first.requestId === record.requestId) return;
     this.#conflicts.add(`key ${name}: both ${describe(first)} and ${describe(record)} are stored`);
   }

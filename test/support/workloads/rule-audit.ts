@@ -35,10 +35,7 @@ export class RuleFindings {
   readonly #rules = new Map<string, QuorumRules>();
 
   rulesOf(key: Uint8Array): QuorumRules {
-    const mapKey = bytesToMapKey(key);
-    const rules = this.#rules.get(mapKey) ?? new QuorumRules();
-    this.#rules.set(mapKey, rules);
-    return rules;
+    return this.#rules.getOrInsertComputed(bytesToMapKey(key), () => new QuorumRules());
   }
 }
 

@@ -114,9 +114,7 @@ export class FakeZnodes {
   }
 
   watch(kind: 'node' | 'children', path: string, watcher: FakeWatcher): void {
-    const key = `${kind} ${path}`;
-    const watchers = this.#watches.get(key) ?? new Set();
-    this.#watches.set(key, watchers.add(watcher));
+    this.#watches.getOrInsert(`${kind} ${path}`, new Set()).add(watcher);
   }
 
   forget(watcher: FakeWatcher): void {
