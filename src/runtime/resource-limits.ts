@@ -1,6 +1,6 @@
 /**
  * The CPU and memory available to this process, including the cgroup limits of a container or a
- * systemd unit. Node.js 20 ignores CPU quotas, and a limit may be set on any ancestor cgroup.
+ * systemd unit. A limit may be set on any ancestor cgroup.
  */
 import { readFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';

@@ -15,7 +15,7 @@ import { SecureCluster } from './secure-cluster.ts';
 export interface ClientRelease {
   readonly version: string;
   readonly load: () => Promise<{ readonly QuorateClient: typeof QuorateClient }>;
-  /** A known defect: on Node.js 24 and later, it does not resend a pending write that was refused. */
+  /** A known defect: it does not resend a pending write that was refused. */
   readonly failsRefusedWrites?: boolean | undefined;
 }
 
