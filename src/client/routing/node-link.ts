@@ -167,18 +167,22 @@ export class NodeLink {
     const sender = this.#sender;
     if (sender === undefined) return;
     this.#revalidation?.cancel();
-    const revalidation = this.#components.clock.schedule(revalidateMsMax, () => {
-      // The probe may be queued behind responses, which closing the connection would lose.
-      if ([...sender.pendingAttempts].length > 0) return;
+    const { clock } = this.#components;
+    // The probe may be queued behind responses, or refused after a GOAWAY. Closing would lose them.
+    const awaitsResponses = (): boolean => [...sender.pendingAttempts].length > 0;
+    const revalidation = clock.schedule(revalidateMsMax, () => {
+      if (awaitsResponses()) return;
       const reason = 'no response after this process was paused';
       this.#onFailed(new QuorateError('CONNECTION_FAILED', { reason }));
     });
     this.#revalidation = revalidation;
     const onProbeEnd = (error?: QuorateError): void => {
       if (this.#revalidation !== revalidation) return;
-      if (error?.code === 'CONNECTION_FAILED') return this.#onFailed(error);
+      const hasFailed = error?.code === 'CONNECTION_FAILED';
+      if (hasFailed && !awaitsResponses()) return this.#onFailed(error);
       this.#endRevalidation();
-      sender.flush();
+      if (hasFailed) this.#revalidation = clock.schedule(revalidateMsMax, () => this.revalidate());
+      else sender.flush();
     };
     this.#connection?.describeCluster().then(() => onProbeEnd(), onProbeEnd);
   }

@@ -131,3 +131,29 @@ describe('a client behind a TCP load balancer', () => {
     assert.equal(cluster.node('a').connections, 1);
   });
 });
+
+describe('a client that was paused while its node began to stop', () => {
+  for (const isPipelining of [true, false]) {
+    it(`keeps the responses that are on their way, with pipelining ${isPipelining ? 'on' : 'off'}`, async () => {
+      const cluster = new FakeCluster(['a']);
+      const { host, time } = cluster;
+      const node = cluster.node('a');
+      const client = await cluster.connect({ isPipelining });
+      node.workMs = 3_200;
+      const sent = client.put('sent', 'x', { timeoutMs: 10_000 });
+      await time.advance(10);
+      node.workMs = 0;
+      host.pause();
+      await time.advance(3_000);
+      // After its GOAWAY, a node refuses new streams, such as that of the probe.
+      node.describing = Promise.reject(new QuorateError('CONNECTION_FAILED'));
+      host.resume();
+      const held = client.put('held', 'x', { timeoutMs: 10_000 });
+      await time.settle(sent);
+      assert.equal(node.callCount + node.unaryCalls, 1);
+      await time.advance(1_000);
+      node.describing = undefined;
+      await time.settle(held);
+    });
+  }
+});
