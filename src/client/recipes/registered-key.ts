@@ -60,7 +60,7 @@ export class RegisteredKey {
       ifVersion = current.version;
       if (this.#isUnconfirmed(current)) continue;
       const isHandover = this.#overlap.isHandover(current);
-      this.#overlap.observe(current, false);
+      this.#overlap.observe(current, this.#version);
       if (!isHandover && this.#overlap.peer === undefined) return;
     }
   }
@@ -105,7 +105,7 @@ export class RegisteredKey {
     const { current } = outcome;
     // A create that fails over may find the key that its first copy has stored.
     if (ifVersion === '' && isDeepStrictEqual(current.value, value)) execution.noteEffect();
-    if (!this.#isUnconfirmed(current)) this.#overlap.observe(current, this.#version === '');
+    if (!this.#isUnconfirmed(current)) this.#overlap.observe(current, this.#version);
     return outcome;
   }
 

@@ -88,9 +88,10 @@ export class RegistrationOverlap {
   /**
    * Records an entry that another process has written.
    *
-   * @param isFirstWrite whether the entry precedes this registration.
+   * @param ownVersion the version of this registration's latest write; empty if the entry precedes it.
    */
-  observe(entry: StoredEntry, isFirstWrite: boolean): void {
+  observe(entry: StoredEntry, ownVersion: string): void {
+    const isFirstWrite = ownVersion === '';
     const nowMs = this.#clock.monotonicMs();
     const isHandover = !isFirstWrite && this.isHandover(entry);
     const hasOwnTtl = hasTtl(entry, this.#own.ttlMs);
@@ -108,6 +109,9 @@ export class RegistrationOverlap {
     // Roles last for the whole overlap. If both processes copied values, a manual write would stay.
     if (nowMs >= this.#endsAtMs) this.#isOlder = !isFirstWrite;
     this.#isOlder &&= hasOwnTtl && !isDeepStrictEqual(entry.value, this.#own.value);
+    // Several foreign writes suggest a third process. If two processes copied values, they would
+    // keep the value of a crashed one alive.
+    this.#isOlder &&= numberOf(entry.version) - numberOf(ownVersion) <= 1;
     this.#endsAtMs = nowMs + this.#graceMs(this.#peer);
   }
 
@@ -122,6 +126,10 @@ function ttlOf({ value, version, writeTimeMs, expireTimeMs }: StoredEntry): numb
   // Registrations write only conditionally, and only such writes have a number in their version.
   const isManual = parseVersion(version)?.number === undefined;
   return value === undefined || isManual ? Number.NaN : Number(expireTimeMs) - Number(writeTimeMs);
+}
+
+function numberOf(version: string): number {
+  return parseVersion(version)?.number ?? 0;
 }
 
 /** Whether an entry has the TTL of an earlier one, and follows it no sooner than a renewal would. */

@@ -225,6 +225,33 @@ describe('a key that two processes register', () => {
     await time.settle(Promise.all(runs), 30_000);
   });
 
+  for (const victim of [1, 2]) {
+    it(`loses the value of crashed process ${victim} of three that shared it during an outage`, async () => {
+      for (let seed = 1; seed <= 2; seed++) {
+        const cluster = await SimulatedCluster.start({ nodes: 3, seed });
+        const { network, time } = cluster;
+        const hosts = [0, 1, 2].map(() => new SimulatedHost(time));
+        for (const [index, host] of hosts.entries()) {
+          const client = await time.settle(connectClient(cluster, {}, host));
+          await time.settle(client.register('key', index === victim ? 'crashed' : `up ${index}`));
+          await time.advance(cluster.random.fraction() * (seed % 2 ? 5_000 : 50));
+        }
+        await time.advance(8_000);
+        for (const node of cluster.names) network.isolate(node);
+        await time.advance(5_000);
+        network.heal();
+        await time.advance(12_000);
+        hosts[victim]?.kill();
+        await time.advance(30_000);
+        const reader = await time.settle(connectClient(cluster));
+        for (let reads = 0; reads < 8; reads++) {
+          assert.match(String(await time.settle(reader.get('key'))), /^up/);
+          await time.advance(500);
+        }
+      }
+    });
+  }
+
   it('is written at a bounded rate by three processes', async () => {
     const { time, older, newer, changes, historyOf } = await start();
     for (const [index, process] of [older, newer, older].entries())
