@@ -477,7 +477,7 @@ export interface KeyRange {
     /** Inclusive lower bound, as bytes. */
     { $case: "rawStart"; value: Buffer }
     | undefined;
-  /** Exclusive upper bound; unbounded if unset. */
+  /** Exclusive upper bound; unbounded if unset. An empty bound is refused. */
   endForm:
     | //
     /** Exclusive upper bound, as text. */
@@ -508,7 +508,10 @@ export interface ListRequest {
   keysOnly: boolean;
   /** Lists in descending key order. */
   reverse: boolean;
-  /** Resumes a list after the last key received. A reverse list continues with smaller keys. */
+  /**
+   * Resumes a list after the last key received. A reverse list continues with smaller keys.
+   * An empty key is the same as none.
+   */
   startAfterForm:
     | //
     /** The key to resume after, as text. */

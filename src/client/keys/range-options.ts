@@ -15,9 +15,13 @@ export interface ListRange<Given extends TextOrBytes = string> {
   readonly prefix?: Given | undefined;
   /** Inclusive lower bound. */
   readonly start?: Given | undefined;
-  /** Exclusive upper bound. */
+  /** Exclusive upper bound. It must not be empty. */
   readonly end?: Given | undefined;
-  /** Resumes after the last key of an earlier list. A reverse list continues with smaller keys. */
+  /**
+   * Resumes after the last key of an earlier list. A reverse list continues with smaller keys. An empty
+   * key starts at the beginning, except in a view with a prefix. There it is a real key, which a forward
+   * list skips and a reverse list refuses, so use `undefined` for the first page.
+   */
   readonly startAfter?: Given | undefined;
   /** Maximum number of keys. */
   readonly limit?: number | undefined;

@@ -4,11 +4,16 @@ import { asBuffer, compareBytes, encodeText, ownedBytes } from '../../base/bytes
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import { rangeOfPrefix } from '../../model/key-range.ts';
+import { emptyEnd } from '../../wire/codecs/range-proto.ts';
 import { plainKey } from '../../wire/key-proto.ts';
 import { levelToWire } from '../../wire/level-proto.ts';
 import type { ListRange, TextOrBytes, WatchRange } from './range-options.ts';
 
-/** Requests the intersection of the prefix and the bounds as a single range. */
+/**
+ * Requests the intersection of the prefix and the bounds as a single range.
+ *
+ * @throws QuorateError INVALID_KEY for an empty bound that has two meanings.
+ */
 export function listRequest(
   viewPrefix: string,
   range: ListRange<TextOrBytes>,
@@ -16,6 +21,13 @@ export function listRequest(
 ): ListRequest {
   const fullKey = (key: TextOrBytes) => withPrefix(viewPrefix, key);
   const { prefix = '', start, end, startAfter } = range;
+  if (end?.length === 0) throw emptyEnd('end');
+  if (startAfter?.length === 0 && range.reverse && viewPrefix !== '') {
+    const message =
+      'startAfter is empty, which is the last key of a reverse list in a view with a prefix: omit it for the first page';
+    throw QuorateError.invalid('startAfter', message, 'INVALID_KEY');
+  }
+  const after = startAfter === undefined ? undefined : fullKey(startAfter);
   const all = rangeOfPrefix(fullKey(prefix));
   const first = start === undefined ? all.start : maxKey(all.start, fullKey(start));
   const last = end === undefined ? all.end : minKey(all.end, fullKey(end));
@@ -30,8 +42,7 @@ export function listRequest(
     limit: range.limit ?? 0,
     keysOnly: range.keysOnly ?? false,
     reverse: range.reverse ?? false,
-    startAfterForm:
-      startAfter === undefined ? undefined : { $case: 'rawStartAfter', value: fullKey(startAfter) },
+    startAfterForm: after?.length ? { $case: 'rawStartAfter', value: after } : undefined,
     consistency: levelToWire(level),
     jsonAsText: true,
   };
