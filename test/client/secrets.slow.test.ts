@@ -1,5 +1,6 @@
 /** Passes random secrets through every input that accepts one, and searches all output for them. */
 import assert from 'node:assert/strict';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { subscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -56,7 +57,7 @@ before(async () => {
   address = `127.0.0.1:${port}`;
   const machine = { clock: new SystemClock(), random };
   const nodes = [{ name: 'replica0', host: '127.0.0.1', port }];
-  new CertificateFolder(machine, folder.path, 'quorate').complete(nodes, []);
+  new CertificateFolder(machine, folder.path, 'quorate').complete(nodes, ['u0']);
   const users = valid.map((secret, index) => `user u${index} admin sha256:${hashOf(secret)}`);
   node = await startNode({
     name: 'replica0',
@@ -191,7 +192,9 @@ describe('the typed client', () => {
     for (const secret of valid) {
       for (const name of ['secret', 'tlsKey']) {
         for (const value of [Buffer.from(secret), [secret], { secret }]) {
-          await rejects(secret, { [name]: value });
+          const isPem = name === 'tlsKey' && Buffer.isBuffer(value);
+          const error = await connectWith(secret, address, { certificate, [name]: value });
+          assert.equal(error?.code, isPem ? 'CONFIGURATION' : 'INVALID_ARGUMENT');
         }
       }
       await rejects(secret, { password: secret });
@@ -202,15 +205,57 @@ describe('the typed client', () => {
     }
   });
 
-  it('does not echo a private key that is given in place of its path', async () => {
-    const pem = readFileSync(nodeFile, 'utf8');
-    for (const name of ['certificate', 'tlsKey', 'tlsCa']) {
-      const options = { certificate, connectTimeoutMs: 20, [name]: pem };
-      const error = await connectWith(pem.split('\n')[1] ?? '', address, options);
-      assert.match(String(error), /path of a file/);
+  it('takes a certificate, key and CA as PEM text or bytes', async () => {
+    const { authority, own, key, line } = pemParts();
+    for (const spell of [String, (pem: string) => new TextEncoder().encode(pem)]) {
+      for (const options of [
+        { certificate: spell(authority) },
+        { tlsCa: spell(authority.replaceAll('\n', '\r\n')) },
+        { certificate: spell(own + key + authority) },
+        { certificate: spell(own), tlsKey: spell(key), tlsCa: spell(authority) },
+        { certificate: fileWith(own), tlsKey: spell(key), tlsCa: certificate },
+      ]) {
+        assert.equal(await connectWith(line, address, { ...options, secret: valid[0] }), undefined);
+      }
+    }
+  });
+
+  it('keeps its own copy of PEM bytes', async () => {
+    const bytes = readFileSync(certificate);
+    const connecting = QuorateClient.connect(address, { certificate: bytes, secret: valid[0] });
+    bytes.fill(0);
+    await (await connecting).close();
+  });
+
+  it('does not echo an unusable private key', async () => {
+    const { key, line } = pemParts();
+    const body = key.split('\n').slice(1, -2);
+    for (const pem of [
+      key,
+      key.slice(0, -30),
+      key.replaceAll('\n', '\\n'),
+      body.join('\n'),
+      body.join(''),
+      btoa(key),
+    ]) {
+      for (const name of ['certificate', 'tlsKey', 'tlsCa']) {
+        for (const value of [pem, Buffer.from(pem)]) {
+          const error = await connectWith(line, address, { certificate, [name]: value });
+          assert.equal(error?.code, 'CONFIGURATION');
+          assert.match(error.message, new RegExp(`the ${name} option`));
+        }
+      }
     }
   });
 });
+
+/** The PEM blocks of the cluster's CA and of a user, and one line of the user's private key. */
+function pemParts() {
+  const authority = readFileSync(certificate, 'utf8');
+  const user = readFileSync(join(folder.path, 'users', 'u0.pem'), 'utf8');
+  const key = String(createPrivateKey(user).export({ type: 'pkcs8', format: 'pem' }));
+  return { authority, own: String(new X509Certificate(user)), key, line: key.split('\n')[1] ?? '' };
+}
 
 describe('the command line', () => {
   const sources: readonly ((secret: string) => Promise<number | string>)[] = [

@@ -1,15 +1,16 @@
 import type { X509Certificate } from 'node:crypto';
 import { isIP, type Socket } from 'node:net';
 import { type ChannelCredentials, Metadata } from '@grpc/grpc-js';
+import { ownedBytes } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Proof } from '../../model/proof.ts';
 import { loadClientIdentity } from '../../tls/client-identity.ts';
-import type { IdentityFiles } from '../../tls/identity-files.ts';
+import { type IdentityFiles, isKeyMaterial, type PemSource } from '../../tls/identity-files.ts';
 import { connectWithTls } from '../../tls/proof.ts';
 import { SecureCredentials } from '../../tls/secure-credentials.ts';
 
 /** How a client authenticates itself and the nodes. `certificate` or `tlsCa` enables TLS. */
-export interface Credentials extends IdentityFiles {
+export interface Credentials<Source extends PemSource = string> extends IdentityFiles<Source> {
   /** The cluster that node certificates must name; by default the one in the client's certificate. */
   readonly tlsCluster?: string | undefined;
   /**
@@ -31,9 +32,42 @@ const credentialNames = [
 ] as const satisfies readonly (keyof Credentials)[];
 
 /** Picks the credentials that are set in a larger set of options. */
-export function credentialsOf(options: Credentials): Partial<Record<keyof Credentials, string>> {
+export function credentialsOf<Source extends PemSource = string>(
+  options: Credentials<Source>,
+): Partial<
+  Record<keyof IdentityFiles, Source> &
+    Record<Exclude<keyof Credentials, keyof IdentityFiles>, string>
+> {
   const given = credentialNames.filter((name) => options[name] !== undefined);
   return Object.fromEntries(given.map((name) => [name, options[name]]));
+}
+
+/** Converts PEM text to bytes, so that every string is a path, and copies bytes, which a caller may wipe. */
+export function withOwnedPem(credentials: Credentials<PemSource>): Credentials<PemSource> {
+  const own = (source: PemSource | undefined): PemSource | undefined =>
+    source === undefined || (typeof source === 'string' && !isKeyMaterial(source))
+      ? source
+      : ownedBytes(Buffer.from(source));
+  const { certificate, tlsKey, tlsCa } = credentials;
+  return { ...credentials, certificate: own(certificate), tlsKey: own(tlsKey), tlsCa: own(tlsCa) };
+}
+
+/**
+ * Reports a local mistake now, instead of as a retryable failure of each connection.
+ *
+ * @returns whether the credentials enable TLS.
+ * @throws QuorateError CONFIGURATION for unusable files or options.
+ */
+export function checkCredentials(credentials: Credentials<PemSource>): boolean {
+  if (credentials.certificate !== undefined || credentials.tlsCa !== undefined) {
+    loadClientIdentity(credentials);
+    return true;
+  }
+  const [option] = Object.keys(credentialsOf(credentials));
+  if (option === undefined) return false;
+  const problem = option === 'secret' ? 'a secret is only sent over TLS' : `${option} requires TLS`;
+  const message = `${problem}: also specify the cluster's certificate`;
+  throw new QuorateError('CONFIGURATION', { mayHaveApplied: false }, message);
 }
 
 /**
@@ -42,21 +76,12 @@ export function credentialsOf(options: Credentials): Partial<Record<keyof Creden
  * @throws QuorateError CONFIGURATION for unusable files or options.
  */
 export function channelCredentials(
-  credentials: Credentials,
+  credentials: Credentials<PemSource>,
   onProblem: (reason: string) => void,
   onSocket: (socket: Socket) => void = () => undefined,
 ): ChannelCredentials {
-  const { certificate, tlsCa, tlsServerName } = credentials;
-  if (certificate === undefined && tlsCa === undefined) {
-    const [option] = Object.keys(credentialsOf(credentials));
-    if (option === undefined) return plaintextCredentials(onSocket);
-    const problem =
-      option === 'secret' ? 'a secret is only sent over TLS' : `${option} requires TLS`;
-    const message = `${problem}: also specify the cluster's certificate`;
-    throw new QuorateError('CONFIGURATION', { mayHaveApplied: false }, message);
-  }
-  // Report unusable files to the caller now, instead of as a retryable connection failure.
-  loadClientIdentity(credentials);
+  if (!checkCredentials(credentials)) return plaintextCredentials(onSocket);
+  const { tlsServerName } = credentials;
   return new SecureCredentials(async (socket, host) => {
     onSocket(socket);
     try {
@@ -91,7 +116,7 @@ export function isSendableSecret(secret: string): boolean {
 }
 
 /** The metadata that every call carries. @throws QuorateError CONFIGURATION for an invalid token. */
-export function callMetadata({ secret }: Credentials): Metadata {
+export function callMetadata({ secret }: Pick<Credentials, 'secret'>): Metadata {
   const metadata = new Metadata();
   if (secret === undefined) return metadata;
   // The error from `Metadata.set` would quote the token.
