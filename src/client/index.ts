@@ -23,9 +23,10 @@ export type {
   ViewOptions,
   WriteOptions,
 } from './keys/key-view.ts';
-export type { Mirror, MirrorChange } from './keys/mirror.ts';
+export type { Mirror, MirrorChange, MirrorOptions } from './keys/mirror.ts';
 export type {
   Change,
+  ClosableIterable,
   ListedEntry,
   ListedKey,
   ListRange,

@@ -22,6 +22,8 @@ export interface CreateOptions {
   readonly replaced?: Holding | undefined;
   /** Whether the caller gives up if the key is held, so that a lease which may have no holder is an error. */
   readonly skipsIfHeld?: boolean | undefined;
+  /** Ends the call with CANCELLED, unless a put may have been applied and its outcome is still open. */
+  readonly signal?: AbortSignal | undefined;
   /** Receives the holder ID before it is written. */
   readonly onAttempt?: ((holder: string) => void) | undefined;
 }
@@ -43,6 +45,7 @@ export async function create(
 ): Promise<Creation> {
   const { clock, random } = context;
   const { label = context.process, retryForMs = 0 } = options;
+  let { signal } = options;
   const holder = `${label}:${drawId(random)}`;
   options.onAttempt?.(holder);
   let lost: { readonly error: QuorateError; readonly sentAt: ClockReading } | undefined;
@@ -55,15 +58,18 @@ export async function create(
   for (let tries = 0; ; tries++) {
     const sentAt = readClock(clock);
     try {
-      return await createOnce(context, key, holder, options, lost?.sentAt ?? sentAt);
+      return await createOnce(context, key, holder, { ...options, signal }, lost?.sentAt ?? sentAt);
     } catch (thrown: unknown) {
       const error = QuorateError.from(thrown);
-      if (error.mayHaveApplied) lost ??= { error, sentAt };
+      if (error.mayHaveApplied) {
+        lost ??= { error, sentAt };
+        signal = undefined;
+      }
       const deadlineMs =
         lost === undefined ? startMs + retryForMs : lost.sentAt.monotonicMs + resolveTimeoutMs;
       if (!error.retryable || clock.monotonicMs() >= deadlineMs) throw abandon(error);
     }
-    await pause(context, jitteredBackoffMs(context, tries));
+    await pause(context, jitteredBackoffMs(context, tries), signal);
   }
 }
 
@@ -76,11 +82,12 @@ async function createOnce(
   { keys }: RecipeContext,
   key: string,
   holder: string,
-  { ttlMs, replaced, skipsIfHeld }: CreateOptions,
+  { ttlMs, replaced, skipsIfHeld, signal }: CreateOptions,
   since: ClockReading,
 ): Promise<Creation> {
   const value: HeldValue = { holder };
-  const put = (condition: PutCondition) => keys.put(key, value, { ttlMs, ...condition });
+  const put = (condition: PutCondition) =>
+    keys.put(key, value, { ttlMs, ...condition, ...(signal && { signal }) });
   const outcome = await (replaced === undefined
     ? put({ ifAbsent: true })
     : writeAsHolder(replaced, (ifVersion) => put({ ifVersion })));

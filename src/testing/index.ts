@@ -1,4 +1,4 @@
 /** The entry point of `quorate/testing`: an in-process cluster for application tests. */
 export type { RepairMode } from '../model/repair-mode.ts';
 export { TestCluster } from './test-cluster.ts';
-export type { TestClusterOptions } from './test-cluster-options.ts';
+export type { FaultOptions, TestClusterOptions } from './test-cluster-options.ts';

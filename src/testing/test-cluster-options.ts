@@ -1,4 +1,5 @@
 import { QuorateError } from '../base/quorate-error.ts';
+import { checkOptions as checkObject, signalOptions } from '../client/keys/checked-arguments.ts';
 import { type RepairMode, repairModes } from '../model/repair-mode.ts';
 
 /** Options of a test cluster. */
@@ -15,6 +16,17 @@ export interface TestClusterOptions {
    * number of nodes can reopen it. Without this option, data is stored in memory.
    */
   readonly dataDirectory?: string | undefined;
+  /** Aborting makes `start` stop the nodes and reject with CANCELLED. It has no effect afterwards. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of a fault method. */
+export interface FaultOptions {
+  /**
+   * Aborting ends the wait with CANCELLED. The error has `mayHaveApplied` set if the fault had begun,
+   * which then still takes effect.
+   */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Validated options with defaults applied. */
@@ -25,10 +37,13 @@ export interface CheckedOptions {
 }
 
 const nodesMax = 16;
-const known: readonly string[] = ['nodes', 'mode', 'dataDirectory'];
+const known: readonly string[] = ['nodes', 'mode', 'dataDirectory', 'signal'];
 
 /** @throws QuorateError INVALID_ARGUMENT that names the option. */
 export function checkOptions(options: TestClusterOptions): CheckedOptions {
+  if (typeof options !== 'object')
+    throw invalid('options', 'must be an object such as { nodes: 3 }');
+  checkObject({ signal: options.signal }, signalOptions);
   for (const name of Object.keys(options)) {
     if (!known.includes(name)) throw invalid(name, `is not an option: use ${known.join(', ')}`);
   }

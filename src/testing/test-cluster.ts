@@ -1,8 +1,11 @@
+import { withOutcome } from '../base/execution.ts';
 import { QuorateError } from '../base/quorate-error.ts';
+import { checkOptions as checkObject, signalOptions } from '../client/keys/checked-arguments.ts';
 import type { ConnectOptions, Key } from '../client/keys/key-view.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
 import { formatHostPort } from '../model/node-address.ts';
 import type { Ring } from '../model/ring.ts';
+import { cancelled, untilAborted } from '../runtime/cancelled.ts';
 import { type Clock, sleep } from '../runtime/clock.ts';
 import { drawId } from '../runtime/random.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
@@ -14,6 +17,7 @@ import { steadyWallClock } from './steady-wall-clock.ts';
 import {
   type CheckedOptions,
   checkOptions,
+  type FaultOptions,
   invalid,
   type TestClusterOptions,
 } from './test-cluster-options.ts';
@@ -55,8 +59,11 @@ export class TestCluster implements AsyncDisposable {
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const cluster = new TestCluster(checkOptions(options));
     try {
-      await cluster.#network.listen();
-      await cluster.#start([...cluster.#nodes.values()]);
+      const start = async (): Promise<void> => {
+        await cluster.#network.listen();
+        await cluster.#start([...cluster.#nodes.values()]);
+      };
+      await cluster.#exclusively({ signal: options.signal }, start);
       return cluster;
     } catch (error: unknown) {
       await cluster.stop();
@@ -132,16 +139,16 @@ export class TestCluster implements AsyncDisposable {
    * state is lost. Stored and acknowledged writes survive a {@link restart}. Killing a dead node
    * has no effect.
    */
-  kill(node: string): Promise<void> {
-    return this.#change(node, (found) => found.kill());
+  kill(node: string, options?: FaultOptions): Promise<void> {
+    return this.#change(node, options, (found) => found.kill());
   }
 
   /**
    * Restarts a node with the same address and data, killing it first if it is running. Resolves
    * when the node accepts requests.
    */
-  restart(node: string): Promise<void> {
-    return this.#change(node, async (found) => {
+  restart(node: string, options?: FaultOptions): Promise<void> {
+    return this.#change(node, options, async (found) => {
       await found.kill();
       await this.#untilDetected();
       await this.#start([found]);
@@ -154,8 +161,8 @@ export class TestCluster implements AsyncDisposable {
    *
    * @throws QuorateError INVALID_ARGUMENT if the node is not running.
    */
-  pause(node: string): Promise<void> {
-    return this.#change(node, async (found) => {
+  pause(node: string, options?: FaultOptions): Promise<void> {
+    return this.#change(node, options, async (found) => {
       if (found.node === undefined)
         throw invalid('node', `"${node}" is not running: restart it first`);
       this.#network.setPaused(node, true);
@@ -163,8 +170,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Resumes a paused node and delivers the buffered traffic in both directions. */
-  resume(node: string): Promise<void> {
-    return this.#change(node, async () => this.#network.setPaused(node, false));
+  resume(node: string, options?: FaultOptions): Promise<void> {
+    return this.#change(node, options, async () => this.#network.setPaused(node, false));
   }
 
   /**
@@ -174,8 +181,8 @@ export class TestCluster implements AsyncDisposable {
    *
    * @throws QuorateError INVALID_ARGUMENT if a node is unknown or in two groups.
    */
-  partition(groups: readonly (readonly string[])[]): Promise<void> {
-    return this.#exclusively(async () => {
+  partition(groups: readonly (readonly string[])[], options?: FaultOptions): Promise<void> {
+    return this.#exclusively(options, async () => {
       const groupOf = new Map<string, number>();
       for (const [index, group] of groups.entries()) {
         for (const node of group) {
@@ -189,8 +196,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Removes the partition. Resolves when the nodes have reconnected. */
-  heal(): Promise<void> {
-    return this.#exclusively(async () => this.#network.partition(new Map()));
+  heal(options?: FaultOptions): Promise<void> {
+    return this.#exclusively(options, async () => this.#network.partition(new Map()));
   }
 
   /**
@@ -198,8 +205,8 @@ export class TestCluster implements AsyncDisposable {
    * removes the skew. The offset survives restarts. A node that is more than 250 ms from the median
    * of its peers refuses to coordinate writes, with CLOCK_SKEW.
    */
-  skew(node: string, milliseconds: number): Promise<void> {
-    return this.#change(node, async (found) => {
+  skew(node: string, milliseconds: number, options?: FaultOptions): Promise<void> {
+    return this.#change(node, options, async (found) => {
       if (!Number.isFinite(milliseconds)) {
         throw invalid('milliseconds', `is ${milliseconds}: use a finite number`);
       }
@@ -238,19 +245,32 @@ export class TestCluster implements AsyncDisposable {
     await this.#untilDetected();
   }
 
-  #change(node: string, change: (found: TestNode) => Promise<void>): Promise<void> {
-    return this.#exclusively(() => change(this.#get(node)));
+  #change(
+    node: string,
+    options: FaultOptions | undefined,
+    change: (found: TestNode) => Promise<void>,
+  ): Promise<void> {
+    return this.#exclusively(options, () => change(this.#get(node)));
   }
 
   /** Applies changes one at a time, and waits until the nodes have detected each. */
-  #exclusively(change: () => Promise<void>): Promise<void> {
+  async #exclusively(
+    options: FaultOptions | undefined,
+    change: () => Promise<void>,
+  ): Promise<void> {
+    const { signal } = checkObject(options ?? {}, signalOptions);
+    let hasBegun = false;
     const changed = this.#last.then(async () => {
       this.#requireRunning();
+      if (signal?.aborted) throw cancelled(signal);
+      hasBegun = true;
       await change();
       await this.#untilDetected();
     });
     this.#last = changed.catch(() => undefined);
-    return changed;
+    await untilAborted(changed, signal).catch((thrown: unknown) => {
+      throw signal?.aborted ? withOutcome(cancelled(signal), hasBegun) : thrown;
+    });
   }
 
   async #untilDetected(): Promise<void> {

@@ -3,6 +3,7 @@ import type { NodeAddress } from '../model/node-address.ts';
 import type { Ring } from '../model/ring.ts';
 import { ringOfOrigin } from '../model/ring-origin.ts';
 import { silentLogger } from '../runtime/logger.ts';
+import { onAbort } from '../runtime/on-abort.ts';
 import type { ServerAddress } from './connection.ts';
 import { memberPath, membersPath } from './paths.ts';
 import type { KeeperComponents } from './session-keeper.ts';
@@ -55,11 +56,11 @@ export class ClusterDirectory {
   /**
    * Reads the current listing. Closing the session can take up to 1 s beyond the timeout.
    *
-   * @returns `undefined` if no server responds within `timeoutMs`.
+   * @returns `undefined` if no server responds before the timeout or the abort.
    * @throws ZookeeperError if the server rejects a read.
    */
-  read(timeoutMs: number): Promise<ClusterListing | undefined> {
-    return this.#query(timeoutMs, list);
+  read(timeoutMs: number, signal?: AbortSignal): Promise<ClusterListing | undefined> {
+    return this.#query(timeoutMs, list, signal);
   }
 
   /** The cluster's first ring; `undefined` if the root has none or no server responds in time. */
@@ -70,40 +71,35 @@ export class ClusterDirectory {
     });
   }
 
-  async #query<Result>(timeoutMs: number, query: Query<Result>): Promise<Result | undefined> {
+  async #query<Result>(
+    timeoutMs: number,
+    query: Query<Result>,
+    signal?: AbortSignal,
+  ): Promise<Result | undefined> {
+    if (signal?.aborted) return undefined;
     const session = new ZookeeperSession(
       { ...this.#components, logger: silentLogger },
       { ...this.#options, sessionTimeoutMs },
     );
+    const { promise, resolve, reject } = Promise.withResolvers<Result | undefined>();
+    const giveUp = (): void => resolve(undefined);
+    const timer = this.#components.clock.schedule(timeoutMs, giveUp);
+    const stopListening = signal && onAbort(signal, giveUp);
+    const onFailure = (error: unknown): void => {
+      // After a connection failure, the session reconnects and the query runs again.
+      if (!(error instanceof ZookeeperError) || error.isFromServer) reject(error);
+    };
+    session.onState((state) => {
+      if (state === 'connected') query(session).then(resolve, onFailure);
+    });
     try {
-      return await this.#readWith(session, timeoutMs, query);
+      session.start();
+      return await promise;
     } finally {
+      timer.cancel();
+      stopListening?.();
       await session.stop();
     }
-  }
-
-  #readWith<Result>(
-    session: ZookeeperSession,
-    timeoutMs: number,
-    query: Query<Result>,
-  ): Promise<Result | undefined> {
-    return new Promise((resolve, reject) => {
-      const timer = this.#components.clock.schedule(timeoutMs, () => resolve(undefined));
-      const onFailure = (error: unknown) => {
-        // After a connection failure, the session reconnects and the query runs again.
-        if (error instanceof ZookeeperError && !error.isFromServer) return;
-        timer.cancel();
-        reject(error);
-      };
-      session.onState((state) => {
-        if (state !== 'connected') return;
-        query(session).then((result) => {
-          timer.cancel();
-          resolve(result);
-        }, onFailure);
-      });
-      session.start();
-    });
   }
 }
 

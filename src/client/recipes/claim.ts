@@ -1,5 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { create } from '../../locks/create.ts';
+import { abortableCreate } from './abortable-start.ts';
 import { type HeldLock, Lease } from './lease.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
 
@@ -12,6 +12,11 @@ export interface ClaimOptions {
   readonly ttlMs?: number | undefined;
   /** How long the result is kept for duplicate requests. Defaults to one day. */
   readonly keepMs?: number | undefined;
+  /**
+   * Aborting cancels the wait for the claim, which rejects with CANCELLED. A claim that arrives later is
+   * released. The signal has no effect once the callback has started.
+   */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The callback's result as `answer`, or `done: false` while another caller is still running it. */
@@ -28,20 +33,18 @@ const messageLengthMax = 1_000;
 export async function claim<T>(
   context: LimitedContext,
   name: string,
-  { ttlMs = ttlMsDefault, keepMs = keepMsDefault }: ClaimOptions,
+  { ttlMs = ttlMsDefault, keepMs = keepMsDefault, signal }: ClaimOptions,
   work: (claim: HeldLock) => Promise<T> | T,
 ): Promise<Claimed<T>> {
   context.openWork.signal.throwIfAborted();
   const key = `claim:${name}`;
-  const creation = await context.limiter.admit(() =>
-    create(context, key, { ttlMs, skipsIfHeld: true }),
-  );
+  const creation = await abortableCreate(context, key, { ttlMs, signal, skipsIfHeld: true });
   if (!creation.isCreated) return parseClaim<T>(creation.current.value ?? {});
   const lease = new Lease(context, key, ttlMs, creation);
   if (lease.signal.aborted) {
     // The lease expired before the response arrived.
     await lease.release();
-    return claim(context, name, { ttlMs, keepMs }, work);
+    return claim(context, name, { ttlMs, keepMs, signal }, work);
   }
   let answer: T;
   try {

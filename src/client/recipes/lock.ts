@@ -13,7 +13,7 @@ export interface LockOptions {
   readonly ttlMs?: number | undefined;
   /**
    * Aborting cancels the wait for the lock, which rejects with CANCELLED. The error has
-   * `details.lastFailure` if the cluster was unavailable.
+   * `details.lastFailure` if the cluster was unavailable. The signal has no effect once the callback has started.
    */
   readonly signal?: AbortSignal | undefined;
   /** Identifies the holder to operators. At most 256 bytes. Defaults to `hostname:pid`. */

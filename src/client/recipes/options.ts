@@ -26,6 +26,6 @@ const label: Rule = {
 
 export const lockOptions: Rules<LockOptions> = { ttlMs: leaseTtlMs, signal, label };
 export const leadOptions: Rules<LeadOptions> = { ...lockOptions, onProblem: callback };
-export const claimOptions: Rules<ClaimOptions> = { ttlMs: leaseTtlMs, keepMs: ttlMs };
-export const registerOptions: Rules<RegisterOptions> = { ttlMs: leaseTtlMs };
-export const runOnceOptions: Rules<RunOnceOptions> = { ttlMs };
+export const claimOptions: Rules<ClaimOptions> = { ttlMs: leaseTtlMs, keepMs: ttlMs, signal };
+export const registerOptions: Rules<RegisterOptions> = { ttlMs: leaseTtlMs, signal };
+export const runOnceOptions: Rules<RunOnceOptions> = { ttlMs, signal };

@@ -69,7 +69,7 @@ export class RegisteredKey {
     const context = this.#context;
     const deadlineMs = context.clock.monotonicMs() + timeoutMs;
     for (let ifVersion = this.#version, conflicts = 0; ; conflicts++) {
-      const outcome = await this.#put(execution, ifVersion, timeoutMs);
+      const outcome = await this.#put(execution, ifVersion, timeoutMs, signal);
       if (outcome.applied) return;
       ifVersion = outcome.current.value === undefined ? '' : outcome.current.version;
       // A backoff makes the version stale, so it precedes only every second attempt.
@@ -88,9 +88,10 @@ export class RegisteredKey {
     execution: Execution,
     ifVersion: string,
     timeoutMs: number,
+    signal: AbortSignal,
   ): Promise<ConditionalOutcome> {
     const { value, ttlMs } = this.#overlap.renewal;
-    const condition = ifVersion === '' ? ({ ifAbsent: true } as const) : { ifVersion };
+    const condition = ifVersion === '' ? ({ ifAbsent: true, signal } as const) : { ifVersion };
     const outcome = await this.#context.keys
       .put(this.#key, value, { ...condition, ttlMs, timeoutMs })
       .catch((thrown: unknown) => {

@@ -5,6 +5,7 @@ import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
 import { exactJsonText } from '../../wire/value-proto.ts';
 import { anyKind } from '../keys/codec.ts';
+import { abortableStart } from './abortable-start.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
 import { RegisteredKey } from './registered-key.ts';
 
@@ -12,6 +13,11 @@ import { RegisteredKey } from './registered-key.ts';
 export interface RegisterOptions {
   /** How long the key outlives a crashed process. The default is 10,000, the minimum 2,000. */
   readonly ttlMs?: number | undefined;
+  /**
+   * Aborting cancels the wait for the first write, which rejects with CANCELLED. A write that succeeds
+   * later is undone. The signal does not end a registration that `register` has returned: close it.
+   */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -45,11 +51,22 @@ const renewalMsMax = 2_000;
  *
  * @param firstTimeoutMs the timeout of the first write.
  */
-export async function register(
+export function register(
   context: LimitedContext,
   key: string,
   given: unknown,
-  { ttlMs = ttlMsDefault }: RegisterOptions,
+  options: RegisterOptions,
+  firstTimeoutMs: number,
+): Promise<Registration> {
+  const starting = startRegistration(context, key, given, options, firstTimeoutMs);
+  return abortableStart(context, options.signal, starting, (late) => late.close());
+}
+
+async function startRegistration(
+  context: LimitedContext,
+  key: string,
+  given: unknown,
+  { ttlMs = ttlMsDefault, signal }: RegisterOptions,
   firstTimeoutMs: number,
 ): Promise<Registration> {
   const { clock, limiter, openWork } = context;
@@ -64,10 +81,13 @@ export async function register(
   let problem: QuorateError | undefined;
   const registered = new RegisteredKey(context, key, { value, ttlMs });
   let sentAtMs = 0;
-  await limiter.admit(() => {
+  const waiting = new AbortController();
+  const stopWaiting = abortWith(waiting, [openWork.signal, signal]);
+  const writeFirst = (): Promise<void> => {
     sentAtMs = clock.monotonicMs();
-    return registered.write(firstTimeoutMs, openWork.signal);
-  }, openWork.signal);
+    return registered.write(firstTimeoutMs, waiting.signal);
+  };
+  await limiter.admit(writeFirst, waiting.signal).finally(stopWaiting);
 
   const renewUntilClosed = async (): Promise<void> => {
     for (let failures = 0; ;) {

@@ -1,10 +1,15 @@
-import { create } from '../../locks/create.ts';
+import { abortableCreate } from './abortable-start.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
 
 /** Options of `QuorateClient.runOnce`. */
 export interface RunOnceOptions {
   /** How long the cluster remembers that the job was started. Defaults to 30 days. */
   readonly ttlMs?: number | undefined;
+  /**
+   * Aborting cancels the wait, which rejects with CANCELLED, and has no effect once the job has started.
+   * With `mayHaveApplied`, other callers may skip the job until the client has deleted its record.
+   */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** The job's result, or `ran: false` if another caller had already started the job or held its lock. */
@@ -19,12 +24,14 @@ const retryForMs = 10_000;
 export async function runOnce<T>(
   context: LimitedContext,
   name: string,
-  { ttlMs = ttlMsDefault }: RunOnceOptions,
+  { ttlMs = ttlMsDefault, signal }: RunOnceOptions,
   job: () => Promise<T> | T,
 ): Promise<Run<T>> {
   context.openWork.signal.throwIfAborted();
-  const { isCreated } = await context.limiter.admit(() =>
-    create(context, `once:${name}`, { ttlMs, retryForMs }),
-  );
+  const { isCreated } = await abortableCreate(context, `once:${name}`, {
+    ttlMs,
+    signal,
+    retryForMs,
+  });
   return isCreated ? { ran: true, value: await job() } : { ran: false };
 }

@@ -1,7 +1,9 @@
 import { capacityOf } from '../../base/capacity-limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { pause } from '../../runtime/backoff.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Deadlines } from '../../runtime/deadlines.ts';
+import { abortWith } from '../../runtime/on-abort.ts';
 import { clientClosed } from '../../runtime/open-work.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/codecs/outgoing-request.ts';
@@ -94,30 +96,28 @@ export class Calls {
   /** Waits until a node is ready. @throws QuorateError NO_COORDINATOR or UNAUTHENTICATED */
   async connect(timeoutMs: number): Promise<void> {
     await this.#links.start(timeoutMs);
-    if (this.#links.isAnyUp) return;
-    await new Promise<void>((resolve, reject) => {
-      const timer = this.clock.schedule(timeoutMs, () => reject(this.#links.connectError));
-      this.#onNode = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+    await this.#awaitNodes(timeoutMs, () => this.#links.isAnyUp);
+    if (!this.#links.isAnyUp) throw this.#links.connectError;
   }
 
   /**
    * Waits for the connections that are still opening, at most for `waitMs`. A call stays on the node
    * that it was given, so a burst right after {@link connect} would otherwise go entirely to the first.
    */
-  async awaitOtherNodes(waitMs: number): Promise<void> {
-    if (!this.#links.isAnyConnecting) return;
-    await new Promise<void>((resolve) => {
-      const timer = this.clock.schedule(waitMs, resolve);
-      this.#onNode = () => {
-        if (this.#links.isAnyConnecting) return;
-        timer.cancel();
-        resolve();
-      };
-    });
+  awaitOtherNodes(waitMs: number): Promise<void> {
+    return this.#awaitNodes(waitMs, () => !this.#links.isAnyConnecting);
+  }
+
+  /** Waits until a node comes up and `isDone` holds, the time is over, or the client closes. */
+  async #awaitNodes(waitMs: number, isDone: () => boolean): Promise<void> {
+    if (isDone()) return;
+    const ending = new AbortController();
+    const stopListening = abortWith(ending, [this.closing]);
+    this.#onNode = () => {
+      if (isDone()) ending.abort();
+    };
+    await pause(this, waitMs, ending.signal);
+    stopListening();
   }
 
   /**
@@ -162,18 +162,20 @@ export class Calls {
     call: StreamingCall<Response, Item>,
     retryForMs: number,
     signal?: AbortSignal,
-  ): AsyncIterableIterator<Item> {
+  ): AsyncIterableIterator<Item> & AsyncDisposable {
     if (this.#isClosed) throw clientClosed();
     const ending = new AbortController();
     const signals = [this.#closing.signal, signal];
     const items = follow(this.#context, call, retryForMs, ending, signals);
+    const end = (): Promise<IteratorResult<Item, void>> => {
+      // Abort first: a generator's `return` waits for any pending `next`.
+      ending.abort();
+      return items.return();
+    };
     return {
       next: () => items.next(),
-      // Abort first: a generator's `return` waits for any pending `next`.
-      return: () => {
-        ending.abort();
-        return items.return();
-      },
+      return: end,
+      [Symbol.asyncDispose]: async () => void (await end()),
       [Symbol.asyncIterator]() {
         return this;
       },

@@ -6,11 +6,11 @@ import type { Random } from '../../runtime/random.ts';
 /** The source of the initial addresses from which a client discovers the cluster. */
 export interface Seeds {
   /**
-   * Returns at least one seed.
+   * Returns at least one seed. An abort ends the search as the timeout does.
    *
    * @throws QuorateError NO_COORDINATOR with the cause and a suggested fix.
    */
-  list(timeoutMs: number): Promise<readonly Seed[]>;
+  list(timeoutMs: number, signal?: AbortSignal): Promise<readonly Seed[]>;
 }
 
 /** A node to try. It may be down. */
@@ -34,8 +34,8 @@ export async function openSeeds(
   const { clientConnections } = await import('../../zookeeper/zookeeper-connection.ts');
   const nodes = new ZookeeperNodes({ ...machine, connect: clientConnections() }, target.zookeeper);
   return {
-    list: async (timeoutMs) => {
-      const listed = await nodes.list(timeoutMs);
+    list: async (timeoutMs, signal) => {
+      const listed = await nodes.list(timeoutMs, signal);
       return listed.map((node) => ({ name: node.name, address: formatHostPort(node) }));
     },
   };

@@ -78,6 +78,17 @@ it('refuses an option that belongs to another method', async () => {
   await assert.rejects(client.delete('unwritten', { ttlMs: 1 } as never), /"ttlMs"/);
 });
 
+it('refuses an argument that would have no effect', async () => {
+  const explain = { explain: true } as never;
+  for (const method of ['get', 'exists', 'ttl'] as const)
+    await assert.rejects(client[method]('a', explain), /unknown option "explain"/);
+  await assert.rejects(client.getMany(['a'], explain), /unknown option "explain"/);
+  assert.throws(() => client.mirror('a', { ttlMs: 1 } as never), /unknown option "ttlMs"/);
+  assert.throws(() => client.view(text).mirror({} as never), /prefix .* must be text/);
+  await assert.rejects(Reflect.apply(client.lock, client, ['a', {}, () => 1, {}]), /last argument/);
+  await assert.rejects(TestCluster.start(3 as never), /must be an object/);
+});
+
 it('stores the result of a claim that finishes during a shutdown', async () => {
   const closing = await cluster.connect({ timeoutMs: 10_000 });
   await closing.claim('finished', async ({ signal }) => {
