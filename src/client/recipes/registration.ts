@@ -1,9 +1,8 @@
-import { parseExact } from '../../base/exact-json.ts';
 import { withOutcome } from '../../base/execution.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { abortWith } from '../../runtime/on-abort.ts';
-import { exactJsonText } from '../../wire/value-proto.ts';
+import { jsonAsRead } from '../../wire/value-proto.ts';
 import { anyKind } from '../keys/codec.ts';
 import { abortableStart } from './abortable-start.ts';
 import type { LimitedContext } from './recipe-limiter.ts';
@@ -74,8 +73,7 @@ async function startRegistration(
   // A copy, so that later changes to the caller's object cannot make renewals fail.
   const stored = anyKind.encode(given);
   // It must equal what reads return, which is a `number` for a small `bigint`.
-  const exact = stored.kind === 'json' ? exactJsonText(stored.json) : undefined;
-  const value = exact === undefined ? anyKind.decode(stored) : parseExact(exact);
+  const value = stored.kind === 'json' ? jsonAsRead(stored.json) : anyKind.decode(stored);
   const timeoutMs = Math.min(ttlMs / 4, renewalMsMax);
   const closing = new AbortController();
   let problem: QuorateError | undefined;
