@@ -68,7 +68,7 @@ export class CertificateFolder {
   }
 
   /**
-   * Issues missing certificates and renews those close to expiry.
+   * Issues missing certificates, and renews those that lack a name or are close to expiry.
    *
    * @param users the users to add. Existing users' certificates are renewed too.
    * @param isRevoked whether a file that is due for renewal is revoked. It is then kept, because a
@@ -82,10 +82,13 @@ export class CertificateFolder {
   ): readonly CertificateStatus[] {
     const { authority, isNew } = this.#authority();
     const all = new Set([...this.namesOf('user'), ...users]);
+    // The nodes of an external CA share a name of their operator's choice, if any.
+    const isBuiltIn = clusterOf(new X509Certificate(authority.certificate)) !== undefined;
+    const shared = isBuiltIn ? [serverNameOf(this.#cluster)] : [];
     return [
       this.#describe('authority', this.#cluster, authority.certificate, isNew),
       ...nodes.map(({ name, host }) =>
-        this.#ensureValid(authority, 'node', name, hostsOf(host), isRevoked),
+        this.#ensureValid(authority, 'node', name, [...hostsOf(host), ...shared], isRevoked),
       ),
       ...[...all].map((name) => this.#ensureValid(authority, 'user', name, [], isRevoked)),
     ];
@@ -201,9 +204,12 @@ export class CertificateFolder {
   }
 
   #isReusable(certificate: X509Certificate, hosts: readonly string[]): boolean {
-    const coversHosts = hosts.every((host) => {
-      return isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host);
-    });
+    // The subject is the node's name, which gRPC and browsers do not accept as a host name.
+    const coversHosts = hosts.every((host) =>
+      isIP(host) === 0
+        ? certificate.checkHost(host, { subject: 'never' })
+        : certificate.checkIP(host),
+    );
     return coversHosts && this.#daysLeft(certificate) >= renewedAtDays;
   }
 
@@ -231,6 +237,16 @@ export class CertificateFolder {
 function hostsOf(host: string): readonly string[] {
   if (host === 'localhost') return [host, '127.0.0.1', '::1'];
   return host === '127.0.0.1' || host === '::1' ? [host, 'localhost'] : [host];
+}
+
+/**
+ * The DNS name that all node certificates of a cluster share, for clients that verify every node
+ * against one name. It identifies no node: peers read only the URI. ICANN reserves `.internal`, and
+ * the cluster's name is reduced to one valid label, because TLS libraries reject malformed names.
+ */
+function serverNameOf(cluster: string): string {
+  const words = cluster.toLowerCase().match(/[a-z0-9]+/g) ?? ['quorate'];
+  return `${words.join('-')}.quorate.internal`;
 }
 
 /** File mode for private keys. */

@@ -1,15 +1,18 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import fs, { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import fs, { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
+import { issueCertificate } from '../../src/tls/issue.ts';
 import { parseIdentity } from '../../src/tls/tls-identity.ts';
 import { temporaryFolder } from '../support/processes.ts';
 import { skipWithoutTool } from '../support/requirements.ts';
+import { ExternalCa, skipWithoutOpenssl } from '../support/security/external-ca.ts';
 
 const dayMs = 86_400_000;
 const nodes = [
@@ -78,6 +81,61 @@ describe('a folder of certificates', () => {
     assert.ok(certificates[2]?.checkIP('2001:db8::1:0:2'));
     for (const certificate of certificates)
       assert.equal(certificate?.checkHost('localhost'), undefined);
+  });
+
+  const serverName = 'shop.quorate.internal';
+  const read = (file: string) => readFileSync(path(file), 'utf8');
+  const hasServerName = (file: string) =>
+    new X509Certificate(read(file)).checkHost(serverName, { subject: 'never' }) !== undefined;
+
+  it('gives the server name to every node and no user, and keeps their identities apart', () => {
+    const all = [...nodes, { name: serverName, host: serverName, port: 1 }];
+    complete([serverName], 0, all);
+    for (const { name } of all) {
+      const file = `nodes/${name}.pem`;
+      assert.ok(hasServerName(file), file);
+      const { own } = parseIdentity(read(file), file);
+      assert.deepEqual(own?.name, { cluster: 'shop', kind: 'node', name });
+    }
+    assert.equal(hasServerName(`users/${serverName}.pem`), false);
+  });
+
+  it('derives a valid server name from any cluster name', () => {
+    const components = { clock: new SystemClock(), random: new SystemRandom() };
+    const labels = { 'EU_west.1': 'eu-west-1', '-a..b-': 'a-b', '._': 'quorate' };
+    for (const [cluster, label] of Object.entries(labels)) {
+      new CertificateFolder(components, path(label), cluster).complete(nodes, []);
+      assert.equal(
+        new X509Certificate(read(`${label}/nodes/replica0.pem`)).subjectAltName,
+        `URI:quorate://${cluster}/node/replica0, IP Address:10.0.0.1, DNS:${label}.quorate.internal`,
+      );
+    }
+  });
+
+  it('reissues the node certificates that lack the server name, once', () => {
+    const all = [...nodes, { name: serverName, host: '10.0.0.4', port: 1 }];
+    complete(['ada'], 0, all);
+    const authority = { certificate: read('authority.crt'), key: read('authority.key') };
+    const nowMs = new SystemClock().realtimeMs();
+    const validity = { fromMs: nowMs, untilMs: nowMs + 365 * dayMs };
+    for (const { name, host } of all.slice(1)) {
+      const holder = { cluster: 'shop', kind: 'node', name } as const;
+      const old = issueCertificate(new SystemRandom(), authority, holder, [host], validity);
+      writeFileSync(path(`nodes/${name}.pem`), old.key + old.certificate + authority.certificate);
+    }
+    assert.deepEqual(newOnes(complete([], 0, all)), ['replica1', 'replica2', serverName]);
+    assert.ok(all.every(({ name }) => hasServerName(`nodes/${name}.pem`)));
+    assert.deepEqual(newOnes(complete([], 0, all)), []);
+  });
+
+  it('keeps the certificates of an external CA', { skip: skipWithoutOpenssl }, () => {
+    const authority = new ExternalCa(folder.path);
+    const names = 'URI:quorate://shop/node/replica0,IP:10.0.0.1,DNS:nodes.example';
+    authority.issue('node', names, { issuer: 'root', days: 365 });
+    mkdirSync(path('nodes'));
+    authority.concatenate('nodes/replica0.pem', 'node.key', 'node.crt', 'root.crt');
+    authority.concatenate('authority.crt', 'root.crt');
+    assert.deepEqual(newOnes(complete([], 0, nodes.slice(0, 1))), []);
   });
 
   it('renews a certificate only within 60 days of expiry or after a host change', () => {

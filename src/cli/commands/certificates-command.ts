@@ -38,7 +38,7 @@ export const certificatesCommand = defineCommand({
   },
   examples: [['$0 certificates ada,ops', 'for the nodes of replicas.txt and two users']],
   notes:
-    'Run this command monthly: it creates missing certificates and renews those that expire within 60 days. Distribute the files in nodes/ and users/; nodes reload a changed certificate automatically. Keep the CA key, authority.key, private: it can issue any certificate.',
+    "Run this command monthly: it creates missing certificates and renews those that expire within 60 days, or that lack the node's host or the server name that all nodes share, CLUSTER.quorate.internal. Distribute the files in nodes/ and users/; nodes reload a changed certificate automatically. Keep the CA key, authority.key, private: it can issue any certificate.",
   writes: () => true,
   run: ({ replicas, names = [], users, directory, clusterName, output }, session) => {
     const warn = warnTo(session);
