@@ -102,7 +102,9 @@ func watch(ctx context.Context, store kv.KeyValueServiceClient) error {
 				position = response.Position
 			}
 		}
-		if err != io.EOF && !cluster.IsTransient(err) {
+		if cluster.IsTransient(err) {
+			cluster.LogRetry(err)
+		} else if err != io.EOF {
 			return err
 		}
 		time.Sleep(rand.N(200 * time.Millisecond))

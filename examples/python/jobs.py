@@ -9,7 +9,7 @@ import threading
 import time
 
 import grpc
-from cluster import TRANSIENT, connect
+from cluster import TRANSIENT, connect, log_retry
 from quorate.v1 import key_value_pb2 as kv
 from quorate.v1.key_value_pb2_grpc import KeyValueServiceStub
 
@@ -65,6 +65,7 @@ def watch(store: KeyValueServiceStub) -> None:
         except grpc.RpcError as error:
             if error.code() not in TRANSIENT:
                 raise
+            log_retry(error)
         time.sleep(random.uniform(0, 0.2))
 
 

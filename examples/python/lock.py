@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from datetime import timedelta
 
 import grpc
-from cluster import TRANSIENT
+from cluster import TRANSIENT, log_retry
 from quorate.v1 import lock_pb2 as pb
 from quorate.v1.lock_pb2_grpc import LockServiceStub
 
@@ -48,7 +48,8 @@ class Lease:
         while (sent := time.monotonic()) < deadline:
             try:
                 response = self._locks.Renew(pb.RenewRequest(lease=self._id), timeout=CALL_TIMEOUT)
-            except grpc.RpcError:
+            except grpc.RpcError as error:
+                log_retry(error)
                 time.sleep(0.05)
                 continue
             if time.monotonic() < deadline:  # A late response must not revive a lost lease.
@@ -101,6 +102,7 @@ def _acquire(locks: LockServiceStub, name: str, ttl: float) -> Lease:
         except grpc.RpcError as error:
             if error.code() not in TRANSIENT:
                 raise
+            log_retry(error)
         # Without backoff, the retries of many refused waiters would delay the holder's calls.
         time.sleep(random.uniform(backoff / 2, backoff))
         backoff = min(2 * backoff, BACKOFF_MAX)

@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict';
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { userEnvironment } from '../support/cli/installation.ts';
 import { until } from '../support/processes.ts';
 
 export interface ProgramCommand {
   readonly program: string;
   readonly args: readonly string[];
   readonly cwd: string;
+  /** On top of {@link userEnvironment}. */
+  readonly env?: NodeJS.ProcessEnv;
 }
 
 /** A running Python or Go example. Both have the same input and output. */
@@ -15,8 +18,11 @@ export class JobsProgram implements Disposable {
   readonly #lines: string[] = [];
   readonly jobs: string[] = [];
 
-  constructor({ program, args, cwd }: ProgramCommand, addresses: readonly string[]) {
-    this.#child = spawn(program, [...args, ...addresses], { cwd });
+  constructor({ program, args, cwd, env }: ProgramCommand, addresses: readonly string[]) {
+    this.#child = spawn(program, [...args, ...addresses], {
+      cwd,
+      env: { ...userEnvironment, ...env },
+    });
     for (const output of [this.#child.stdout, this.#child.stderr]) {
       createInterface(output).on('line', (line) => this.#lines.push(line));
     }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { userEnvironment } from '../support/cli/installation.ts';
 import type { ProcessCluster } from '../support/processes.ts';
 import type { ProgramCommand } from './jobs-program.ts';
 
@@ -25,15 +26,16 @@ export class LockHolders implements Disposable {
   readonly #children = new Map<string, ChildProcess>();
   readonly #events: LockEvent[] = [];
 
-  constructor(cluster: ProcessCluster) {
+  constructor(cluster: Pick<ProcessCluster, 'folder' | 'names' | 'address'>) {
     this.#path = join(cluster.folder.path, 'timeline');
     this.#addresses = cluster.names.map((node) => cluster.address(node));
   }
 
-  start(holder: string, { program, args, cwd }: ProgramCommand): ChildProcess {
+  start(holder: string, { program, args, cwd, env }: ProgramCommand): ChildProcess {
     const output = openSync(this.#path, 'a');
     const child = spawn(program, [...args, ...this.#addresses], {
       cwd,
+      env: { ...userEnvironment, ...env },
       stdio: ['pipe', output, 'inherit'],
     });
     closeSync(output);

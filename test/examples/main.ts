@@ -6,12 +6,14 @@ import { after, it } from 'node:test';
 import { checkout, outputOf } from '../support/cli/installation.ts';
 import { samplesOf } from '../support/docs/page-samples.ts';
 import { startCluster, temporaryFolder } from '../support/processes.ts';
+import { skipWithoutLinux } from '../support/requirements.ts';
 import { latestRelease, releaseClient } from '../upgrade/release-build.ts';
 import { checkFailover } from './failover.ts';
 import type { ProgramCommand } from './jobs-program.ts';
 import { checkContention } from './lock-contention.ts';
 import { checkFreezes } from './lock-freezes.ts';
 import { checkPipeline } from './pipeline.ts';
+import { checkMistakes, checkSecuredFailover } from './security.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());
@@ -56,6 +58,18 @@ for (const [language, examples] of Object.entries({ Python: python, Go: go })) {
 
   it(`${language} keeps a lock while a node is frozen, and loses it while frozen itself`, async (context) =>
     checkFreezes(context, (await examples()).lock));
+
+  it(
+    `${language} uses three secured nodes while one is killed`,
+    { skip: skipWithoutLinux },
+    async (context) => checkSecuredFailover(context, await examples()),
+  );
+
+  it(
+    `${language} names the cause of a wrong security setting`,
+    { skip: skipWithoutLinux },
+    async (context) => checkMistakes(context, await examples()),
+  );
 }
 
 it('the Python program in docs/grpc.md prints the output in its last comment', async (context) => {

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
 import { QuorateClient } from '../../src/client/index.ts';
+import { userEnvironment } from '../support/cli/installation.ts';
 import { startCluster } from '../support/processes.ts';
 import type { ProgramCommand } from './jobs-program.ts';
 
@@ -25,11 +26,13 @@ export async function checkPipeline(
   // The example can only connect to replica0 at first.
   cluster.pause('replica1');
   const addresses = [cluster.address('replica0'), cluster.address('replica1')];
-  const child = spawn(program, addresses, { cwd, timeout: 120_000 });
+  const child = spawn(program, addresses, { cwd, env: userEnvironment, timeout: 120_000 });
   child.stdin.end(words.join(' '));
   const lines: string[] = [];
   for (const output of [child.stdout, child.stderr]) {
-    createInterface(output).on('line', (line) => lines.push(line));
+    createInterface(output).on('line', (line) => {
+      if (!line.includes('is retried')) lines.push(line);
+    });
   }
   child.stdout.once('data', () => {
     cluster.resume('replica1');

@@ -51,7 +51,9 @@ func New(ctx context.Context, nodes ...*grpc.ClientConn) *Client {
 	for _, node := range nodes {
 		go func() {
 			for ; ctx.Err() == nil; time.Sleep(backoff) {
-				client.runStream(ctx, kv.NewKeyValueServiceClient(node))
+				if err := client.runStream(ctx, kv.NewKeyValueServiceClient(node)); err != nil && ctx.Err() == nil {
+					cluster.LogRetry(err)
+				}
 			}
 		}()
 	}
@@ -99,12 +101,12 @@ func isSafeToResend(answer *kv.PipelineAnswer) bool {
 }
 
 // runStream returns once the stream has ended and each of its calls has an outcome.
-func (c *Client) runStream(ctx context.Context, store kv.KeyValueServiceClient) {
+func (c *Client) runStream(ctx context.Context, store kv.KeyValueServiceClient) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	opened, err := store.Pipeline(ctx, grpc.WaitForReady(true))
+	opened, err := store.Pipeline(ctx)
 	if err != nil {
-		return
+		return err
 	}
 	s := &stream{KeyValueService_PipelineClient: opened, pending: map[uint32]*attempt{}}
 	// The node stops reading while its responses are unread, so one goroutine cannot do both.
@@ -117,6 +119,7 @@ func (c *Client) runStream(ctx context.Context, store kv.KeyValueServiceClient) 
 	for _, unanswered := range s.pending {
 		unanswered.done <- outcome{err: err}
 	}
+	return err
 }
 
 type stream struct {

@@ -91,8 +91,11 @@ func acquire(ctx context.Context, locks kv.LockServiceClient, name string, ttl t
 				return held, nil
 			}
 			held.release(ctx)
-		} else if ctx.Err() == nil && !cluster.IsTransient(err) {
-			return nil, err
+		} else if ctx.Err() == nil {
+			if !cluster.IsTransient(err) {
+				return nil, err
+			}
+			cluster.LogRetry(err)
 		}
 		if !sleep(ctx, backoff/2+mathrand.N(backoff/2)) {
 			return nil, ctx.Err()
@@ -133,6 +136,7 @@ func (l *lease) renew(ctx context.Context, timeout time.Duration) bool {
 		if !sleep(ctx, retryDelay) {
 			return false
 		}
+		cluster.LogRetry(err)
 	}
 }
 

@@ -27,9 +27,15 @@ func main() {
 	if len(os.Args) < 2 {
 		log.Fatal("usage: go run ./pipeline HOST:PORT...")
 	}
+	// One node is enough to start, so the channels to single nodes do not wait for theirs.
+	anyNode, err := cluster.Connect(os.Args[1:])
+	if err != nil {
+		log.Fatal(err)
+	}
+	anyNode.Close()
 	var nodes []*grpc.ClientConn
 	for _, address := range os.Args[1:] {
-		node, err := cluster.Connect([]string{address})
+		node, err := cluster.NewChannel([]string{address})
 		if err != nil {
 			log.Fatal(err)
 		}

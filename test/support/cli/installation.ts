@@ -8,7 +8,7 @@ import { freePorts, until, writeReplicas } from '../processes.ts';
 export const checkout = fileURLToPath(new URL('../../../..', import.meta.url));
 
 /** The environment without what the test runner and `npm run` add for this checkout. */
-const userEnvironment = Object.fromEntries(
+export const userEnvironment = Object.fromEntries(
   Object.entries(process.env).filter(
     ([name]) =>
       !/^(QUORATE_|NODE_OPTIONS|NODE_TEST|INIT_CWD|npm_config_(local_prefix|install_links))/.test(
