@@ -46,7 +46,13 @@ async function printedBy(
     ask: (_args, call) => call(node as NodeClient),
   };
   const running = command.run(
-    { output: 'json', consistency: 'QUORUM', limit: keys.length, ...(key.length > 0 && { key }) },
+    {
+      output: 'json',
+      consistency: 'QUORUM',
+      current: true,
+      limit: keys.length,
+      ...(key.length > 0 && { key }),
+    },
     session,
     new Execution(),
   );
