@@ -70,7 +70,9 @@ export class LaunchedNode {
       else this.#options.onLine(line);
     });
     return new Promise((resolve, reject) => {
-      child.once('message', () => {
+      child.on('message', (message: { readonly event?: unknown } | null) => {
+        // Under `node --watch`, Node.js uses the channel too. So can a preloaded module.
+        if (message?.event !== 'ready') return;
         if (this.#state === 'starting') this.#state = 'ready';
         resolve();
       });

@@ -23,4 +23,11 @@ describe('quorate cluster', () => {
     await Promise.all([cluster.restart('a'), cluster.restart('a')]);
     assert.equal(start.mock.callCount(), 1);
   });
+
+  it('does not take the messages of `node --watch` for readiness', async ({ mock }) => {
+    mock.property(process, 'env', { ...process.env, WATCH_REPORT_DEPENDENCIES: '1' });
+    const listeners = { onLine: () => undefined, onExit: () => undefined };
+    const node = new LaunchedNode({ name: 'a', args: ['version', '--unknown'], ...listeners });
+    await assert.rejects(node.start(), /a did not start: --unknown is not a flag/);
+  });
 });

@@ -7,10 +7,11 @@ import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { WorkerProcess } from '../../../../src/server/api/workers/worker-process.ts';
 import { until } from '../../../support/processes.ts';
 
+const components = { clock: new SystemClock(), logger: silentLogger, methods: new Map() };
+const tunnel = { port: 0, secret: '' };
+const startup = { workerId: 0, paths: [], tunnel, tls: undefined, responseBytesMax: 1e8 };
+
 it('the tunnels of a connection share one handle, from before its frame until it closes', async (context) => {
-  const components = { clock: new SystemClock(), logger: silentLogger, methods: new Map() };
-  const tunnel = { port: 0, secret: '' };
-  const startup = { workerId: 0, paths: [], tunnel, tls: undefined, responseBytesMax: 1e8 };
   const worker = new WorkerProcess(components, startup, () => undefined);
   const server = createServer({ pauseOnConnect: true }, (socket) => worker.take(socket, ''));
   context.after(() => {
@@ -35,4 +36,17 @@ it('the tunnels of a connection share one handle, from before its frame until it
   assert.equal(worker.connectionFor(info), undefined, 'a late tunnel is refused');
   silent.destroy();
   await until('a socket that was never served is released', () => worker.sockets === 0);
+});
+
+it('ignores the messages that Node.js sends from a worker under --watch', async (context) => {
+  context.mock.property(process, 'env', { ...process.env, WATCH_REPORT_DEPENDENCIES: '1' });
+  const warn = context.mock.fn();
+  const worker = new WorkerProcess(
+    { ...components, logger: { ...silentLogger, warn } },
+    startup,
+    () => undefined,
+  );
+  context.after(() => worker.kill());
+  await worker.begun;
+  assert.deepEqual([worker.isReady, warn.mock.callCount()], [true, 0]);
 });
