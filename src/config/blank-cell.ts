@@ -1,25 +1,62 @@
 /**
- * Whether the wrong cell of a row in a replicas file may have been taken as blank. Between spaces or tabs,
- * a blank zone and a blank peer port leave the same four cells, so their alignment under the header
- * decides. In an unaligned row, only a `zone` that looks like a port is suspect, or a port under 100.
+ * Between spaces or tabs, a blank zone and a blank peer port leave the same four cells in a row of a
+ * replicas file. What the cells contain, and their alignment under the header, tell which one is blank.
+ */
+
+/** One way to read such a row. */
+interface Reading {
+  /** Five cells, including the blank one. */
+  readonly cells: readonly string[];
+  readonly zone: string | undefined;
+  /** Whether the ports are numbers, and the host is not. */
+  readonly isValid: boolean;
+  readonly isAligned: boolean;
+}
+
+/** The row with commas around its blank cell if that cell is certain; otherwise, the row unchanged. */
+export function markBlank(header: string, row: string): string {
+  const readings = readingsOf(header, row);
+  // An aligned reading stays in even if it is invalid, so that a mistyped peer port does not become a zone.
+  const possible = readings.filter(({ isValid, isAligned }) => isValid || isAligned);
+  // The width of a tab is unknown.
+  const aligned = row.includes('\t') ? [] : possible.filter(({ isAligned }) => isAligned);
+  const [only, other] = aligned.length === 0 ? possible : aligned;
+  return only?.isValid && other === undefined ? only.cells.join() : row;
+}
+
+/**
+ * Whether the wrong cell may have been taken as blank. In an unaligned row, only a `zone` that looks like
+ * a port is suspect, or a port under 100.
  */
 export function hasAmbiguousBlank(header: string, row: string, zone: string | undefined): boolean {
-  const columnOf = (title: RegExp) => cellsOf(header).findIndex((cell) => title.test(cell));
-  const [zoneColumn, peerColumn] = [columnOf(/^zone/i), columnOf(/^peer/i)];
-  if (zoneColumn === -1 || peerColumn === -1 || /[,;=]|""/.test(row)) return false;
-  const readings = [zoneColumn, peerColumn].flatMap((blank) => {
-    const cells = cellsOf(row).toSpliced(blank, 0, '');
-    const ports = `${cells[columnOf(/^(client|port)/i)]}${cells[peerColumn]}`;
-    if (cells.length !== 5 || /\D/.test(ports)) return [];
-    if (/^\d+$/.test(cells[columnOf(/^(host|ip|address)/i)] ?? '')) return [];
-    return { isUsed: cells[zoneColumn] === (zone ?? ''), isAligned: fits(header, row, blank) };
-  });
+  const readings = readingsOf(header, row)
+    .filter(({ isValid }) => isValid)
+    .map((reading) => ({ ...reading, isUsed: reading.zone === zone }));
   if (readings.some(({ isUsed, isAligned }) => isUsed && isAligned)) return false;
   const hasLowPort = cellsOf(row).some((cell) => Number(cell) < 100);
   const isSuspect =
     !readings.some(({ isUsed }) => isUsed) ||
     (zone === undefined ? hasLowPort : /^\d{4,5}$/.test(zone));
   return readings.some(({ isUsed, isAligned }) => !isUsed && (isAligned || isSuspect));
+}
+
+function readingsOf(header: string, row: string): readonly Reading[] {
+  const columnOf = (title: RegExp) => cellsOf(header).findIndex((cell) => title.test(cell));
+  const [zoneColumn, peerColumn] = [columnOf(/^zone/i), columnOf(/^peer/i)];
+  if (zoneColumn === -1 || peerColumn === -1 || /[,;=]|""/.test(row)) return [];
+  if (cellsOf(row).length !== 4) return [];
+  return [zoneColumn, peerColumn].map((blank) => {
+    const cells = cellsOf(row).toSpliced(blank, 0, '');
+    const ports = `${cells[columnOf(/^(client|port)/i)]}${cells[peerColumn]}`;
+    const isValid =
+      !/\D/.test(ports) && !/^\d+$/.test(cells[columnOf(/^(host|ip|address)/i)] ?? '');
+    return {
+      cells,
+      zone: cells[zoneColumn] || undefined,
+      isValid,
+      isAligned: fits(header, row, blank),
+    };
+  });
 }
 
 const cellsOf = (line: string): string[] => line.match(/[^\s,;"]+/g) ?? [];

@@ -4,7 +4,7 @@
  * A header may have titles above it, and a last column of remarks.
  */
 import { quote } from '../base/quote.ts';
-import { hasAmbiguousBlank } from './blank-cell.ts';
+import { hasAmbiguousBlank, markBlank } from './blank-cell.ts';
 import { errorAt, type SourceLine } from './source-line.ts';
 
 /** One node's line. */
@@ -31,6 +31,7 @@ const lowPortEnd = 2_100;
 const remarksTitle = /^(remarks?|comments?|notes?|description)$/i;
 const emptyCellPattern = /[,;][\s"]*([,;]|$)/;
 const ipv4 = /(\.\d+){3}/;
+const yearPattern = /^20\d\d$/;
 const hostPortPattern = /^(\[[^\]]*\]|[^:]+):([^:]+)$/;
 
 interface Header {
@@ -65,7 +66,14 @@ export function replicaRows(file: string, path: string): readonly ReplicaRow[] {
 function mayBeNode({ cells }: ReplicaRow): boolean {
   const words = cells.flatMap((cell) => cell.split(/\s+/));
   const hasPort = words.length > 2 && words.some((word) => Number.parseInt(word, 10) >= lowPortEnd);
-  return hasPort || cells.some((cell, at) => (at > 1 && /^\d+$/.test(cell)) || ipv4.test(cell));
+  const mayBePort = (cell: string) =>
+    /^\d+$/.test(cell) && (isHost(cells[1]) || !yearPattern.test(cell));
+  return hasPort || cells.slice(2).some(mayBePort) || cells.some((cell) => ipv4.test(cell));
+}
+
+/** Whether a cell is clearly a host, and not a name or a word. */
+function isHost(cell = ''): boolean {
+  return /[.:]|^localhost$/.test(cell);
 }
 
 /**
@@ -91,7 +99,7 @@ function rejectTitle(row: ReplicaRow | undefined): void {
 
 function readRow(line: string, source: SourceLine, header?: Header, position = 0): ReplicaRow {
   const { columns, zoneColumn = -1, line: headerLine = '' } = header ?? {};
-  const untrimmed = header ? withoutRemarks(line, source, header) : line;
+  const untrimmed = header ? markBlank(headerLine, withoutRemarks(line, source, header)) : line;
   const text = untrimmed.trim();
   const tabbed = text.split('\t');
   const isAligned = headerLine.trim().includes('\t\t');
@@ -158,7 +166,6 @@ function inStandardOrder(
   const isOmitted = peerColumn !== undefined && cells.length === 3 && !emptyCellPattern.test(text);
   const all = isOmitted ? cells.toSpliced(peerColumn, 0, '') : cells;
   const ordered = [...columns.map((column) => all[column] ?? ''), ...all.slice(columns.length)];
-  const isHost = (cell = '') => /[.:]|^localhost$/.test(cell);
   const looksStandard = isHost(cells[1]) && /^\d+$/.test(cells[2] ?? '');
   if (cells.length !== columns.length && looksStandard && !isHost(ordered[1])) {
     const fix = 'Give the row one cell for each column, in the order of the header.';
