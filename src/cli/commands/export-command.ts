@@ -1,25 +1,24 @@
 import { appendFileSync, fstatSync, statSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
-import { QuorateError } from '../../base/quorate-error.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
+import type { EntryResult } from '../../client/transport/responses.ts';
 import type { Warn } from '../../config/source-line.ts';
-import { sleep } from '../../runtime/clock.ts';
 import { limitYoungGeneration } from '../../runtime/heap-growth.ts';
 import { isStream, replaceFile, syncFile } from '../../runtime/replace-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { ExportFile, partialOf } from '../backup/export-file.ts';
 import { exportLines } from '../backup/formats/export-format.ts';
+import { retryExport } from '../backup/retry-export.ts';
 import { closedOutput } from '../framework/closed-output.ts';
 import { defineCommand } from '../framework/command.ts';
-import { exitCodes, usageError } from '../framework/exit-code.ts';
+import { exitCodes, usageError, withPartialOutput } from '../framework/exit-code.ts';
 import { optional, targetFlags, toggle } from '../framework/flags.ts';
 import { paced } from '../framework/paced.ts';
 import { countOf, ProgressLine } from '../framework/progress-line.ts';
 import { readOutputPath } from '../framework/readers.ts';
 import { type ClientArgs, type Session, warnTo } from '../framework/session.ts';
 
-const attemptsMax = 3;
-const retryDelayMs = 1_000;
+const waitNoticeMs = 3_000;
 
 /**
  * `quorate export`: the newest record of every key of the cluster in key order, one line of JSON
@@ -44,7 +43,7 @@ export const exportCommand = defineCommand({
     ['$0 export - | gzip > all.ndjson.gz', 'compressed'],
   ],
   notes:
-    'The export holds one instant, and contains every write that a quorum acknowledged before it began. It fails if it cannot hold one instant, or if any token has too few reachable replicas; an export to a file first tries again from the start. Until it is complete, the file is named <file>.partial.',
+    'The export holds one instant, and contains every write that a quorum acknowledged before it began. It fails if it cannot hold one instant, or if any token has too few reachable replicas; an export to a file first tries again, and waits up to 30 s for an outage to end. Until it is complete, the file is named <file>.partial.',
   writes: ({ file = '-' }) => file !== '-',
   run: async (args, session) => {
     limitYoungGeneration();
@@ -60,8 +59,10 @@ export const exportCommand = defineCommand({
     }
     const live = args.live || resume;
     const toStdout = (client: NodeClient): Promise<boolean> =>
-      session.list(paced(exportLines(client.exportEntries(undefined, live), !live)));
-    if (file !== '-') await exportWithRetries({ ...args, file, live }, session);
+      session.list(
+        paced(exportLines(live ? client.exportEntries() : readInstant(client, session), !live)),
+      );
+    if (file !== '-') await exportToFile({ ...args, file, live }, session);
     const isComplete = file !== '-' || (await session.askOne(args, toStdout));
     if (!isComplete && closedOutput.signal.aborted) closedOutput.unfinished = 'export';
     if (file === '-') syncFile(process.stdout.fd);
@@ -77,36 +78,58 @@ interface FileArgs extends ClientArgs {
   readonly discardPartial: boolean;
 }
 
-/** A live export resumes by itself. An export of one instant must start again, perhaps on another node. */
-async function exportWithRetries(args: FileArgs, session: Session): Promise<void> {
-  for (let attempt = 1; ; attempt++) {
+/** After a failure, a live export resumes. An export of one instant must start again. */
+async function exportToFile(args: FileArgs, session: Session): Promise<void> {
+  const { file, live, discardPartial } = args;
+  let resumableKeys = 0;
+  const attempt = async (client: NodeClient, onKeys: () => void): Promise<void> => {
+    const resume = args.resume || resumableKeys > 0;
+    const clusterId = resume ? (await client.describeCluster()).clusterId : undefined;
+    const output = await ExportFile.open(file, resume, { clusterId, mayDiscard: discardPartial });
     try {
-      return await session.askOne(args, (client) => exportToFile(client, args, session));
+      const batches = live ? client.exportEntries(output.lastKey) : readInstant(client, session);
+      await exportTo(output, batches, await countKeys(client), () => {
+        session.interruption.throwIfAborted();
+        onKeys();
+      });
+      output.finish(warnTo(session), !live);
+      session.say(`quorate: exported ${countOf(output.lines, 'key')} to ${file}`);
     } catch (error: unknown) {
-      const { retryable, message } = QuorateError.from(error);
-      if (args.live || !retryable || attempt === attemptsMax) throw error;
-      session.say(`quorate: starting the export again after this failure: ${message}`);
+      if (discardPartial) output.discard();
+      else if (live) resumableKeys = output.lines;
+      throw error;
+    } finally {
+      output.close();
     }
-    await sleep(new SystemClock(), retryDelayMs);
-    session.interruption.throwIfAborted();
+  };
+  try {
+    await retryExport(new SystemClock(), session, (onKeys) =>
+      session.askOne(args, (client) => attempt(client, onKeys)),
+    );
+  } catch (error: unknown) {
+    if (resumableKeys === 0) throw error;
+    const kept = `${partialOf(file)} has ${countOf(resumableKeys, 'key')}`;
+    session.say(`quorate: ${kept}; run the same command with --resume to continue`);
+    throw withPartialOutput(error);
   }
 }
 
-async function exportToFile(client: NodeClient, args: FileArgs, session: Session): Promise<void> {
-  const { file, live, resume, discardPartial } = args;
-  const clusterId = resume ? (await client.describeCluster()).clusterId : undefined;
-  const output = await ExportFile.open(file, resume, { clusterId, mayDiscard: discardPartial });
+type Batches = AsyncIterable<readonly EntryResult[]>;
+
+/** A coordinator sends nothing while it waits for busy replicas, so this reports a long wait. */
+async function* readInstant(client: NodeClient, session: Session): Batches {
+  const notice = new SystemClock().schedule(waitNoticeMs, () =>
+    session.say(
+      'quorate: waiting for the nodes to start the export; they may be recovering, or busy with other exports. --live does not wait',
+    ),
+  );
   try {
-    await exportTo(output, client, live, session.interruption);
-    output.finish(warnTo(session), !live);
-    session.say(`quorate: exported ${countOf(output.lines, 'key')} to ${file}`);
-  } catch (error: unknown) {
-    const kept = `${partialOf(file)} has ${countOf(output.lines, 'key')}`;
-    if (discardPartial) output.discard();
-    else if (live) session.say(`quorate: ${kept}; run the same command with --resume to continue`);
-    throw error;
+    for await (const entries of client.exportEntries(undefined, false)) {
+      notice.cancel();
+      yield entries;
+    }
   } finally {
-    output.close();
+    notice.cancel();
   }
 }
 
@@ -135,15 +158,14 @@ function isExport(path: string, exportPath: string): boolean {
 
 async function exportTo(
   output: ExportFile,
-  client: NodeClient,
-  live: boolean,
-  interruption: AbortSignal,
+  batches: Batches,
+  total: number,
+  onBatch: () => void,
 ): Promise<void> {
-  const total = await countKeys(client);
   const progress = new ProgressLine('export');
   try {
-    for await (const entries of client.exportEntries(output.lastKey, live)) {
-      interruption.throwIfAborted();
+    for await (const entries of batches) {
+      onBatch();
       output.append(entries);
       progress.show(output.lines, 'keys', Math.min(1, output.lines / Math.max(total, 1)));
     }

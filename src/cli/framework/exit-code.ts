@@ -28,6 +28,13 @@ export function usageError(message: string): QuorateError {
   return new QuorateError('CONFIGURATION', {}, message);
 }
 
+/** Marks the error of a command that had already written some of its output. */
+export function withPartialOutput(thrown: unknown): unknown {
+  if (!(thrown instanceof QuorateError)) return thrown;
+  const { code, details, message, cause } = thrown;
+  return new QuorateError(code, { ...details, hasPartialOutput: true }, message, { cause });
+}
+
 /** The exit code of an error. */
 export function exitCodeOf(error: QuorateError): ExitCode {
   if (error.code === 'CONFIGURATION') return exitCodes.usage;
@@ -53,11 +60,13 @@ export function describeError(error: QuorateError): readonly string[] {
     .map(([name, value]) => `${name}=${value}`)
     .filter((fact) => !error.message.includes(fact.slice(fact.indexOf('=') + 1)));
   const suffix = facts.length === 0 ? '' : ` (${facts.join(', ')})`;
-  return [`quorate: ${error.code}: ${error.message}${suffix}`, `quorate: ${nextStep(error)}`];
+  const partial = error.details['hasPartialOutput'] ? ['the output is incomplete.'] : [];
+  const lines = [`${error.code}: ${error.message}${suffix}`, ...partial, nextStep(error)];
+  return lines.map((line) => `quorate: ${line}`);
 }
 
-/** Details that the next-step line already conveys, or that only programs use. */
-const hiddenDetails = ['mayHaveApplied', 'missing', 'attempt', 'advice'];
+/** Details that the other lines already convey, or that only programs use. */
+const hiddenDetails = ['mayHaveApplied', 'missing', 'attempt', 'advice', 'hasPartialOutput'];
 
 /** Connection failures that only a running server causes. */
 const listeningServer = /TLS handshake|connection limit|(its|the) certificate /;
@@ -80,6 +89,6 @@ export function nextStep(error: QuorateError): string {
   // An unexpected failure can interrupt a command that changes local files.
   if (error.code === 'INTERNAL' && !isRefusal(error))
     return 'the command stopped early; check its result before you run it again.';
-  if (error.retryable) return 'nothing was done; the same command may succeed later.';
-  return 'nothing was done, and the same command will fail again.';
+  const result = error.details['hasPartialOutput'] ? '' : 'nothing was done; ';
+  return `${result}the same command ${error.retryable ? 'may succeed later' : 'will fail again'}.`;
 }

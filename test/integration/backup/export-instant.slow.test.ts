@@ -90,7 +90,7 @@ describe('an export of three nodes, one of which has a worker', () => {
     const line = `export ${path('again')} --metrics-file ${path('again.prom')}`;
     const { code, stderr } = await run(line, 'replica0', 'replica2');
     assert.equal(code, exitCodes.ok);
-    assert.match(stderr, /starting the export again after this failure/);
+    assert.match(stderr, /trying the export again after this failure/);
     assert.deepEqual(salesIn(path('again')), sales.instant);
     assert.equal((await runCli(['import', path('again'), '--verify'])).code, exitCodes.ok);
     assert.ok(existsSync(path('again.prom')));
@@ -106,6 +106,7 @@ describe('an export of three nodes, one of which has a worker', () => {
     exporting.resumeOutput();
     assert.equal((await exporting.exited).code, exitCodes.retryable, exporting.stderr);
     assert.equal(exporting.stdout.match(/"key":"seat"/g)?.length, 1);
+    assert.match(exporting.stderr, /the output is incomplete/);
     assert.equal(existsSync(path('cut.prom')), false);
     writeFileSync(path('cut'), exporting.stdout);
     const { code, stderr } = await runCli(['import', path('cut'), '--verify']);
@@ -113,16 +114,18 @@ describe('an export of three nodes, one of which has a worker', () => {
     assert.match(stderr, /truncated|incomplete/);
   });
 
-  it('gives up after three attempts with the cause, and reports no backup', async () => {
+  it('waits for a majority, and reports no backup until then', async (t) => {
     await Promise.all([cluster.kill('replica0'), cluster.kill('replica1')]);
     for (const node of ['replica0', 'replica1']) await cluster.untilSeen('replica2', node, 'down');
-    const words = ['export', path('failed'), '--metrics-file', path('failed.prom')];
-    const { code, stderr } = await runCli([...words, '-s', servers('replica2')]);
-    assert.equal(code, exitCodes.retryable, stderr);
-    assert.equal(stderr.match(/starting the export again/g)?.length, 2);
-    assert.match(stderr, /NOT_ENOUGH_REPLICAS: .*required=2.*alive=1/);
-    assert.doesNotMatch(stderr, /--resume/);
-    assert.deepEqual([path('failed'), path('failed.prom')].filter(existsSync), []);
+    const files = [path('late'), path('late.prom')] as const;
+    const words = ['export', files[0], '--metrics-file', files[1], '-s', servers('replica2')];
+    const exporting = new CliProcess(words);
+    t.after(() => exporting.kill());
+    await exporting.until('it has failed', () => /required=2.*alive=1/.test(exporting.stderr));
+    assert.deepEqual(files.filter(existsSync), []);
+    await cluster.restart('replica0');
+    assert.equal((await exporting.exited).code, exitCodes.ok, exporting.stderr);
+    assert.deepEqual(files.filter(existsSync), files);
   });
 });
 
