@@ -24,3 +24,14 @@ export function quoteUnredacted(text: string): string {
     .replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (match) => `\\u{${match.codePointAt(0)?.toString(16)}}`);
   return `"${shown}${text.length > lengthMax ? '…' : ''}"`;
 }
+
+/** Characters that control a terminal, end a line or reorder text, other than line feeds and tabs. */
+const controls = /[^\P{Cc}\n\t]|[\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
+
+/** Makes text safe for a terminal or a log. The escapes are JSON's, so a JSON line keeps its meaning. */
+export function escapeControls(text: string): string {
+  return text.replace(
+    controls,
+    (match) => `\\u${match.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}

@@ -1,3 +1,5 @@
+import { escapeControls } from '../base/quote.ts';
+
 /** In ascending severity. A logger emits its configured level and above. */
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
 
@@ -19,7 +21,7 @@ export function formatLogLine(line: string, isColoured: boolean): string | undef
   const columns = [
     paint(time.slice(11, 23), 90),
     paint(level.padEnd(5), colours[level] ?? 0),
-    event,
+    escapeControls(event),
     ...(fields.length === 0 ? [] : [paint(fields.join(' '), 90)]),
   ];
   return `${columns.join(' ')}\n`;
@@ -52,5 +54,5 @@ function parseLine(line: string): LogLine | undefined {
 
 function quote(value: unknown): string {
   const text = String(value);
-  return /^[^\s"=]+$/.test(text) ? text : JSON.stringify(text);
+  return escapeControls(/^[^\s"=]+$/.test(text) ? text : JSON.stringify(text));
 }

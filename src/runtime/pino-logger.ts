@@ -1,4 +1,5 @@
 import { pino } from 'pino';
+import { escapeControls } from '../base/quote.ts';
 import { formatTime } from './format-time.ts';
 import { formatLogLine, type LogLevel } from './log-line.ts';
 import type { LogQueue } from './log-queue.ts';
@@ -31,7 +32,7 @@ export class PinoLogger implements Logger {
   constructor(destination: LogDestination, { node, level }: PinoLoggerOptions) {
     this.#destination = destination;
     const write = (line: string) =>
-      destination.write(destination.isTTY ? (formatLogLine(line, true) ?? line) : line);
+      destination.write((destination.isTTY && formatLogLine(line, true)) || escapeControls(line));
     this.#pino = pino(
       {
         base: { node },

@@ -59,6 +59,13 @@ describe('QuorateError', () => {
     assert.ok(new Special('INTERNAL') instanceof Special);
   });
 
+  it('escapes control characters in its message, but not in its details', () => {
+    const key = 'é\u001b\u009b\u202e';
+    const { message, details } = new QuorateError('INVALID_KEY', { key });
+    assert.equal(message, 'The key is not valid (key=é\\u001b\\u009b\\u202e)');
+    assert.deepEqual(details, { key });
+  });
+
   it('is retryable unless the same request can never succeed', () => {
     assert.equal(new QuorateError('NOT_ENOUGH_REPLICAS').retryable, true);
     assert.equal(new QuorateError('LEVEL_UNREACHABLE').retryable, false);

@@ -48,6 +48,15 @@ describe('the log', () => {
     assert.match(plain, /^\d\d:\d\d:\d\d\.\d{3} info {2}ready address=x:1 n=2\n$/);
   });
 
+  it('escapes the control characters of a name, and keeps its JSON value', () => {
+    const name = 'a\u001b\u009b\u202e';
+    const lines: string[] = [];
+    for (const isTTY of [false, true])
+      new PinoLogger(logTo(lines, isTTY), { node: 'a' }).info('refused', { name });
+    for (const line of lines) assert.ok(line.includes(String.raw`a\u001b\u009b\u202e`), line);
+    assert.deepEqual(JSON.parse(lines[0] ?? '').data, { name });
+  });
+
   it('identifies routine events', () => {
     const lines: string[] = [];
     const logger = new PinoLogger(logTo(lines, false), { node: 'a', level: 'debug' });

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { escapeControls } from '../../base/quote.ts';
 import { parseMode } from '../../model/choices.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
@@ -200,7 +201,7 @@ function readZookeeper(address: RawArgument): RawArgument {
 }
 
 function announcement(message: string): string {
-  return `${paintFor(process.stderr, `cluster: ${message}`, 'bold')}\n`;
+  return `${paintFor(process.stderr, `cluster: ${escapeControls(message)}`, 'bold')}\n`;
 }
 
 const nodeColours: readonly Colour[] = ['green', 'yellow', 'grey', 'red'];

@@ -1,5 +1,5 @@
 import type { GetResult } from '../../client/transport/responses.ts';
-import { parseKey } from '../../config/key-spelling.ts';
+import { formatKey, parseKey } from '../../config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { keyFlags, keysArgument } from '../framework/flags.ts';
@@ -27,7 +27,7 @@ export const getCommand = defineCommand({
     let isComplete = true;
     const print = (key: string, response: GetResult): void => {
       if (keys.length === 1 || explain) printGet(session, key, response, output);
-      else session.print(entryLineOf(key, response, output));
+      else session.print(entryLineOf(output === 'json' ? key : shownKey(key), response, output));
       isComplete &&= response.value !== undefined;
       printed++;
     };
@@ -45,3 +45,8 @@ export const getCommand = defineCommand({
     return isComplete ? exitCodes.ok : exitCodes.absent;
   },
 });
+
+/** The key as it was typed, or in hexadecimal if it has control characters. */
+function shownKey(typed: string): string {
+  return typeof parseKey(typed) === 'string' ? formatKey(typed) : typed;
+}

@@ -8,7 +8,7 @@ import {
   openCoordinator,
 } from './coordinator-selector.ts';
 import { describeFailover, type TargetArgs, targetOf } from './target.ts';
-import { print, printBytes, say, warningPrefix } from './terminal.ts';
+import { type Colour, print, printBytes, say, warningPrefix } from './terminal.ts';
 
 /** A command's access to the cluster and to output, provided by the CLI or a console. */
 export interface Session {
@@ -21,7 +21,7 @@ export interface Session {
   /** Writes bytes to stdout unchanged. */
   printBytes(bytes: Uint8Array): void;
   /** Writes a diagnostic line to stderr. */
-  say(line: string): void;
+  say(line: string, colour?: Colour): void;
   /**
    * Streams lines to stdout. A console paginates them.
    *

@@ -28,6 +28,19 @@ async function getAll(isPresent: (key: string) => boolean) {
 }
 
 describe('get of many keys', () => {
+  it('shows a key with control characters in hexadecimal, and others as typed', async () => {
+    const printed: string[] = [];
+    const node = { get: async () => ({ version: '' }) } as unknown as NodeClient;
+    const session: Session = {
+      ...commandLineSession,
+      print: (line) => void printed.push(line),
+      ask: (_args, call) => call(node),
+    };
+    const key = ['a\u001b', '\u202e', 'hex:61', 'é'];
+    await getCommand.run({ key, output: 'raw' }, session, new Execution());
+    assert.deepEqual(printed, ['hex:611b\t', 'hex:e280ae\t', 'hex:61\t', 'é\t']);
+  });
+
   it('prints them in order, and holds only a few values at a time', async () => {
     assert.deepEqual(await getAll(() => true), { code: 0, printed: keys, unprintedMax: 64 });
   });

@@ -125,7 +125,11 @@ const outcomeOfCommand = (code: number | null, output: string) =>
 
 async function outcomeInConsole(line: string) {
   const said: string[] = [];
-  const commandLine = { ...commandLineSession, print: () => undefined, say: said.push.bind(said) };
+  const commandLine = {
+    ...commandLineSession,
+    print: () => undefined,
+    say: (line: string) => said.push(line),
+  };
   const session = new ConsoleSession(
     {
       open: (to, onMoved) => openCoordinator(parseTarget(to), {}, onMoved),
