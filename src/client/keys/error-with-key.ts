@@ -1,5 +1,6 @@
 import { asBuffer, decodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { escapeControls } from '../../base/quote.ts';
 import type { TextOrBytes } from './range-options.ts';
 
 /**
@@ -15,7 +16,7 @@ export function errorWithKey<Thrown extends Error>(error: Thrown, key: TextOrByt
     ...(text === undefined ? { keyHex: hex } : { key: text }),
   };
   const cause = 'cause' in error ? { cause: error.cause } : undefined;
-  const copy = new Error(`key ${name}: ${error.message}`, cause);
+  const copy = new Error(escapeControls(`key ${name}: ${error.message}`), cause);
   Object.assign(Object.setPrototypeOf(copy, Object.getPrototypeOf(error)), error, { details });
   // Begins the stack with the class of the copy.
   Error.captureStackTrace(copy, errorWithKey);

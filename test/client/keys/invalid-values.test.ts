@@ -56,6 +56,14 @@ describe('a decoding error', () => {
     }
   });
 
+  it('escapes the control characters of its key', async () => {
+    const { time, client } = await start();
+    const key = 'a\u009b\u202e';
+    await time.settle(client.put(key, 'x'));
+    const message = /^key "a\\u009b\\u202e": /;
+    await assert.rejects(time.settle(client.view(json()).get(key)), { message });
+  });
+
   it('names a key as text unless it is not UTF-8', async () => {
     const { time, client } = await start();
     const view = client.view(json());
