@@ -1,4 +1,5 @@
 import { lacksIntactMajority } from './intact-majority.ts';
+import { joiningNodes } from './joining-nodes.ts';
 import type { ObservedCluster } from './observed-cluster.ts';
 
 /** The progress of a ring change, as shown to operators. */
@@ -36,6 +37,9 @@ export function changeObstacle(
   const { dispensable, isPaused, waitsFor } = change;
   if (isPaused) return 'paused; to continue: quorate ring resume';
   if (waitsFor.length === 0) return undefined;
+  const joining = joiningNodes(cluster).map(({ name }) => name);
+  if (waitsFor.every((name) => joining.includes(name)))
+    return `waiting for ${waitsFor.join(' and ')} to connect`;
   const blocked = `blocked until ${waitsFor.join(' and ')} can be reached again`;
   if (lacksIntactMajority(cluster)) return `${blocked}; no majority of intact replicas is running`;
   const [gone] = dispensable;

@@ -6,6 +6,7 @@ import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import { clockSkewMsMax } from '../protocol/clock-monitor.ts';
 import { isFull } from './disk-space.ts';
 import { hasRebuildSources, lacksIntactMajority, salvageGuide } from './intact-majority.ts';
+import { joiningNodes } from './joining-nodes.ts';
 import type { HealthSummary, ObservedCluster, ObservedNode } from './observed-cluster.ts';
 import { failureSummary } from './request-failures.ts';
 
@@ -117,13 +118,11 @@ const portions: readonly (readonly [number, string])[] = [
   [3 / 4, 'three quarters'],
 ];
 
-/** Unreachable peers, ignoring nodes that hold no tokens and have never connected. */
-function absentNodes({ node, nodes, tokenRanges }: ObservedCluster): readonly ObservedNode[] {
-  const holds = (name: string) =>
-    tokenRanges.some(({ preferenceList, next }) => [...preferenceList, ...next].includes(name));
-  return nodes.filter(
-    ({ name, liveness }) =>
-      name !== node && (liveness === 'down' || (liveness === 'unknown' && holds(name))),
+/** Unreachable peers, except those that are only joining. */
+function absentNodes(cluster: ObservedCluster): readonly ObservedNode[] {
+  const joining = joiningNodes(cluster);
+  return cluster.nodes.filter(
+    (each) => each.name !== cluster.node && each.liveness !== 'up' && !joining.includes(each),
   );
 }
 
@@ -133,17 +132,21 @@ function isIsolated({ node, nodes }: ObservedCluster): boolean {
   return others.length > 1 && others.every(({ liveness }) => liveness !== 'up');
 }
 
-/** Lists the nodes that are down, rebuilding or out of disk space. */
+/** Lists the nodes that are down, joining, rebuilding or out of disk space. */
 function causes(cluster: ObservedCluster): string {
   const { node, nodes } = cluster;
   const down = absentNodes(cluster);
   if (isIsolated(cluster)) return `${node} cannot reach any other node`;
   const up = nodes.filter(({ liveness }) => liveness === 'up');
   const rebuilding = up.filter((each) => !each.servesReads);
+  const joining = joiningNodes(cluster).filter(({ name }) =>
+    cluster.tokenRanges.some(({ next }) => next.includes(name)),
+  );
   const full = up.filter(isFull);
   const unhealthy = up.filter(({ health }) => health?.storageProblem);
   const clauses = [
     down.length > 0 && `${list(down)} ${are(down)} down`,
+    joining.length > 0 && `${list(joining)} ${are(joining)} joining`,
     rebuilding.length > 0 && `${list(rebuilding)} ${are(rebuilding)} rebuilding`,
     full.length > 0 && `${list(full)} ${full.length === 1 ? 'has a full disk' : 'have full disks'}`,
     ...unhealthy.map(({ name, health }) => `${name} has ${health?.storageProblem} storage`),

@@ -5,6 +5,7 @@ import {
   changeObstacle,
   changeSummary,
 } from '../../../src/server/status/change-summary.ts';
+import { describedNode } from '../../support/cluster/described-cluster.ts';
 
 const leaving: ChangeProgress = {
   command: 'leave replica3',
@@ -23,6 +24,14 @@ describe('the summary of a ring change', () => {
     assert.equal(say({}), 'leave replica3: 128 of 192 tokens have moved');
     assert.match(say({ tokensLeft: 0 }), /: all tokens have moved, replica3 is handing off/);
     assert.match(say({ isAborted: true, tokensTotal: 0 }), /^aborting leave replica3: 64 tokens/);
+  });
+
+  it('does not advise rebuilding a node that is joining', () => {
+    const nodes = [describedNode({ name: 'replica4', liveness: 'unknown' })];
+    assert.equal(
+      changeObstacle({ ...leaving, waitsFor: ['replica4'] }, { nodes, tokenRanges: [] }),
+      'waiting for replica4 to connect',
+    );
   });
 
   it('reports what blocks the change and how to resolve it', () => {

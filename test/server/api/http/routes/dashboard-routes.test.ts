@@ -3,9 +3,10 @@ import { after, before, describe, it } from 'node:test';
 import { dashboardRoutes } from '../../../../../src/server/api/http/routes/dashboard-routes.ts';
 import type { DashboardState } from '../../../../../src/server/api/http/routes/dashboard-state.ts';
 import type { EngineService } from '../../../../../src/server/api/request/engine.ts';
+import { withNode } from '../../../../../src/server/ring/ring-nodes.ts';
 import { handlersOf } from '../../../../support/cluster/cluster-handlers.ts';
 import { HttpTestServer } from '../../../../support/network/http-test-server.ts';
-import { SimulatedCluster } from '../../../../support/simulated-cluster.ts';
+import { addressOf, SimulatedCluster } from '../../../../support/simulated-cluster.ts';
 
 const samples = [1_000, 2_000, 3_000].map((timeMs) => ({
   timeMs,
@@ -86,5 +87,18 @@ describe('the dashboard of a node', () => {
     ]);
     assert.deepEqual([tokenRanges.length, reach], [4, ['all', 'all', 'all', 'all']]);
     assert.equal((await ask(0)).activity.length, 3);
+  });
+
+  it('reports a node that is being added as down only if it does not connect', async () => {
+    const { ringChanges } = cluster.engine('replica0').parts;
+    cluster.add('replica4');
+    await cluster.time.settle(ringChanges.decide((ring) => withNode(ring, addressOf('replica4'))));
+    const ask = async () => (await (await api.fetch('/dashboard/state')).json()) as DashboardState;
+    await cluster.time.advance(2_000);
+    const { nodes, headline } = await ask();
+    assert.equal(nodes.at(-1)?.liveness, 'unknown');
+    assert.deepEqual([headline.state, headline.advice], ['All is well', undefined]);
+    await cluster.time.advance(10_000);
+    assert.equal((await ask()).headline.state, 'replica4 is down');
   });
 });
