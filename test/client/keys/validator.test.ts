@@ -22,14 +22,14 @@ async function start() {
   return { time: cluster.time, client: await cluster.time.settle(connectClient(cluster)) };
 }
 
-for (const [name, validator] of Object.entries({
-  function: parse,
-  schema,
-  'callable schema': Object.assign(() => ({ balance: 0 }), schema),
+for (const [name, codec] of Object.entries({
+  function: json(parse),
+  schema: json(schema),
+  'callable schema': json(Object.assign(() => 'errors', schema)),
 })) {
   it(`a ${name} checks each write and read, and a put replaces an invalid value`, async () => {
     const { time, client } = await start();
-    const accounts = client.view(json<Account>(validator));
+    const accounts = client.view<Account>(codec);
     const { version } = await time.settle(accounts.put('a', { balance: 1 }));
     const overdrawn = { balance: -4 };
     const rejected = { ...refusal, message: /value\.balance: is negative$/ };
