@@ -55,15 +55,13 @@ export const bytes: Codec<Uint8Array> = {
  * object. Values whose content would be lost, such as NaN, an invalid Date or a Map, are rejected.
  * The order of members is not kept. A `bigint` is stored as an exact JSON integer.
  *
- * @param validator a synchronous Standard Schema, whose output reads return. Each write runs it too, on
- * the value as a read will return it, and discards the output.
+ * @param validator a Standard Schema, or a function that builds a `T` from the stored JSON or throws.
+ * It must be synchronous. Reads return its output. Each write runs it on the value as a read will
+ * return it, and discards its output. Without it, values are not validated.
  */
 export function json<T>(validator: StandardSchema<T>): Codec<T>;
-/**
- * @param parse takes the place of a schema: it builds a `T` from the stored JSON, or throws. Without it,
- * values are not validated.
- */
-export function json<T>(parse?: (value: unknown) => T): Codec<T>;
+/** JSON values, validated by a function that builds a `T` or throws, if one is given. */
+export function json<T>(validator?: (value: unknown) => T): Codec<T>;
 export function json<T>(validator?: StandardSchema<T> | ((value: unknown) => T)): Codec<T> {
   const parse = validator === undefined ? undefined : parserOf(validator);
   return {
