@@ -27,6 +27,11 @@ export function isSameUser(left: User, right: User): boolean {
   return describe(left) === describe(right);
 }
 
+/** Identifies a user's name and permissions, but not the API token. */
+export function digestOfAccess(user: User): string {
+  return hashOf(describeUser({ ...user, secretHash: undefined }, 'hash')).slice(0, 16);
+}
+
 function describeUser({ name, isAdmin, prefixes, secretHash }: User, form: 'hex' | 'hash'): string {
   const spell = (roles: readonly RolePrefixes[]): readonly string[] =>
     roles.flatMap((role) => spellingOf(role)[form]).sort();

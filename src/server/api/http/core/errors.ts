@@ -38,6 +38,12 @@ export function refusal(
   return { ...response, headers: { ...response.headers, ...headers } };
 }
 
+/** Makes a response a 401 with a Bearer challenge, for which a browser opens no sign-in dialog. */
+export function withoutDialog(response: HttpResponse): HttpResponse {
+  const headers = { ...response.headers, 'www-authenticate': 'Bearer realm="Quorate"' };
+  return { ...response, status: 401, headers };
+}
+
 const codes = {
   400: 'invalid_argument',
   403: 'permission_denied',

@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import type { User } from '../../../../config/users-file.ts';
 import type { CallContext } from '../../../../model/request.ts';
 import type { StreamContext } from '../../request/engine.ts';
 import type { Schema } from './contract-schemas.ts';
@@ -32,7 +33,10 @@ export interface Route {
   /** Skips authentication. */
   readonly isPublic?: boolean;
   /** Adapts the 401 response to a request that fails authentication. */
-  readonly unauthenticated?: (response: HttpResponse, headers: IncomingHttpHeaders) => HttpResponse;
+  readonly unauthenticated?: (
+    response: HttpResponse,
+    headers: IncomingHttpHeaders,
+  ) => Promise<HttpResponse>;
   readonly handle: (request: HttpRequest) => Promise<HttpResponse> | HttpResponse;
 }
 
@@ -57,7 +61,7 @@ export interface HttpRequest extends Pick<StreamContext, 'retain'> {
   /** The timeout, cancellation and caller to pass to engine handlers. */
   readonly context: CallContext;
   /** The authenticated user; absent on public routes and in clusters without users. */
-  readonly user?: string | undefined;
+  readonly user?: User | undefined;
   /** For streams: calls back when `connect-timeout-ms` has passed; never without that header. */
   readonly onDeadline: (callback: () => void) => void;
 }

@@ -1,17 +1,17 @@
 import type { CallContext } from '../../../../model/request.ts';
 import { clusterFromWire } from '../../../../wire/cluster-proto.ts';
+import { digestOfAccess } from '../../auth/users-digest.ts';
 import type { ActivityHistory } from '../../metrics/activity-history.ts';
 import type { EngineService } from '../../request/engine.ts';
+import { withoutDialog } from '../core/errors.ts';
 import { jsonResponse, type Route } from '../core/route.ts';
 import { dashboardState } from './dashboard-state.ts';
-import { assetFile, pageFile, signInPage } from './page-files.ts';
+import { assetFile, pageFile } from './page-files.ts';
 
 interface DashboardComponents {
   readonly engine: EngineService;
   readonly activity: Pick<ActivityHistory, 'samplesAfter'>;
 }
-
-const bearer = { 'www-authenticate': 'Bearer realm="Quorate"' };
 
 /** The dashboard page, its assets, and the state that it polls every second. */
 export function dashboardRoutes({ engine, activity }: DashboardComponents): readonly Route[] {
@@ -25,8 +25,9 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
       path: '/',
       summary: 'the dashboard, or a one-line health summary outside a browser',
       responses: { 200: 'The page, or a line of text if the client does not accept HTML.' },
-      unauthenticated: (response, { accept }) =>
-        accept?.includes('text/html') ? signInPage(response) : response,
+      // The page holds no data, and has its own sign-in form.
+      unauthenticated: async (response, headers) =>
+        headers.accept?.includes('text/html') ? withoutDialog(await pageFile(headers)) : response,
       handle: async ({ headers, context }) => {
         if (headers.accept?.includes('text/html')) return pageFile(headers);
         const { state, effect } = (await stateAfter(0, context)).headline;
@@ -42,13 +43,11 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
       responses: {
         200: 'The cluster state, and the activity samples newer than `after` (Unix milliseconds).',
       },
-      // The page sends this header to avoid the sign-in dialog that a Basic challenge opens.
-      unauthenticated: (response, { 'x-requested-with': isScript }) =>
-        isScript ? { ...response, headers: { ...response.headers, ...bearer } } : response,
       handle: async ({ query, context, user }) =>
         jsonResponse(200, {
           ...(await stateAfter(Number(query.get('after') ?? 0), context)),
-          user,
+          user: user?.name,
+          access: user && digestOfAccess(user),
         }),
     },
     {

@@ -16,6 +16,8 @@ export interface DashboardState extends DescribedCluster {
   readonly zones: ZoneTolerance | undefined;
   /** The signed-in user; absent if the cluster has no users. */
   readonly user?: string | undefined;
+  /** Changes whenever the user's permissions do; absent if the cluster has no users. */
+  readonly access?: string | undefined;
   /** The ring change in progress, and anything that blocks it. */
   readonly change: ChangeState | undefined;
   /** QUORUM availability of each token range. */

@@ -24,13 +24,6 @@ export function pageFile(headers: IncomingHttpHeaders): Promise<HttpResponse> {
   });
 }
 
-/** The 401 response as a page, which a browser shows if the user cancels its sign-in dialog. */
-export function signInPage({ status, headers }: HttpResponse): HttpResponse {
-  const body = `<!doctype html><html lang="en"><title>Sign in · Quorate</title><h1>You are not signed in</h1>
-<p><a href="./">Sign in</a> with your user name, and your API token as the password.</p></html>`;
-  return { status, headers: { ...headers, 'content-type': 'text/html; charset=utf-8' }, body };
-}
-
 /** Serves a script or stylesheet. */
 export async function assetFile(name: string, headers: IncomingHttpHeaders): Promise<HttpResponse> {
   const [, extension = ''] = assetPattern.exec(name) ?? [];
