@@ -41,7 +41,7 @@ describe(`an export in a cluster with nodes of ${release.version}`, { skip }, ()
       ]);
       assert.deepEqual([code, stdout], [exitCodes.refused, ''], stderr);
       assert.match(stderr, message);
-      assert.doesNotMatch(stderr, /starting the export again/);
+      assert.doesNotMatch(stderr, /trying the export again/);
     }
     assert.equal(existsSync(path(name)), false);
     await exportTo(name, node, '--live');
