@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type uPlot from 'uplot';
 import type { ActivitySample } from '../src/server/api/metrics/activity-sample.ts';
-import { dotsOf, smoothed, withGaps } from './activity-columns.ts';
+import { dotsOf, type Point, smoothed } from './activity-columns.ts';
 
 interface ChartProps {
   readonly title: string;
@@ -10,7 +10,7 @@ interface ChartProps {
   /** `pick` returns `undefined` for an unknown value, and `null` for a zero that is not drawn. */
   readonly series: readonly (readonly [
     name: string,
-    pick: (point: ActivitySample) => number | null | undefined,
+    pick: (point: Point) => number | null | undefined,
   ])[];
   readonly format: (value: number) => string;
 }
@@ -73,7 +73,8 @@ export function ActivityChart({ title, unit = '', points: seconds, series, forma
       <dl>
         {series.map(([name, pick]) => {
           const value = shown && pick(shown);
-          if (value === null && points.every((point) => pick(point) === null)) return null;
+          if (points.some((point) => pick(point) === null) && points.every((point) => !pick(point)))
+            return null;
           return (
             <div key={name} class={name}>
               <dt>{name}</dt>
@@ -93,13 +94,10 @@ export function ActivityChart({ title, unit = '', points: seconds, series, forma
 }
 
 /** Converts points to uPlot's columns: timestamps in seconds, then one column per series. */
-function columnsOf(
-  points: readonly ActivitySample[],
-  series: ChartProps['series'],
-): uPlot.AlignedData {
+function columnsOf(points: readonly Point[], series: ChartProps['series']): uPlot.AlignedData {
   return [
     points.map(({ timeMs }) => timeMs / 1_000),
-    ...series.map(([, pick]) => withGaps(points.map(pick))),
+    ...series.map(([, pick]) => points.map((point) => pick(point) ?? null)),
   ] as uPlot.AlignedData;
 }
 
@@ -121,7 +119,8 @@ function optionsOf(
   const dots = {
     show: false,
     size: 5,
-    filter: ({ data }: uPlot, at: number) => dotsOf([...(data[at] ?? [])]),
+    filter: ({ data }: uPlot, at: number) =>
+      dotsOf(Array.from(data[at] ?? [], (value) => value ?? null)),
   };
   return {
     width: container.clientWidth,

@@ -1,19 +1,31 @@
 import type { ActivitySample } from '../src/server/api/metrics/activity-sample.ts';
 
-/** One value per second. uPlot draws across `undefined` and leaves a gap at `null`. */
-type Column = readonly (number | null | undefined)[];
+/** One value per point. uPlot leaves a gap at `null`. */
+type Column = readonly (number | null)[];
+
+/** A second in the charts. It has only its time if the node knows nothing about it. */
+export type Point = Pick<ActivitySample, 'timeMs'> & Partial<ActivitySample>;
 
 /** Without smoothing, a line of 900 samples is too noisy to read. */
 const smoothingSeconds = 5;
-/** Latency is unknown while there are no requests, so longer idle periods become gaps. */
-const bridgedSecondsMax = 60;
+/** A busy node may skip a sample. A longer interval means that it was not running. */
+const intervalMsMax = 2_000;
+/** The first samples of a node that runs again lack its peers' requests. */
+const incompleteSeconds = 3;
 /** Shorter line segments are barely visible on a 900-second axis. */
 const lineSecondsMin = 10;
 
-/** Applies a moving average to request rates and a moving maximum to p99 latencies. */
-export function smoothed(seconds: readonly ActivitySample[]): readonly ActivitySample[] {
+/**
+ * Applies a moving average to request rates and a moving maximum to p99 latencies. The first points after
+ * the node was down are empty, which breaks the lines.
+ */
+export function smoothed(seconds: readonly ActivitySample[]): readonly Point[] {
+  let firstComplete = 0;
   return seconds.map(({ timeMs }, index) => {
-    const last = seconds.slice(Math.max(0, index + 1 - smoothingSeconds), index + 1);
+    if (timeMs - (seconds[index - 1]?.timeMs ?? timeMs) > intervalMsMax)
+      firstComplete = index + incompleteSeconds;
+    if (index < firstComplete) return { timeMs };
+    const last = seconds.slice(Math.max(firstComplete, index + 1 - smoothingSeconds), index + 1);
     return {
       timeMs,
       reads: mean(last.map(({ reads }) => reads)),
@@ -33,22 +45,15 @@ function slowest(values: readonly (number | undefined)[]): number | undefined {
   return known.length === 0 ? undefined : Math.max(...known);
 }
 
-/** Breaks the line wherever samples are missing for more than `bridgedSecondsMax`. */
-export function withGaps(column: Column): Column {
-  let lastIndex = 0;
-  return column.map((value, index) => {
-    if (typeof value === 'number') lastIndex = index;
-    return value === undefined && index - lastIndex > bridgedSecondsMax ? null : value;
-  });
-}
-
 /** Returns the last index of each segment that is too short to be visible without a dot. */
 export function dotsOf(column: Column): number[] {
   const dots: number[] = [];
   let segment: number[] = [];
   [...column, null].forEach((value, index) => {
-    if (typeof value === 'number') segment.push(index);
-    if (value !== null) return;
+    if (value !== null) {
+      segment.push(index);
+      return;
+    }
     const [first = 0, last = 0] = [segment[0], segment.at(-1)];
     if (segment.length > 0 && last - first < lineSecondsMin) dots.push(last);
     segment = [];

@@ -1,4 +1,5 @@
 /** Calls a server-streaming method over the Connect protocol, in JSON. */
+import { fetchFromNode } from './session.ts';
 
 /** The last message of a failed call. */
 interface Failure {
@@ -18,7 +19,7 @@ export function callStream(
   const body = new TextEncoder().encode('\0'.repeat(headerBytes) + JSON.stringify(request));
   new DataView(body.buffer).setUint32(1, body.length - headerBytes);
   const headers = { 'content-type': 'application/connect+json' };
-  return fetch(`./quorate.v1.${method}`, { method: 'POST', headers, body, signal });
+  return fetchFromNode(`./quorate.v1.${method}`, { method: 'POST', headers, body, signal });
 }
 
 /**

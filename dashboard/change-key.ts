@@ -10,6 +10,7 @@ import { type Draft, keepTtl, problemOf, storedTextOf } from './draft.ts';
 import {
   deleteKey,
   isError,
+  isSameValue,
   type KeyError,
   type KeyRequest,
   type KeyResponse,
@@ -37,7 +38,7 @@ export async function writeSeen(
   if (problem !== undefined) return refused(problem);
   const current = seen?.found ? await readKey(request) : {};
   if (isError(current)) return refused(current.message);
-  if (seen?.found && !isSameValue(seen, current)) return conflict(request, seen, current);
+  if (!isSameValue(seen, current)) return conflict(request, seen, current);
   const { ttl, kind } = draft;
   const { version: ifVersion, expireTime, clockOffsetMs = 0 } = current;
   const kept = ttl === keepTtl && expireTime !== undefined ? { expireTime } : {};
@@ -65,19 +66,18 @@ export async function deleteSeen(
   if (!isLinearizable(request.level)) return refused(weakLevel);
   const current = await readKey(request);
   if (isError(current)) return refused(current.message);
+  if (!current.found && seen?.found)
+    return { ...refused('This request changed nothing.'), conflict: 'gone', current };
   if (!current.found) {
     return {
       ...refused('Nothing was deleted. Give a whole key, not a prefix.'),
       conflict: 'absent',
+      current,
     };
   }
   if (!isSameValue(seen, current)) return conflict(request, seen, current);
   const result = await deleteKey(request, current.version ?? '');
   return isError(result) || result.applied ? result : unmetCondition(request, seen);
-}
-
-function isSameValue(seen: KeyResponse | undefined, current: KeyResponse): boolean {
-  return seen?.found === true && current.found === true && seen.version === current.version;
 }
 
 function conflict(

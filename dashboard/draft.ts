@@ -9,9 +9,9 @@ export interface Draft {
   /** Has LF line endings, because a text area converts all others. */
   readonly value: string;
   readonly kind: ValueKind;
-  /** A duration such as `60s`, empty for no expiry, {@link keepTtl} or {@link undecidedTtl}. */
+  /** A duration such as `60s`, empty for no expiry, {@link keepTtl} or {@link undecided}. */
   readonly ttl: string;
-  /** The line ending to store. */
+  /** The line ending to store, or {@link undecided}. */
   readonly lineEnding: string;
   /** Whether the editor has indented compact JSON. */
   readonly isIndented: boolean;
@@ -29,17 +29,17 @@ export type Edits = Partial<Omit<Draft, 'canKeepTtl' | 'refusal'>> & {
 
 /** The TTL choice that keeps the current expiry time. */
 export const keepTtl = 'keep';
-/** The TTL of a draft whose expiring original is gone, until the user chooses one. */
-export const undecidedTtl = 'undecided';
+/** A choice that the user must make: the TTL if an expiring original is gone, or one of mixed line endings. */
+export const undecided = 'undecided';
 
 /** @param stored the state of the key that the user has seen, if any. */
 export function draftOf(stored: KeyResponse | undefined, edits: Edits = {}): Draft {
   const { found = false, value = '', valueIsJson, rawValue, expireTime } = stored ?? {};
   const shown = valueIsJson ? indentJson(value) : value;
-  const lineEndings = [...new Set(value.match(/\r\n?|\n/g))];
+  const lineEndings = lineEndingsOf(value);
   const canKeepTtl = found && expireTime !== undefined;
   const { hadTtl, ttl, ...edited } = edits;
-  const defaultTtl = canKeepTtl ? keepTtl : hadTtl && !found ? undecidedTtl : '';
+  const defaultTtl = canKeepTtl ? keepTtl : hadTtl && !found ? undecided : '';
   const problem =
     rawValue !== undefined ? 'is bytes' : lineEndings.length > 1 && 'has mixed line endings';
   return {
@@ -69,17 +69,35 @@ export function withEdit(
   return { ...format, hadTtl: canKeepTtl, ...all };
 }
 
-/** The edits to apply to a key. A line ending is invisible, so it never moves to another key. */
-export function editsFor(key: string, unsaved: (Edits & { key: string }) | undefined): Edits {
-  if (unsaved === undefined) return {};
-  const { lineEnding: _lineEnding, ...visible } = unsaved;
-  return unsaved.key === key ? unsaved : visible;
+/**
+ * The line ending of a draft after text is pasted into it; `undefined` if the text has one line.
+ *
+ * @param kept the text of the editor that the paste does not replace.
+ */
+export function lineEndingAfterPaste(
+  { lineEnding }: Draft,
+  kept: string,
+  pasted: string,
+): string | undefined {
+  const endings = lineEndingsOf(pasted);
+  const agrees = endings.length === 1 && (!kept.includes('\n') || endings[0] === lineEnding);
+  return agrees || endings.length === 0 ? endings[0] : undecided;
 }
 
+/** Whether the stored text will have line endings. */
+export function hasLines({ value, kind, isIndented }: Draft): boolean {
+  return value.includes('\n') && !(kind === 'json' && isIndented);
+}
+
+const lineEndingsOf = (text: string): readonly string[] => [...new Set(text.match(/\r\n?|\n/g))];
+
 /** Why a draft cannot be saved; `undefined` if it can. */
-export function problemOf({ value, kind, ttl, refusal }: Draft): string | undefined {
+export function problemOf(draft: Draft): string | undefined {
+  const { value, kind, ttl, lineEnding, refusal } = draft;
   if (refusal !== undefined) return refusal;
-  if (ttl === undecidedTtl) return 'The key has no expiry time to keep: choose an expiry.';
+  if (ttl === undecided) return 'The key has no expiry time to keep: choose an expiry.';
+  if (lineEnding === undecided && hasLines(draft))
+    return 'The pasted text mixes line endings: choose the one to store.';
   if (/\p{Cs}/u.test(value))
     return 'The value has an unpaired surrogate, which UTF-8 cannot encode.';
   try {

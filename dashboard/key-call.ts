@@ -6,6 +6,7 @@ import { encodeText } from '../src/base/bytes.ts';
 import { formatHexKey } from '../src/config/key-spelling.ts';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
 import { retryWhileClockSettles } from './retry-while-clock-settles.ts';
+import { fetchFromNode } from './session.ts';
 
 export type Verb = 'read' | 'write' | 'delete';
 
@@ -55,9 +56,11 @@ export interface KeyError {
   /** The node's error code. */
   readonly reason?: string;
   /** Why the key's state prevented a write or delete. */
-  readonly conflict?: 'changed' | 'unread' | 'absent';
-  /** The key's state after a conflict, unless it could not be read. */
-  readonly current?: KeyResponse;
+  readonly conflict?: 'changed' | 'unread' | 'absent' | 'gone';
+  /** The key's state after a failed change, if it is known. */
+  readonly current?: KeyResponse | undefined;
+  /** Whether the user may not read the key. */
+  readonly isReadDenied?: boolean;
 }
 
 export type KeyResult = KeyResponse | KeyError;
@@ -65,7 +68,9 @@ export type KeyResult = KeyResponse | KeyError;
 export interface Outcome {
   readonly request: KeyRequest;
   readonly result: KeyResult;
-  /** Whether a watch event, rather than the user, triggered the read. */
+  /** When the result arrived, by the browser's clock. */
+  readonly timeMs: number;
+  /** Whether the result is a change that the page noticed by itself. */
   readonly isUpdate?: boolean;
 }
 
@@ -80,6 +85,18 @@ export interface KeyWrite {
 }
 
 export const isError = (result: KeyResult): result is KeyError => 'message' in result;
+
+/** The state of the key that an outcome displays, if any. */
+export const shownState = ({ result }: Outcome): KeyResponse | undefined =>
+  isError(result) ? result.current : result;
+
+/** Identifies a key's state. It includes `found` because an expired value keeps its version. */
+export const stateOf = (state: Pick<KeyResponse, 'version' | 'found'> | undefined): string =>
+  state === undefined ? '' : `${state.version} ${state.found ?? false}`;
+
+/** Whether two states are the same version of a value, or both have no value. */
+export const isSameValue = (seen: KeyResponse | undefined, current: KeyResponse): boolean =>
+  current.found ? stateOf(seen) === stateOf(current) : !seen?.found;
 
 /** The error of a request that the page does not send. */
 export const refused = (message: string): KeyError => ({ message, mayHaveApplied: false });
@@ -111,7 +128,7 @@ const jsonType = { 'content-type': 'application/json' };
 function callMethod(request: KeyRequest, fields: object): Promise<KeyResult> {
   const { verb, key, level } = request;
   return send(request, async () => {
-    const response = await fetch(`./quorate.v1.KeyValueService/${methods[verb]}`, {
+    const response = await fetchFromNode(`./quorate.v1.KeyValueService/${methods[verb]}`, {
       method: 'POST',
       headers: jsonType,
       body: JSON.stringify({ ...keyField(key), consistency: level, explain: true, ...fields }),
@@ -143,7 +160,8 @@ async function errorOf(response: Response, verb: Verb): Promise<KeyError> {
     body.reason ?? '',
   );
   const { message = `HTTP status ${response.status}` } = body;
-  return { ...body, message, mayHaveApplied: verb !== 'read' && !isRejected };
+  const isReadDenied = verb === 'read' && body.reason === 'PERMISSION_DENIED';
+  return { ...body, message, isReadDenied, mayHaveApplied: verb !== 'read' && !isRejected };
 }
 
 /** How far the node's clock is ahead. The Date header has whole seconds, so a small offset is noise. */

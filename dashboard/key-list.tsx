@@ -8,6 +8,8 @@ interface KeyListProps {
   readonly level: ConsistencyLevel;
   /** Whether the node that serves the page is not responding. */
   readonly isSilent: boolean;
+  /** Identifies the user's permissions. */
+  readonly access: string | undefined;
   /** The key whose value is shown. */
   readonly chosen: string | undefined;
   /** The outcome of the last write. The list reloads when it changes. */
@@ -16,13 +18,13 @@ interface KeyListProps {
 }
 
 const pageKeys = 50;
-const limitMax = 1_000;
 
 /** A selectable list of the keys with a prefix. */
-export function KeyList({ prefix, level, isSilent, chosen, written, onChoose }: KeyListProps) {
+export function KeyList({ chosen, written, onChoose, ...query }: KeyListProps) {
+  const { prefix } = query;
   const [limit, setLimit] = useState(pageKeys);
   useEffect(() => setLimit(pageKeys), [prefix]);
-  const { keys, hasMore, problem } = useKeys({ prefix, level, limit, isSilent }, written);
+  const { keys, hasMore, problem } = useKeys({ ...query, limit }, written);
   if (problem !== undefined) return <p class="list faint">The keys cannot be listed: {problem}</p>;
   if (keys === undefined) return <ul class="list" />;
   if (keys.length === 0) {
@@ -41,7 +43,6 @@ export function KeyList({ prefix, level, isSilent, chosen, written, onChoose }: 
         <li key={key}>
           <button
             type="button"
-            title={key}
             tabIndex={key === entry ? 0 : -1}
             aria-pressed={key === chosen}
             onClick={() => onChoose(key)}
@@ -52,13 +53,9 @@ export function KeyList({ prefix, level, isSilent, chosen, written, onChoose }: 
       ))}
       {hasMore && (
         <li class="faint">
-          {limit < limitMax ? (
-            <button type="button" onClick={showMore}>
-              More…
-            </button>
-          ) : (
-            'Type a longer prefix to narrow the list.'
-          )}
+          <button type="button" onClick={showMore}>
+            More…
+          </button>
         </li>
       )}
     </ul>

@@ -1,8 +1,8 @@
 import type { JSX, RefObject, TargetedKeyboardEvent } from 'preact';
-import { useEffect, useRef } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { type ConsistencyLevel, consistencyLevels } from '../src/model/consistency-level.ts';
 import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
-import type { Verb } from './key-call.ts';
+import { isError, isSameValue, type Outcome, shownState, type Verb } from './key-call.ts';
 import { KeyList } from './key-list.tsx';
 import { OutcomeView } from './outcome-view.tsx';
 import type { DraftStore } from './use-draft.ts';
@@ -19,48 +19,82 @@ interface KeyPanelProps {
 }
 
 const verbs = { read: 'Read', write: 'Write', delete: 'Delete' } as const;
+/** The key field may be too narrow for a longer key. */
+const fieldCharactersMin = 20;
 
 /** Reads, writes or deletes one key at a chosen level, and shows each replica's response. */
 export function KeyPanel({ state, isSilent, drafts, onFound }: KeyPanelProps) {
-  const form = useKeyForm(drafts, onFound);
+  const { access, nodes } = state;
+  const conditions = `${access} ${nodes.map(({ liveness }) => liveness)}`;
+  const form = useKeyForm(drafts, conditions, onFound);
   const { outcome } = form;
-  const answer = useRef<HTMLDivElement>(null);
-  const readAgain = (key: string) => {
-    // The button that has the focus is about to disappear.
-    (answer.current?.closest('section')?.querySelector('textarea') ?? answer.current)?.focus();
-    form.read(key);
-  };
   return (
     <section class="card keys" aria-label="Keys">
       <Fields form={form} />
+      {form.key.length > fieldCharactersMin && (
+        <p class="subject whole-key">
+          Key <bdi>{form.key}</bdi>
+        </p>
+      )}
       <div class="found">
         <KeyList
           prefix={form.prefix}
           level={form.level}
           isSilent={isSilent}
+          access={access}
           chosen={outcome?.request.key}
           written={outcome?.request.verb === 'read' ? undefined : outcome}
           onChoose={form.choose}
         />
-        <div ref={answer} class="answer" tabIndex={-1} aria-live="polite" aria-relevant="additions">
-          {outcome === undefined ? (
-            <p class="faint">Choose a key to see its value and each replica's response.</p>
-          ) : form.pending === 'write' || form.pending === 'delete' ? (
-            <p class="faint">Waiting for the node…</p>
-          ) : (
-            <OutcomeView
-              state={state}
-              outcome={outcome}
-              typedKey={form.key}
-              onReadAgain={() => readAgain(outcome.request.key)}
-            />
-          )}
-          {outcome !== undefined && isSilent && (
-            <p class="stale faint">This may be out of date: the node is not responding.</p>
-          )}
-        </div>
+        <Result state={state} isSilent={isSilent} form={form} />
       </div>
     </section>
+  );
+}
+
+/** The progress or outcome of the user's request. */
+function Result({
+  state,
+  isSilent,
+  form,
+}: Pick<KeyPanelProps, 'state' | 'isSilent'> & { readonly form: KeyForm }) {
+  const { verb, key, outcome, pending, seen } = form;
+  const box = useRef<HTMLDivElement>(null);
+  // In a small window, the response is below the button that asked for it.
+  useLayoutEffect(() => {
+    if (pending ?? outcome) box.current?.scrollIntoView({ block: 'nearest' });
+  }, [pending]);
+  const isTypedKey = outcome?.request.key === key;
+  const shown = isTypedKey ? shownState(outcome) : undefined;
+  const isUnaccepted = verb !== 'read' && shown !== undefined && !isSameValue(seen, shown);
+  const readAgain = ({ request, result }: Outcome) => {
+    // The button that has the focus is about to disappear.
+    (box.current?.closest('section')?.querySelector('textarea') ?? box.current)?.focus();
+    // A failed delete, or an unknown outcome, has not told the user that the draft is out of date.
+    const isDraftConflict = isError(result)
+      ? request.verb === 'write' && result.conflict !== undefined
+      : verb === 'write';
+    (isDraftConflict ? form.accept : form.read)(request.key);
+  };
+  return (
+    <div ref={box} class="answer" tabIndex={-1} aria-live="polite" aria-relevant="additions">
+      {form.isChanging || (pending !== undefined && !isTypedKey) ? (
+        <p class="faint">Waiting for the node…</p>
+      ) : outcome === undefined ? (
+        <p class="faint">Choose a key to see its value and each replica's response.</p>
+      ) : (
+        <OutcomeView
+          state={state}
+          outcome={outcome}
+          typedKey={key}
+          isUnaccepted={isUnaccepted}
+          onReadAgain={() => readAgain(outcome)}
+        />
+      )}
+      {outcome !== undefined && isSilent && (
+        <p class="stale faint">This may be out of date: the node is not responding.</p>
+      )}
+    </div>
   );
 }
 
@@ -154,6 +188,7 @@ function useSlashShortcut(keyInput: RefObject<HTMLInputElement | null>): void {
       );
       if (event.key !== '/' || isTyping) return;
       event.preventDefault();
+      keyInput.current?.scrollIntoView({ block: 'nearest' });
       keyInput.current?.select();
     };
     document.addEventListener('keydown', focus);

@@ -1,5 +1,7 @@
 /** Lists locks with the List RPC over Connect, because `/v1/keys` returns no values. */
+import { startsWith } from '../src/base/bytes.ts';
 import { type LockKind, LockListing, type LockRows } from '../src/model/lock-listing.ts';
+import { waitersSuffix } from '../src/model/queue-state.ts';
 import { bytesOf, callStream, messagesOf } from './call-stream.ts';
 import { clockOffsetOf, type KeyResponse, keyBytes } from './key-call.ts';
 import { withoutDetails } from './outcome-label.ts';
@@ -44,8 +46,15 @@ export function listLocks(
   );
 }
 
+/** The filter may also be a key, such as `lock:deploy`, which is how the other panels name a lock. */
+function namePrefixOf(kind: LockKind, filter: string): Uint8Array {
+  const bytes = keyBytes(filter.replace(waitersSuffix, ''));
+  const { keyPrefix } = new LockListing(kind, '', 0);
+  return startsWith(bytes, keyPrefix) ? bytes.subarray(keyPrefix.length) : bytes;
+}
+
 async function listOnce(kind: LockKind, prefix: string, signal: AbortSignal): Promise<ListedLocks> {
-  const listing = new LockListing(kind, keyBytes(prefix), rowsMax);
+  const listing = new LockListing(kind, namePrefixOf(kind, prefix), rowsMax);
   const rawPrefix = btoa(String.fromCharCode(...listing.keyPrefix));
   const request = { rawPrefix, limit: listing.keysMax };
   const response = await callStream('KeyValueService/List', request, signal);

@@ -11,10 +11,17 @@ import { formatSpan } from './format.ts';
 import { type ListedLocks, listLocks } from './list-locks.ts';
 import { usePoll } from './use-poll.ts';
 
+interface LockPanelProps {
+  /** Whether the node that serves the page is not responding. */
+  readonly isSilent: boolean;
+  /** Identifies the user's permissions. */
+  readonly access: string | undefined;
+}
+
 /** Lists the locks and elections that the user may read, with their holders and waiters. */
-export function LockPanel({ isSilent }: { readonly isSilent: boolean }) {
+export function LockPanel({ isSilent, access }: LockPanelProps) {
   const [prefix, setPrefix] = useState('');
-  const lists = useLocks(prefix, isSilent);
+  const lists = useLocks(prefix, { isSilent, access });
   return (
     <section class="card locks" aria-label="Locks and elections">
       <h2>Locks and elections</h2>
@@ -54,10 +61,10 @@ export function LockPanel({ isSilent }: { readonly isSilent: boolean }) {
   );
 }
 
-function useLocks(prefix: string, isSilent: boolean): readonly ListedLocks[] {
+function useLocks(prefix: string, { isSilent, access }: LockPanelProps): readonly ListedLocks[] {
   const [lists, setLists] = useState<readonly ListedLocks[]>([]);
-  // A denied list is not repeated, because the node writes denials to its audit log.
-  const denied = useMemo(() => new Map<LockKind, ListedLocks>(), [prefix]);
+  // The node writes denials to its audit log, so a denied list waits for new permissions.
+  const denied = useMemo(() => new Map<LockKind, ListedLocks>(), [prefix, access]);
   const load = async (signal: AbortSignal) => {
     const listed = await Promise.all(
       lockKinds.map((kind) => denied.get(kind) ?? listLocks(kind, prefix, signal)),
@@ -65,7 +72,7 @@ function useLocks(prefix: string, isSilent: boolean): readonly ListedLocks[] {
     for (const list of listed) if (list.isDenied) denied.set(list.kind, list);
     if (!signal.aborted) setLists(listed);
   };
-  const hasFailed = usePoll(load, [prefix, isSilent]);
+  const hasFailed = usePoll(load, [prefix, isSilent, access]);
   if (!hasFailed && !isSilent) return lists;
   const problem = 'the node is not responding';
   return lockKinds.map((kind) => ({ kind, rows: [], isTruncated: false, listedAtMs: 0, problem }));

@@ -3,7 +3,6 @@ import { render } from 'preact';
 import { Page } from './page.tsx';
 
 if (hasCredentialsInUrl()) {
-  // The browser has cached the credentials, and sends them without the URL's help.
   location.replace(location.origin + location.pathname);
 } else {
   document.querySelector('.waiting')?.remove();

@@ -14,17 +14,22 @@ export const withReadableDetails = (message: string) =>
     return `: ${parts.join(', ').replaceAll('=', ' ')}`;
   });
 
+const conflictLabels = {
+  absent: 'No such key',
+  gone: 'The key is already gone',
+  changed: 'The key changed after you read it',
+  unread: 'The key has a value that you have not read',
+} as const;
+
 /** Summarizes the outcome of a request in one line. */
 export function outcomeLabel(
-  { request: { verb }, result }: Outcome,
+  { request: { verb }, result }: Pick<Outcome, 'request' | 'result'>,
   ago: (time: string) => string,
 ): string {
   const done = verb === 'delete' ? 'deleted' : 'written';
   if (isError(result)) {
     if (verb === 'read') return 'Read failed';
-    if (result.conflict === 'absent') return 'No such key';
-    if (result.conflict === 'changed') return 'The key changed after you read it';
-    if (result.conflict === 'unread') return 'The key has a value that you have not read';
+    if (result.conflict !== undefined) return conflictLabels[result.conflict];
     return result.mayHaveApplied ? `It may have been ${done}: read it again` : `Not ${done}`;
   }
   if (verb === 'read') return describeRead(result, ago);
@@ -47,7 +52,7 @@ export function describeRead(
 /** A short label for one replica's response. */
 export function replicaLabel(
   { state, hinted, version = '' }: ReplicaReport,
-  { request, result }: Outcome,
+  { request, result }: Pick<Outcome, 'request' | 'result'>,
 ): string {
   if (hinted) return state === 'STATE_DOWN' ? 'down, hinted' : 'hinted';
   // The coordinator sends a write to every replica, even if it does not wait for all of them.

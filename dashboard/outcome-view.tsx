@@ -1,35 +1,42 @@
 import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import { formatMs, formatSpan } from './format.ts';
-import { isError, type KeyError, type Outcome } from './key-call.ts';
+import { isError, type KeyError, type Outcome, shownState, stateOf } from './key-call.ts';
 import { KeyValue } from './key-value.tsx';
 import { nodeColour } from './node-colour.ts';
 import { describeRead, outcomeLabel, replicaLabel, withReadableDetails } from './outcome-label.ts';
-import { stateOf } from './use-outcome.ts';
 
 interface OutcomeViewProps {
   readonly state: DashboardState;
   readonly outcome: Outcome;
   /** The content of the key field. The outcome of any other key is shown with its name. */
   readonly typedKey: string;
+  /** Whether the displayed state differs from the one that the selected operation may replace. */
+  readonly isUnaccepted: boolean;
   readonly onReadAgain: () => void;
 }
 
 /** Shows the outcome of a request, the key's value, and each replica's response. */
-export function OutcomeView({ state, outcome, typedKey, onReadAgain }: OutcomeViewProps) {
+export function OutcomeView(props: OutcomeViewProps) {
+  const { state, outcome, typedKey, isUnaccepted, onReadAgain } = props;
   const { request, result } = outcome;
   const error = isError(result) ? result : undefined;
-  const shown = isError(result) ? result.current : result;
+  const shown = shownState(outcome);
   const nowMs = Date.now() + (shown?.clockOffsetMs ?? 0);
   const ago = (time: string) => formatSpan(nowMs - Date.parse(time));
   const tone = error === undefined ? '' : toneOf(error);
   const expiry = shown?.found && shown.expireTime !== undefined && (
     <span>, expires in {formatSpan(Date.parse(shown.expireTime) - nowMs)}</span>
   );
+  const readAgain = (
+    <button type="button" class="plain" onClick={onReadAgain}>
+      Read it
+    </button>
+  );
   return (
     <>
       <div
         class={outcome.isUpdate ? 'said updated' : 'said'}
-        key={`${request.verb} ${stateOf(result)}`}
+        key={`${request.verb} ${error ? '' : stateOf(shown)}`}
       >
         {request.key !== typedKey && (
           <p class="subject">
@@ -39,12 +46,14 @@ export function OutcomeView({ state, outcome, typedKey, onReadAgain }: OutcomeVi
         <p class={`sentence ${tone}`}>
           <b>{outcomeLabel(outcome, ago)}</b>
           {!error && expiry}
-          {tone === 'warning' && (
-            <button type="button" class="plain" onClick={onReadAgain}>
-              Read it
-            </button>
-          )}
+          {tone === 'warning' && readAgain}
         </p>
+        {isUnaccepted && !error && (
+          <p class="sentence warning">
+            <b>This is newer than what you read.</b> To replace or delete it, read it first.
+            {readAgain}
+          </p>
+        )}
         {error && <p class="faint">{withReadableDetails(error.message)}</p>}
         {error?.current && (
           <p class="current">
@@ -65,7 +74,7 @@ function toneOf({ mayHaveApplied, conflict }: KeyError): 'warning' | 'bad' {
 }
 
 function Replicas({ state, outcome }: Pick<OutcomeViewProps, 'state' | 'outcome'>) {
-  const { request, result } = outcome;
+  const { request, result, timeMs } = outcome;
   const { replicas = [], required } = (!isError(result) && result.explanation) || {};
   if (replicas.length === 0) return null;
   return (
@@ -86,7 +95,8 @@ function Replicas({ state, outcome }: Pick<OutcomeViewProps, 'state' | 'outcome'
         })}
       </ul>
       <p class="faint">
-        {request.level} needs {required} of {replicas.length}
+        {request.level} needs {required} of {replicas.length} · as of{' '}
+        {formatSpan(Date.now() - timeMs)} ago
       </p>
     </div>
   );

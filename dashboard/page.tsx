@@ -8,6 +8,8 @@ import { KeyPanel } from './key-panel.tsx';
 import { LockPanel } from './lock-panel.tsx';
 import { NodeTable } from './node-table.tsx';
 import { Ring } from './ring.tsx';
+import { hasCredentials, signOut } from './session.ts';
+import { SignInForm } from './sign-in-form.tsx';
 import { TrafficPanel } from './traffic-panel.tsx';
 import { type PolledCluster, useCluster } from './use-cluster.ts';
 import { useDraft } from './use-draft.ts';
@@ -15,12 +17,16 @@ import type { FoundKey } from './use-outcome.ts';
 
 /** The dashboard's layout: health summary, ring, charts, key browser, nodes, traffic and locks. */
 export function Page() {
-  const cluster = useCluster();
+  const [cluster, restart] = useCluster();
   const [found, setFound] = useState<FoundKey>();
-  const { state, activity, silentSinceMs } = cluster;
+  const { state, activity, silentSinceMs, signedOut } = cluster;
   const isSilent = silentSinceMs !== undefined;
-  const drafts = useDraft();
-  if (cluster.isSignedOut) return <SignedOut draft={drafts.unsaved?.value} />;
+  const drafts = useDraft(state?.access);
+  useEffect(() => setFound(undefined), [state?.user]);
+  if (signedOut !== undefined)
+    return (
+      <SignedOut isRejected={signedOut === 'rejected'} draft={drafts.text} onSignIn={restart} />
+    );
   if (state === undefined) return <Connecting hasFailed={isSilent} />;
   return (
     <div class={isSilent ? 'page is-silent' : 'page'}>
@@ -29,6 +35,15 @@ export function Page() {
         <span class="seen">
           seen by {state.node}
           {state.user !== undefined && ` · signed in as ${state.user}`}
+          {hasCredentials() && (
+            <button
+              type="button"
+              class="plain"
+              onClick={() => drafts.discardIfConfirmed() && signOut()}
+            >
+              Sign out
+            </button>
+          )}
         </span>
         <NodeFacts state={state} />
       </Header>
@@ -59,7 +74,7 @@ export function Page() {
           series={[
             ['reads', (point) => point.reads],
             ['writes', (point) => point.writes],
-            ['failed', ({ failed }) => (failed > 0 ? failed : null)],
+            ['failed', ({ failed }) => (failed === 0 ? null : failed)],
           ]}
           format={formatCount}
         />
@@ -74,8 +89,9 @@ export function Page() {
         />
         <KeyPanel state={state} isSilent={isSilent} drafts={drafts} onFound={setFound} />
         <NodeTable state={state} />
-        <TrafficPanel />
-        <LockPanel isSilent={isSilent} />
+        {/* The key drops a sample when the user's permissions change. */}
+        <TrafficPanel key={state.access} />
+        <LockPanel isSilent={isSilent} access={state.access} />
       </main>
     </div>
   );
@@ -122,25 +138,30 @@ function Connecting({ hasFailed }: { readonly hasFailed: boolean }) {
   );
 }
 
-/** The page after the node has rejected the user's credentials. It shows none of the cluster's data. */
-function SignedOut({ draft }: { readonly draft: string | undefined }) {
+interface SignedOutProps {
+  readonly isRejected: boolean;
+  readonly draft: string | undefined;
+  readonly onSignIn: () => void;
+}
+
+/** The page of a user who must sign in. It shows none of the cluster's data. */
+function SignedOut({ isRejected, draft, onSignIn }: SignedOutProps) {
+  const tone = isRejected ? 'bad' : 'warning';
   useEffect(() => {
     document.title = 'Signed out · Quorate';
-    showIcon('bad');
-  }, []);
+    showIcon(tone);
+  }, [tone]);
   return (
     <div class="page">
       <Header />
-      <div class="status bad" role="alert">
+      <div class={`status ${tone}`} role="alert">
         <i class="lamp" />
         <h1>
           <span>You are signed out</span>{' '}
-          <span class="effect">· the node does not accept your credentials</span>
+          {isRejected && <span class="effect">· the node does not accept your credentials</span>}
         </h1>
-        <nav>
-          <a href="./">Sign in again</a>
-        </nav>
       </div>
+      <SignInForm onSubmit={onSignIn} />
       {draft !== undefined && (
         <section class="card">
           <h2>Your unsaved draft</h2>

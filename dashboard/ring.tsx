@@ -18,6 +18,8 @@ const copyWidth = 9;
 const gap = 3;
 const letterWidth = 6.5;
 const lineHeight = 14;
+/** A longer key would not fit into the centre of the ring. */
+const hubKeyLengthMax = 32;
 /** Half the SVG's width without node labels, and its maximum with them. */
 const halfMin = outerRadius + 12;
 const halfMax = outerRadius + 60;
@@ -247,7 +249,9 @@ function Hub({ state, range, found }: RingProps & { readonly range: Range | unde
       {found === undefined ? (
         <span>tokens {formatTokens(range)}</span>
       ) : (
-        <span class="key">{found.name}</span>
+        <span class="key">
+          {found.name.length > hubKeyLengthMax ? 'the selected key' : found.name}
+        </span>
       )}
       <ol>
         {range.preferenceList.map((holder) => {

@@ -1,8 +1,9 @@
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { formatKey } from '../src/config/key-spelling.ts';
 import {
   describeMissing,
   formatTrafficShare,
+  type MissingReason,
   sampleLimits,
   type TrafficList,
   type TrafficReport,
@@ -18,11 +19,21 @@ const headings: Readonly<Record<TrafficList, string>> = {
   callers: 'Caller',
 };
 
+/** Why a node is missing from a sample that has ended. The node may have recovered since. */
+const pastReasons: Readonly<Record<MissingReason, string>> = {
+  unreachable: 'was not responding during the sample',
+  busy: 'was busy with other samples',
+  partial: 'joined the sample late',
+};
+
 /** Shows the busiest keys and callers. Samples only when the user asks, never by polling. */
 export function TrafficPanel() {
   const [report, setReport] = useState<TrafficReport>();
   const [problem, setProblem] = useState<string>();
   const [running, setRunning] = useState<AbortController>();
+  const [endMs, setEndMs] = useState(0);
+  useEffect(() => () => running?.abort(), [running]);
+  const age = running === undefined ? `, ${formatSpan(Date.now() - endMs)} ago` : '';
   const start = async () => {
     const controller = new AbortController();
     const { signal } = controller;
@@ -31,6 +42,7 @@ export function TrafficPanel() {
     setProblem(undefined);
     const onBroken = () => (signal.aborted ? undefined : 'Sampling failed: the connection broke.');
     setProblem(await sampleTraffic(seconds, signal, setReport).catch(onBroken));
+    setEndMs(Date.now());
     setRunning(undefined);
   };
   return (
@@ -38,7 +50,9 @@ export function TrafficPanel() {
       <div>
         <h2>Busiest keys and callers</h2>
         <p class="faint">
-          {report === undefined ? 'Counts the requests of all nodes on demand.' : totalsOf(report)}
+          {report === undefined
+            ? 'Counts the requests of all nodes on demand.'
+            : totalsOf(report) + age}
         </p>
       </div>
       <button type="button" onClick={() => (running === undefined ? start() : running.abort())}>
@@ -51,7 +65,10 @@ export function TrafficPanel() {
       )}
       {report?.missing.map((gap) => (
         <p key={gap.node} class="notice warning">
-          {describeMissing(gap)}.
+          {running === undefined
+            ? `${gap.node} ${pastReasons[gap.reason]}, so requests sent to it are missing`
+            : describeMissing(gap)}
+          .
         </p>
       ))}
       {report !== undefined && report.callers.length > 0 && (
@@ -100,7 +117,7 @@ function CountTable({
           const name = formatKey(count.name);
           return (
             <tr key={name}>
-              <th scope="row" title={name}>
+              <th scope="row">
                 {name === '' ? <span class="faint">all keys</span> : <bdi>{name}</bdi>}
               </th>
               <td class="number">{formatCount(count.reads)}</td>

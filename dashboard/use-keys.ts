@@ -1,8 +1,8 @@
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
-import type { KeyResponse } from './key-call.ts';
 import { withoutDetails } from './outcome-label.ts';
 import { retryWhileClockSettles } from './retry-while-clock-settles.ts';
+import { fetchFromNode } from './session.ts';
 import { usePoll } from './use-poll.ts';
 
 /** The latest result of listing a prefix. */
@@ -22,9 +22,8 @@ interface ListResponse {
   readonly reason?: string;
 }
 
-/** Throttles live updates to a readable rate. */
-const throttleMs = 200;
-const reconnectDelayMs = 3_000;
+/** The most keys that the node returns in one page. */
+const pageKeysMax = 1_000;
 
 interface KeyQuery {
   readonly prefix: string;
@@ -32,6 +31,8 @@ interface KeyQuery {
   readonly limit: number;
   /** Whether the node that serves the page is not responding. */
   readonly isSilent: boolean;
+  /** Identifies the user's permissions. */
+  readonly access: string | undefined;
 }
 
 /**
@@ -41,7 +42,7 @@ interface KeyQuery {
  * next poll.
  */
 export function useKeys(query: KeyQuery, written: unknown): ListedKeys {
-  const { prefix, level, limit, isSilent } = query;
+  const { prefix, level, limit, isSilent, access } = query;
   const [listed, setListed] = useState<ListedKeys>({ keys: undefined, hasMore: false });
   const list = async (signal: AbortSignal) => {
     const {
@@ -54,75 +55,24 @@ export function useKeys(query: KeyQuery, written: unknown): ListedKeys {
     );
     setListed({ keys, hasMore: next !== undefined, problem: message && withoutDetails(message) });
   };
-  const hasFailed = usePoll(list, [prefix, level, limit, written, isSilent]);
+  const hasFailed = usePoll(list, [prefix, level, limit, written, isSilent, access]);
   return hasFailed || isSilent ? { ...listed, problem: 'the node is not responding' } : listed;
 }
 
+/** Lists up to `limit` keys, in as many pages as necessary. */
 async function listKeys(
   { prefix, level, limit }: KeyQuery,
   signal: AbortSignal,
 ): Promise<ListResponse> {
-  const query = new URLSearchParams({ prefix, consistency: level, limit: String(limit) });
-  const response = await fetch(`./v1/keys?${query}`, { signal });
-  const message = response.ok ? undefined : `HTTP status ${response.status}`;
-  return { message, ...((await response.json()) as ListResponse) };
-}
-
-/** A change in a `WatchResponse`, in protobuf's JSON mapping. */
-type Change = Pick<KeyResponse, 'version' | 'found'>;
-
-interface WatchResponse {
-  readonly changes?: readonly Change[];
-  readonly isCurrent?: boolean;
-  readonly restart?: boolean;
-}
-
-/** Reported for a key that a watch's snapshot omits. */
-export const absent: Change = { found: false };
-
-/**
- * Watches a key and reports its current state, then its changes. A hidden tab closes the stream,
- * because a browser allows only six connections per host.
- */
-export function useChanges(key: string | undefined, onChange: (change: Change) => void): void {
-  const latest = useRef(onChange);
-  latest.current = onChange;
-  useEffect(() => {
-    if (key === undefined) return;
-    let changes: EventSource | undefined;
-    let throttleTimer: ReturnType<typeof setTimeout> | undefined;
-    let reconnectTimer: ReturnType<typeof setTimeout> | undefined;
-    let last = absent;
-    const notify = () => {
-      throttleTimer = undefined;
-      latest.current(last);
-    };
-    const reconnect = () => {
-      changes?.close();
-      changes = undefined;
-      if (document.hidden) return;
-      last = absent;
-      changes = new EventSource(`./v1/watch?${new URLSearchParams({ key, current: 'true' })}`);
-      changes.onmessage = ({ data }) => {
-        const { changes: [change] = [], isCurrent, restart } = JSON.parse(data) as WatchResponse;
-        if (restart) last = absent;
-        if (change === undefined && !isCurrent) return;
-        last = change ?? last;
-        throttleTimer ??= setTimeout(notify, throttleMs);
-      };
-      // EventSource does not reconnect after an HTTP error, such as one from a starting node.
-      changes.onerror = () => {
-        if (changes?.readyState === EventSource.CLOSED)
-          reconnectTimer = setTimeout(reconnect, reconnectDelayMs);
-      };
-    };
-    reconnect();
-    document.addEventListener('visibilitychange', reconnect);
-    return () => {
-      document.removeEventListener('visibilitychange', reconnect);
-      changes?.close();
-      clearTimeout(throttleTimer);
-      clearTimeout(reconnectTimer);
-    };
-  }, [key]);
+  const query = new URLSearchParams({ prefix, consistency: level });
+  const keys: string[] = [];
+  for (;;) {
+    query.set('limit', String(Math.min(limit - keys.length, pageKeysMax)));
+    const response = await fetchFromNode(`./v1/keys?${query}`, { signal });
+    const page = (await response.json()) as ListResponse;
+    if (!response.ok) return { message: `HTTP status ${response.status}`, ...page };
+    keys.push(...(page.keys ?? []));
+    if (page.next === undefined || keys.length >= limit) return { ...page, keys };
+    query.set('after', keys.at(-1) ?? '');
+  }
 }

@@ -1,15 +1,16 @@
-import { useRef, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import {
   isError,
-  type KeyError,
   type KeyRequest,
   type KeyResponse,
   type KeyResult,
   type Outcome,
   readKey,
+  shownState,
+  stateOf,
   type Verb,
 } from './key-call.ts';
-import { absent, useChanges } from './use-keys.ts';
+import { useLatestChange } from './use-latest-change.ts';
 
 /** The selected key, which the ring marks at its token. */
 export interface FoundKey {
@@ -17,60 +18,93 @@ export interface FoundKey {
   readonly token: number;
 }
 
+/** The state of a key that the user has read or written. Live updates and conflicts are not accepted. */
+export interface Accepted {
+  readonly key: string;
+  readonly state: KeyResponse;
+}
+
 interface Outcomes {
   /** The outcome to display. */
   readonly outcome?: Outcome;
-  /**
-   * The last successful request of the user for the displayed key, on which changes are conditional.
-   * Live updates and conflicts do not replace it, because the user may not have noticed them.
-   */
-  readonly seen?: Outcome | undefined;
+  /** The user's last successful request for the displayed key. */
+  readonly accepted?: Accepted | undefined;
 }
 
-/** Holds the outcome of the latest key request. A watch keeps a displayed read up to date. */
-export function useOutcome(onFound: (found: FoundKey | undefined) => void) {
-  const [{ outcome, seen }, setOutcomes] = useState<Outcomes>({});
+/**
+ * Holds the outcome of the user's latest key request, and keeps the state that it shows up to date.
+ *
+ * @param conditions describes what a result depends on besides the key, such as the user's permissions.
+ * The key is read again when it changes.
+ */
+export function useOutcome(conditions: string, onFound: (found: FoundKey | undefined) => void) {
+  const [{ outcome, accepted }, setOutcomes] = useState<Outcomes>({});
   const [pending, setPending] = useState<Verb>();
-  const latest = useRef<KeyRequest>(undefined);
-  const call = async (request: KeyRequest, send: (request: KeyRequest) => Promise<KeyResult>) => {
-    latest.current = request;
+  /** Numbers the requests, so that a slow response never replaces that of a later request. */
+  const order = useRef({ sent: 0, called: 0, shown: 0 }).current;
+
+  /** Sends a request of the user. Resolves to the accepted state if it succeeds. */
+  const call = async (request: KeyRequest, send = readKey): Promise<Accepted | undefined> => {
+    const number = ++order.sent;
+    order.called = number;
     setPending(request.verb);
     const result = await send(request);
-    // Discard a superseded read, but always report the outcome of a write.
-    if (latest.current !== request && request.verb === 'read') return;
+    if (order.called !== number) return undefined;
+    // Updates that were sent during this request are for the previous outcome.
+    order.shown = order.sent;
     setPending(undefined);
-    setOutcomes((last) => withOutcome(last, { request, result }));
-    const token = isError(result) ? undefined : result.explanation?.token;
+    const next = isError(result) ? undefined : { key: request.key, state: result };
+    setOutcomes((last) => ({
+      outcome: { request, result, timeMs: Date.now() },
+      accepted: next ?? stillAccepted(last, request, result),
+    }));
+    const token = next?.state.explanation?.token;
     onFound(token === undefined ? undefined : { name: request.key, token });
+    return next;
   };
-  const read = outcome?.request.verb === 'read' ? outcome : undefined;
-  const refresh = async ({ request }: Outcome) => {
-    const next = { request, result: await readKey(request), isUpdate: true };
-    setOutcomes((last) => (last.outcome?.request === request ? withOutcome(last, next) : last));
-  };
-  useChanges(read?.request.key, (change) => {
-    if (read === undefined) return;
-    const isStillAbsent = change === absent && !isError(read.result) && !read.result.found;
-    if (!isStillAbsent && stateOf(change) !== stateOf(read.result)) void refresh(read);
-  });
-  /** The state of a key that the user has seen, if any. */
-  const seenOf = (key: string): KeyResponse | undefined =>
-    seen?.request.key === key && !isError(seen.result) ? seen.result : undefined;
-  /** Counts the displayed live update as seen. */
-  const catchUp = () =>
+
+  const update = async ({ request }: Outcome) => {
+    const number = ++order.sent;
+    const result = await readKey(request);
+    if (number <= order.shown) return;
+    order.shown = number;
     setOutcomes((last) =>
-      last.outcome && !isError(last.outcome.result) ? { ...last, seen: last.outcome } : last,
+      last.outcome?.request.key === request.key
+        ? { outcome: updated(last.outcome, result), accepted: stillAccepted(last, request, result) }
+        : last,
     );
-  return { outcome, pending, seenOf, call, catchUp };
+  };
+  const change = useLatestChange(outcome?.request.key, conditions);
+  const shownConditions = useRef(conditions);
+  useEffect(() => {
+    if (outcome === undefined || pending !== undefined) return;
+    const shown = shownState(outcome);
+    const isStillAbsent = change?.version === undefined && shown !== undefined && !shown.found;
+    const hasChanged = change !== undefined && !isStillAbsent && stateOf(change) !== stateOf(shown);
+    // A refused change shows no state that could be out of date.
+    const hasState = shown !== undefined || outcome.request.verb === 'read';
+    if ((hasChanged && hasState) || shownConditions.current !== conditions) void update(outcome);
+    shownConditions.current = conditions;
+  }, [change, conditions, pending]);
+  return { outcome, accepted, pending, call };
 }
 
-function withOutcome(last: Outcomes, outcome: Outcome): Outcomes {
-  const seen = last.seen?.request.key === outcome.request.key ? last.seen : undefined;
-  if (isError(outcome.result)) return { outcome, seen };
-  return { outcome, seen: outcome.isUpdate ? (seen ?? outcome) : outcome };
+/** The accepted state stays until another key is displayed, or the user may no longer read it. */
+function stillAccepted({ accepted }: Outcomes, { key }: KeyRequest, result: KeyResult) {
+  const isDenied = isError(result) && result.isReadDenied;
+  return accepted?.key === key && !isDenied ? accepted : undefined;
 }
 
-/** Identifies a key's state. It includes `found` because an expired value keeps its version. */
-export function stateOf(result: Pick<KeyResponse, 'version' | 'found'> | KeyError): string {
-  return 'message' in result ? '' : `${result.version} ${result.found ?? false}`;
+/** An outcome after a read that the user did not ask for. */
+function updated(outcome: Outcome, read: KeyResult): Outcome {
+  const { request, result } = outcome;
+  const current = isError(read) ? undefined : read;
+  if (request.verb !== 'read') {
+    // The user must still learn that a change failed, or that it succeeded.
+    if (isError(result)) return { ...outcome, result: { ...result, current } };
+    const isDenied = isError(read) && read.isReadDenied;
+    if (!isDenied && stateOf(current ?? result) === stateOf(result)) return outcome;
+  }
+  const isUpdate = stateOf(current) !== stateOf(shownState(outcome));
+  return { request: { ...request, verb: 'read' }, result: read, timeMs: Date.now(), isUpdate };
 }

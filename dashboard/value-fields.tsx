@@ -1,6 +1,14 @@
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
-import { type Draft, type Edits, keepTtl, undecidedTtl, type ValueKind } from './draft.ts';
+import {
+  type Draft,
+  type Edits,
+  hasLines,
+  keepTtl,
+  lineEndingAfterPaste,
+  undecided,
+  type ValueKind,
+} from './draft.ts';
 
 const ttlChoices = [
   ['', 'never expires'],
@@ -8,6 +16,8 @@ const ttlChoices = [
   ['3600s', 'expires in 1 hour'],
   ['86400s', 'expires in 1 day'],
 ] as const;
+
+const lineEndings = { LF: '\n', CRLF: '\r\n', CR: '\r' } as const;
 
 interface ValueFieldsProps {
   readonly draft: Draft;
@@ -24,6 +34,14 @@ export function ValueFields({ draft, onEdit, onDiscard }: ValueFieldsProps): JSX
     editor.current?.focus();
     onDiscard?.();
   };
+  // A text area converts line endings to LF, so they are taken from the text before it is inserted.
+  const notePasted = (pasted = '') => {
+    if (editor.current === null || isRefused) return;
+    const { value, selectionStart, selectionEnd } = editor.current;
+    const kept = value.slice(0, selectionStart) + value.slice(selectionEnd);
+    const lineEnding = lineEndingAfterPaste(draft, kept, pasted);
+    if (lineEnding !== undefined) onEdit({ lineEnding });
+  };
   return (
     <>
       <textarea
@@ -35,6 +53,9 @@ export function ValueFields({ draft, onEdit, onDiscard }: ValueFieldsProps): JSX
         value={draft.value}
         readOnly={isRefused}
         onInput={({ currentTarget }) => onEdit({ value: currentTarget.value })}
+        onPaste={({ clipboardData }) => notePasted(clipboardData?.getData('text'))}
+        onDrop={({ dataTransfer }) => notePasted(dataTransfer?.getData('text'))}
+        onBeforeInput={({ data }) => data?.includes('\r') && notePasted(data)}
         autocapitalize="off"
         spellcheck={false}
       />
@@ -55,7 +76,7 @@ export function ValueFields({ draft, onEdit, onDiscard }: ValueFieldsProps): JSX
         disabled={isRefused}
         onChange={({ currentTarget }) => onEdit({ ttl: currentTarget.value })}
       >
-        {draft.ttl === undecidedTtl && <option value={undecidedTtl}>choose an expiry</option>}
+        {draft.ttl === undecided && <option value={undecided}>choose an expiry</option>}
         {draft.canKeepTtl && <option value={keepTtl}>keep current expiry</option>}
         {ttlChoices.map(([ttl, label]) => (
           <option key={ttl} value={ttl}>
@@ -63,6 +84,21 @@ export function ValueFields({ draft, onEdit, onDiscard }: ValueFieldsProps): JSX
           </option>
         ))}
       </select>
+      {hasLines(draft) && !isRefused && (
+        <select
+          name="line-ending"
+          aria-label="Line endings"
+          value={draft.lineEnding}
+          onChange={({ currentTarget }) => onEdit({ lineEnding: currentTarget.value })}
+        >
+          {draft.lineEnding === undecided && <option value={undecided}>choose line endings</option>}
+          {Object.entries(lineEndings).map(([name, ending]) => (
+            <option key={name} value={ending}>
+              lines end in {name}
+            </option>
+          ))}
+        </select>
+      )}
       <p class="sentence bad">
         {isRefused && <b role="alert">{draft.refusal} </b>}
         {onDiscard && (

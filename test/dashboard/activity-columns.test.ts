@@ -1,24 +1,28 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { dotsOf, withGaps } from '../../dashboard/activity-columns.ts';
-
-const nothing = (seconds: number) => Array<undefined>(seconds).fill(undefined);
+import { dotsOf, smoothed } from '../../dashboard/activity-columns.ts';
 
 describe('a line in the charts', () => {
-  it('bridges idle periods of up to a minute and breaks at longer ones', () => {
-    const short = [4, ...nothing(59), 5];
-    assert.deepEqual(withGaps(short), short);
-    const long = withGaps([4, ...nothing(300), 5]);
-    assert.equal(long.length, 302);
-    assert.ok(long.includes(null));
-    assert.deepEqual([long[0], long[301]], [4, 5]);
+  it('has no values from the time at which the node stopped until it has heard from its peers', () => {
+    const sample = (second: number, reads: number) => ({
+      timeMs: second * 1_000,
+      reads,
+      writes: 0,
+      failed: 0,
+    });
+    const before = [sample(1, 10), sample(3, 10)];
+    const after = [0, 0, 12, 30, 30].map((reads, index) => sample(60 + index, reads));
+    assert.deepEqual(
+      smoothed([...before, ...after]).map(({ reads }) => reads),
+      [10, 10, undefined, undefined, undefined, 30, 30],
+    );
   });
 
   it('ends in a dot where it is too short to be seen', () => {
     const busy = Array<number>(20).fill(3);
-    const column = [null, 4, 4, undefined, 4, null, ...busy, null, 7];
+    const column = [null, 4, 4, 4, 4, null, ...busy, null, 7];
     assert.deepEqual(dotsOf(column), [4, 27]);
     assert.deepEqual(dotsOf(busy), []);
-    assert.deepEqual(dotsOf(nothing(5)), []);
+    assert.deepEqual(dotsOf([null, null]), []);
   });
 });

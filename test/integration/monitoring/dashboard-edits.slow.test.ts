@@ -217,21 +217,97 @@ describe('changing keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     });
   }
 
-  it('does not carry a line ending to another key', async () => {
+  const lineEndings = () => page.getByLabel('Line endings');
+
+  /** Pastes at the cursor through the browser's clipboard. */
+  async function paste(pasted: string): Promise<void> {
+    await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+    await ui.editor.focus();
+    await page.evaluate(`navigator.clipboard.writeText(${JSON.stringify(pasted)})`);
+    await page.keyboard.press('ControlOrMeta+V');
+  }
+
+  it('shows and keeps the line endings of a draft that is saved under a new name', async () => {
     await put('windows', 'one\r\ntwo');
-    await put('unix', 'one\ntwo');
-    for (const key of ['script', 'unix']) {
-      await ui.read('windows', 'Written');
-      await draft('windows', 'three\nfour');
-      await ui.key.fill(key);
-      if (key === 'unix') {
-        await ui.submit('Write', unread);
-        await ui.press('Read it');
-        await ui.shown(/^Written/);
-      }
-      await ui.submit('Write', 'Written');
-      assert.equal((await stored(key))?.value, 'three\nfour');
-    }
+    await ui.read('windows', 'Written');
+    await draft('windows', 'three\nfour');
+    await ui.key.fill('copy');
+    assert.equal(await lineEndings().locator(':checked').textContent(), 'lines end in CRLF');
+    await ui.submit('Write', 'Written');
+    assert.equal((await stored('copy'))?.value, 'three\r\nfour');
+  });
+
+  it('keeps the line endings of pasted text, and asks for one if they are mixed', async () => {
+    await draft('pasted', '');
+    await paste('one\r\ntwo\r\n');
+    await ui.submit('Write', 'Written');
+    assert.equal((await stored('pasted'))?.value, 'one\r\ntwo\r\n');
+    await paste('three\n');
+    await ui.submit('Write', 'Not written');
+    await lineEndings().selectOption({ label: 'lines end in LF' });
+    await ui.submit('Write', 'Written');
+    assert.equal((await stored('pasted'))?.value, 'one\ntwo\nthree\n');
+  });
+
+  it("keeps a draft's version when its key is read again or typed again", async () => {
+    await put('reread', 'first');
+    await ui.read('reread', 'first');
+    await draft('reread', 'mine');
+    await put('reread', 'theirs');
+    await ui.read('reread', 'theirs');
+    await draft('reread2', 'mine again');
+    await ui.key.fill('reread');
+    await ui.submit('Write', changed);
+    assert.equal((await stored('reread'))?.value, 'theirs');
+  });
+
+  it('does not accept a change when the arrow keys pass over Write', async () => {
+    await put('passed', 'first');
+    await ui.read('passed', 'first');
+    await put('passed', 'theirs');
+    await ui.shown('theirs');
+    await page.getByRole('radio', { name: 'Read' }).press('ArrowRight');
+    await ui.shown('newer than what you read');
+    await page.keyboard.press('ArrowRight');
+    await ui.submit('Delete', changed);
+    assert.equal((await stored('passed'))?.value, 'theirs');
+  });
+
+  it('shows all of the other change in a conflict, and reloads it after Discard', async () => {
+    await put('long', 'first');
+    await ui.read('long', 'first');
+    await draft('long', 'mine');
+    await put('long', 'second');
+    await ui.submit('Write', changed);
+    const theirs = `${'x'.repeat(6_000)} the end`;
+    await put('long', theirs);
+    await ui.press('Show all');
+    await ui.shown(/Your draft is kept.*the end/);
+    await ui.press('Discard');
+    await ui.shown(/^Written/);
+    assert.equal(await ui.editor.inputValue(), theirs);
+  });
+
+  it('still says "Deleted" after a second click, and tells a delete by another client apart', async () => {
+    for (const key of ['twice', 'gone']) await put(key, `value of ${key}`);
+    await ui.read('twice', 'value of twice');
+    await ui.turnTo('Delete');
+    for (const _ of ['once', 'twice']) await ui.submit('Delete', 'Deleted');
+    await ui.read('gone', 'value of gone');
+    await fetch(urlOf('/v1/keys/gone'), { method: 'DELETE' });
+    await ui.turnTo('Delete');
+    await ui.submit('Delete', 'The key is already gone');
+  });
+
+  it('shows the progress of a first write, and later changes of the written key', async () => {
+    const held = new Promise<Route>((resolve) => void page.route('**/*Service/Put', resolve));
+    await draft('fresh', 'mine');
+    await ui.press('Write');
+    await page.getByText('Waiting for the node').waitFor();
+    await (await held).fallback();
+    await ui.shown('mine');
+    await put('fresh', 'theirs', 'ttl=1s');
+    await ui.shown(/^Expired/);
   });
 
   it('does not restore an old value when only the expiry was edited', async () => {

@@ -7,6 +7,7 @@ import { TestCluster } from '../../../src/testing/index.ts';
 import { launchBrowser, skipWithoutBrowser } from '../../support/dashboard/browser.ts';
 import { invent } from '../../support/dashboard/dashboard-states.ts';
 import { keyPanelOf } from '../../support/dashboard/key-panel.ts';
+import { until } from '../../support/processes.ts';
 
 describe("the dashboard's panels", { skip: skipWithoutBrowser }, () => {
   let cluster: TestCluster;
@@ -89,6 +90,98 @@ describe("the dashboard's panels", { skip: skipWithoutBrowser }, () => {
     await page.getByRole('button', { name: 'row:150' }).waitFor();
     await page.keyboard.press('ArrowDown');
     assert.equal(await page.locator(':focus').textContent(), 'row:150');
+  });
+
+  it('lists more than 1,000 keys', async () => {
+    const keys = Array.from({ length: 1_010 }, (_, at) => `many:${10_000 + at}`);
+    await client.putMany(keys.map((key) => [key, 1] as const));
+    await open();
+    await ui.key.fill('many:');
+    await page.getByText('many:10049').waitFor();
+    for (let click = 0; click < 20; click++) await page.getByText('More…').dispatchEvent('click');
+    await page.getByText('many:11009').waitFor();
+    assert.deepEqual(await page.locator('.list button').allTextContents(), keys);
+  });
+
+  it('finds a lock by its key', async () => {
+    await client.put('lock:deploy', { holder: 'ci:1' });
+    await open();
+    await page.getByLabel('Name prefix').fill('lock:deploy');
+    await page.getByText('No elections with this prefix').waitFor();
+    await page.locator('.locks').getByRole('row', { name: 'deploy ci' }).waitFor();
+  });
+
+  it('shows all of a long key, and each outcome, in a small window', async () => {
+    const key = `${'tenant/0123456789/'.repeat(4)}end`;
+    await page.setViewportSize({ width: 360, height: 640 });
+    await open();
+    await page.getByRole('button', { name: 'Sample' }).click();
+    await page.getByText(/reads? and 0 writes/).waitFor();
+    await client.put(key, 'taken');
+    await page.locator('.traffic').getByText(key).first().waitFor();
+    const isInView = (selector: string) =>
+      page.evaluate<boolean>(`{
+        const { top, bottom } = document.querySelector('${selector}').getBoundingClientRect();
+        top >= 0 && bottom <= innerHeight }`);
+    await page.keyboard.press('/');
+    assert.ok(await isInView('[name=key]'));
+    await ui.key.fill(key);
+    await page.locator('.list').getByText(key).waitFor();
+    await page.locator('.whole-key').getByText(key).waitFor();
+    const cut = `[...document.querySelectorAll('html, .list button, .whole-key, .traffic th')]
+      .filter((each) => each.scrollWidth > each.clientWidth).length`;
+    assert.equal(await page.evaluate(cut), 0);
+    await ui.turnTo('Write');
+    await page.evaluate(`document.querySelector('[type=submit]').scrollIntoView(false)`);
+    await ui.submit('Write', 'The key has a value that you have not read');
+    assert.ok(await isInView('.said .sentence'));
+  });
+
+  it('does not call a node down after it has recovered', async (context) => {
+    const three = await TestCluster.start({ nodes: 3 });
+    context.after(() => three.stop());
+    await three.kill('replica2');
+    await page.goto(`http://${three.address('replica0')}`);
+    await ui.read('seat', 'Never written');
+    await page.locator('.replicas .down').waitFor();
+    await page.getByRole('button', { name: 'Sample' }).click();
+    await page.getByText('replica2 is down or not responding').waitFor();
+    await page.getByRole('button', { name: 'Stop' }).click();
+    await page.getByText('replica2 was not responding during the sample').waitFor();
+    await page
+      .locator('.traffic')
+      .getByText(/writes in .*, \d+ s ago/)
+      .waitFor();
+    await three.restart('replica2');
+    await page.locator('.replicas .down').waitFor({ state: 'detached' });
+    await page
+      .locator('.replicas')
+      .getByText(/as of \d+ s ago/)
+      .waitFor();
+  });
+
+  it('draws no line through an outage of its node or an idle period', async () => {
+    const state = invent({ seconds: 120 }, Date.now());
+    // Both periods last from the 40th to the 80th second.
+    const isInside = (index: number) => index >= 40 && index < 80;
+    const outage = state.activity.filter((_, index) => !isInside(index));
+    const idle = state.activity.map((point, index) =>
+      isInside(index) ? { ...point, readMsP99: undefined, writeMsP99: undefined } : point,
+    );
+    for (const [chart, activity] of [outage, idle].entries()) {
+      await page.route('**/dashboard/state?*', (route) =>
+        route.fulfill({ json: { ...state, activity } }),
+      );
+      await open();
+      // Counts the pixels of the purple line of writes in one column of the canvas.
+      const drawnAt = (fraction: number) =>
+        page.evaluate<number>(`{
+          const canvas = document.querySelectorAll('canvas')[${chart}];
+          const { data = [] } = canvas?.getContext('2d').getImageData(canvas.width * ${fraction}, 0, 1, 120) ?? {};
+          data.filter((red, at) => at % 4 === 0 && data[at + 2] - red > 60).length }`);
+      await until('the line is drawn', async () => (await drawnAt(0.85)) > 0);
+      assert.equal(await drawnAt(0.55), 0);
+    }
   });
 
   for (const width of [1_280, 360]) {

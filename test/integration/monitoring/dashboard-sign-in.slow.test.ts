@@ -1,6 +1,6 @@
 /** Signing in to `quorate cluster --secure` with a browser that trusts its authority.crt. */
 import assert from 'node:assert/strict';
-import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
@@ -10,6 +10,7 @@ import {
   skipWithoutBrowser,
   trustAuthority,
 } from '../../support/dashboard/browser.ts';
+import { launchFirefox, skipWithoutFirefox } from '../../support/dashboard/firefox.ts';
 import { keyPanelOf } from '../../support/dashboard/key-panel.ts';
 import {
   CliProcess,
@@ -45,26 +46,20 @@ describe('signing in to the dashboard', { skip }, () => {
     folder.remove();
   });
 
-  /** Opens a page that fills in the first sign-in dialog of a navigation, and leaves all others open. */
-  async function signingIn(
-    username: string,
-    password: string,
-    opener: Browser | BrowserContext = browser,
-  ): Promise<Page> {
-    const page = await opener.newPage();
-    const session = await page.context().newCDPSession(page);
-    let dialogs = 0;
-    session.on('Fetch.requestPaused', ({ requestId }) =>
-      session.send('Fetch.continueRequest', { requestId }).catch(() => undefined),
-    );
-    session.on('Fetch.authRequired', async ({ requestId, resourceType }) => {
-      const authChallengeResponse = { response: 'ProvideCredentials', username, password } as const;
-      if (resourceType === 'Document' && ++dialogs === 1)
-        await session.send('Fetch.continueWithAuth', { requestId, authChallengeResponse });
-    });
-    await session.send('Fetch.enable', { handleAuthRequests: true });
+  async function signIn(page: Page, user: string, password: string): Promise<void> {
+    await page.getByLabel('User name').fill(user);
+    await page.getByLabel('API token').fill(password);
+    await page.getByRole('button', { name: 'Sign in' }).click();
+  }
+
+  async function openTab(context: BrowserContext, host = '127.0.0.1'): Promise<Page> {
+    const page = await context.newPage();
+    await page.goto(`https://${host}:${port}`);
     return page;
   }
+
+  const signedOut = (page: Page) =>
+    page.getByRole('heading', { name: 'You are signed out' }).waitFor();
 
   async function createKey(page: Page, key: string): Promise<void> {
     const ui = keyPanelOf(page);
@@ -75,95 +70,114 @@ describe('signing in to the dashboard', { skip }, () => {
     await ui.read(key, 'confidential');
   }
 
-  for (const host of ['127.0.0.1', 'localhost']) {
-    it(`works at ${host}`, async () => {
-      const page = await signingIn('admin', token);
-      await page.goto(`https://${host}:${port}`);
-      await page.getByText('signed in as admin').waitFor();
-      await createKey(page, host);
-      await page.close();
-    });
-  }
-
-  it('works with credentials in the URL', async () => {
-    const page = await browser.newPage();
-    await page.goto(`https://admin:${token}@127.0.0.1:${port}`, { waitUntil: 'commit' });
-    await page.getByText('signed in as admin').waitFor();
-    await createKey(page, 'url');
-    await page.close();
-  });
-
-  it('explains a wrong token in a page', async () => {
-    const page = await browser.newPage({ httpCredentials: { username: 'admin', password: 'x' } });
-    const response = await page.goto(`https://127.0.0.1:${port}`);
-    assert.equal(response?.status(), 401);
-    await page.getByRole('heading', { name: 'You are not signed in' }).waitFor();
-    await page.close();
-  });
-
-  /** Adds a user, and returns functions that open a signed-in tab and remove the user. */
-  async function addUser(username: string) {
-    const users = readFileSync(securityFile('users.txt'), 'utf8');
-    const password = `${username}-token`;
-    appendFileSync(
-      securityFile('users.txt'),
-      `user ${username} admin sha256:${hashOf(password)}\n`,
-    );
-    const probe = await browser.newPage({ httpCredentials: { username, password } });
-    await until('the user exists', async () => {
-      return (await probe.goto(`https://127.0.0.1:${port}/v1/keys`))?.status() === 200;
-    });
+  it('signs in and out, and a mistyped token affects only its tab', async () => {
     const context = await browser.newContext();
-    const openTab = async () => {
-      const page = await signingIn(username, password, context);
-      await page.goto(`https://127.0.0.1:${port}`);
-      await page.getByText(`signed in as ${username}`).waitFor();
-      return page;
-    };
-    return { openTab, removeUser: () => writeFileSync(securityFile('users.txt'), users) };
-  }
+    const first = await openTab(context, 'localhost');
+    await signIn(first, 'admin', token);
+    await first.getByText('signed in as admin').waitFor();
+    const second = await openTab(context, 'localhost');
+    await signIn(second, 'admin', 'mistypéd');
+    await second.getByText('does not accept your credentials').waitFor();
+    await first.bringToFront();
+    await first.reload();
+    await createKey(first, 'note');
+    await second.bringToFront();
+    await signIn(second, 'admin', token);
+    await second.getByRole('button', { name: 'Sign out' }).click();
+    for (const page of [second, first]) {
+      await page.bringToFront();
+      await signedOut(page);
+      assert.doesNotMatch(await page.content(), /confidential/);
+      await page.reload();
+      await signedOut(page);
+    }
+    await context.close();
+  });
 
-  it("hides the cluster's data from a user who is removed, but not the user's draft", async () => {
-    const { openTab, removeUser } = await addUser('ada');
-    const page = await openTab();
-    await createKey(page, 'removed');
+  it('does the same in Firefox', { skip: skipWithoutFirefox }, async (context) => {
+    const open = await launchFirefox(context);
+    const signingIn = async (password: string) => {
+      const tab = await open(`https://127.0.0.1:${port}`);
+      await tab.shows('You are signed out');
+      await tab.type(`admin\t${password}\n`);
+      return tab;
+    };
+    const first = await signingIn(token);
+    await first.shows('signed in as admin');
+    const second = await signingIn('mistyped');
+    await second.shows('does not accept your credentials');
+    await first.reload();
+    await first.shows('No locks.');
+    await first.type('/absent\n');
+    await first.shows('Never written');
+    await first.evaluate(`document.querySelector('header button').focus()`);
+    await first.type('\n');
+    await first.shows('You are signed out');
+    await first.reload();
+    await first.shows('You are signed out');
+  });
+
+  it('shows the sign-in form at a URL with credentials', async () => {
+    const page = await browser.newPage();
+    await page.goto(`https://admin:x@127.0.0.1:${port}`, { waitUntil: 'commit' });
+    await signedOut(page);
+    await page.close();
+  });
+
+  it("challenges only the dashboard's requests without a dialog", async () => {
+    const context = await browser.newContext({ ignoreHTTPSErrors: true });
+    for (const [path, headers, scheme] of [
+      ['/', { accept: 'text/html' }, 'Bearer'],
+      ['/v1/keys', { 'x-requested-with': 'dashboard' }, 'Bearer'],
+      ['/v1/keys', { accept: 'text/html' }, 'Basic'],
+      ['/', {}, 'Basic'],
+    ] as const) {
+      const response = await context.request.get(`https://127.0.0.1:${port}${path}`, { headers });
+      assert.equal(response.status(), 401);
+      assert.equal(response.headers()['www-authenticate'], `${scheme} realm="Quorate"`);
+    }
+    await context.close();
+  });
+
+  it("follows a user's roles, and keeps only the draft of a user who is removed", async () => {
+    const users = readFileSync(securityFile('users.txt'), 'utf8');
+    const giveRole = (role: string) =>
+      writeFileSync(
+        securityFile('users.txt'),
+        `${users}role other read other:\nuser ada ${role} sha256:${hashOf('token')}\n`,
+      );
+    giveRole('admin');
+    const context = await browser.newContext({ ignoreHTTPSErrors: true });
+    await until('the user exists', async () => {
+      const headers = { authorization: 'Bearer token' };
+      return (await context.request.get(`https://127.0.0.1:${port}`, { headers })).ok();
+    });
+    const page = await openTab(context);
     const ui = keyPanelOf(page);
+    await signIn(page, 'ada', 'token');
+    await page.getByRole('button', { name: 'Sample' }).click();
+    await createKey(page, 'salary');
     await ui.turnTo('Write');
+    await ui.ttl.selectOption('60s');
+    await page.locator('.traffic .lists').waitFor();
+
+    giveRole('other');
+    await ui.shown('may not read');
+    await page.getByText('Your roles do not allow reading locks').waitFor();
+    assert.equal(await ui.editor.inputValue(), '');
+    assert.equal(await page.locator('.traffic .lists, .list button, pre').count(), 0);
+
+    giveRole('admin');
+    await page.getByText('No locks.').waitFor();
+    await ui.shown('confidential');
+
     await ui.editor.fill('my draft');
-    removeUser();
-    await page.getByRole('heading', { name: 'You are signed out' }).waitFor();
+    writeFileSync(securityFile('users.txt'), users);
+    await signedOut(page);
     assert.deepEqual(await page.locator('pre').allTextContents(), ['my draft']);
     assert.doesNotMatch(await page.content(), /confidential|not responding/);
-  });
-
-  it('signs a tab out after another request has made the browser discard the credentials', async () => {
-    const { openTab, removeUser } = await addUser('grace');
-    const first = await openTab();
-    const second = await openTab();
-    const session = await second.context().newCDPSession(second);
-    await session.send('Network.enable');
-    await session.send('Network.setBlockedURLs', { urls: ['*/dashboard/state*'] });
-    removeUser();
-    await first.getByRole('heading', { name: 'You are signed out' }).waitFor();
-    await session.send('Network.setBlockedURLs', { urls: [] });
-    await second.getByRole('heading', { name: 'You are signed out' }).waitFor();
-  });
-
-  it('works in a browser that sends credentials only after a Basic challenge', async () => {
-    const page = await browser.newPage({ httpCredentials: { username: 'admin', password: token } });
-    // Chromium sends credentials preemptively, so the node's response to such a browser is simulated.
-    await page.route('**/dashboard/state*', (route) =>
-      'x-requested-with' in route.request().headers()
-        ? route.fulfill({ status: 401 })
-        : route.continue(),
-    );
-    await page.goto(`https://127.0.0.1:${port}`);
-    await page.getByText('signed in as admin').waitFor();
-    // The page stops allowing challenges if the browser turns out not to need them.
-    await page.unrouteAll({ behavior: 'wait' });
-    await page.waitForResponse(
-      (each) => each.ok() && 'x-requested-with' in each.request().headers(),
-    );
-    await page.close();
+    await signIn(page, 'admin', token);
+    assert.equal(await ui.editor.inputValue(), 'my draft');
+    await context.close();
   });
 });
