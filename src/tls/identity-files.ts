@@ -8,16 +8,16 @@ import { buildIdentity, type TlsIdentity } from './tls-identity.ts';
 export type PemSource = string | Uint8Array;
 
 /** The PEM files that enable TLS. Nodes and clients reload each path for new connections. */
-export interface IdentityFiles<Source extends PemSource = string> {
+export interface IdentityFiles<Pem extends PemSource = string> {
   /**
    * A certificate with its intermediates. The file may also hold the key and the CA, as those from
    * `quorate certificates` do, or only the CA for a client without a certificate.
    */
-  readonly certificate?: Source | undefined;
+  readonly certificate?: Pem | undefined;
   /** The private key, if `certificate` does not contain it. */
-  readonly tlsKey?: Source | undefined;
+  readonly tlsKey?: Pem | undefined;
   /** The root or intermediate CAs to trust, instead of those in `certificate`. */
-  readonly tlsCa?: Source | undefined;
+  readonly tlsCa?: Pem | undefined;
 }
 
 /** @throws QuorateError CONFIGURATION naming the file and the cause. */

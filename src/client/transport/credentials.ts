@@ -10,7 +10,7 @@ import { connectWithTls } from '../../tls/proof.ts';
 import { SecureCredentials } from '../../tls/secure-credentials.ts';
 
 /** How a client authenticates itself and the nodes. `certificate` or `tlsCa` enables TLS. */
-export interface Credentials<Source extends PemSource = string> extends IdentityFiles<Source> {
+export interface Credentials<Pem extends PemSource = string> extends IdentityFiles<Pem> {
   /** The cluster that node certificates must name; by default the one in the client's certificate. */
   readonly tlsCluster?: string | undefined;
   /**
@@ -32,10 +32,10 @@ const credentialNames = [
 ] as const satisfies readonly (keyof Credentials)[];
 
 /** Picks the credentials that are set in a larger set of options. */
-export function credentialsOf<Source extends PemSource = string>(
-  options: Credentials<Source>,
+export function credentialsOf<Pem extends PemSource = string>(
+  options: Credentials<Pem>,
 ): Partial<
-  Record<keyof IdentityFiles, Source> &
+  Record<keyof IdentityFiles, Pem> &
     Record<Exclude<keyof Credentials, keyof IdentityFiles>, string>
 > {
   const given = credentialNames.filter((name) => options[name] !== undefined);
