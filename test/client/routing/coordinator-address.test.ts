@@ -74,3 +74,6 @@ describe('a coordinator with two addresses', () => {
     await assertServedBy('a', ['alias:1', 'b:1']);
   });
 });
+
+it('names a coordinator that the cluster does not have', () =>
+  assert.rejects(connect('typo'), /names typo, which is not a node of this cluster/));
