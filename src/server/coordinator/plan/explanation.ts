@@ -30,16 +30,23 @@ export function describeReplicas(
   return plan.replicas.map((node) => `${node}=${stateOf(node)}`).join(' ');
 }
 
+const tooFewReplies: readonly QuorateErrorCode[] = [
+  'READ_TIMEOUT',
+  'WRITE_TIMEOUT',
+  'REPLICA_FAILURE',
+];
+
 /**
  * The reply counts for the details of an error. They describe one step of the request, and only the old
- * replicas during a ring change. If they are sufficient, they do not explain a timeout, so a reason replaces them.
+ * replicas during a ring change. If they are sufficient, they would contradict an error that
+ * blames the replicas, so a reason replaces them.
  */
 export function replyCounts(
   { required, quorums }: ReplicaPlan,
   received: number,
   code: QuorateErrorCode,
 ): QuorateErrorDetails {
-  if (received < required || !code.endsWith('_TIMEOUT')) return { required, received };
+  if (received < required || !tooFewReplies.includes(code)) return { required, received };
   const orRingChange = quorums.length > 1 ? ", or the key's new replicas did not respond" : '';
-  return { reason: `a later step was too slow or was preempted${orRingChange}` };
+  return { reason: `a later step was too slow, failed or was preempted${orRingChange}` };
 }
