@@ -6,6 +6,7 @@
  * copy of the library. This module therefore exports those of the copy that the stubs use.
  */
 import '../runtime/require-node.ts';
+
 export { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 export { ErrorInfo } from '../../generated/google/rpc/error_details.ts';
 export { Status } from '../../generated/google/rpc/status.ts';

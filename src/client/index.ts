@@ -1,5 +1,6 @@
 /** Entry point of `quorate/client`, the client library for applications. */
 import '../runtime/require-node.ts';
+
 export {
   QuorateError,
   type QuorateErrorCode,

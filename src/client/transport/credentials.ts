@@ -35,8 +35,7 @@ const credentialNames = [
 export function credentialsOf<Pem extends PemSource = string>(
   options: Credentials<Pem>,
 ): Partial<
-  Record<keyof IdentityFiles, Pem> &
-    Record<Exclude<keyof Credentials, keyof IdentityFiles>, string>
+  Record<keyof IdentityFiles, Pem> & Record<Exclude<keyof Credentials, keyof IdentityFiles>, string>
 > {
   const given = credentialNames.filter((name) => options[name] !== undefined);
   return Object.fromEntries(given.map((name) => [name, options[name]]));
