@@ -13,8 +13,8 @@ const deleted = { value: undefined, version: '', writeTimeMs: undefined, expireT
  * The watch must begin with the current values, because they are the basis of the comparison.
  */
 export class WatchedVersions {
-  /** An expiry keeps the version, so the version alone does not identify a state. */
-  readonly #states = new Map<string, { readonly version: string; readonly exists: boolean }>();
+  /** The versions of the keys that exist. */
+  readonly #versions = new Map<string, string>();
   /** The keys that existed at the last restart and have not been resent yet. */
   readonly #missing = new Set<string>();
   readonly #reportsCurrent: boolean;
@@ -29,7 +29,7 @@ export class WatchedVersions {
   take(event: Change | SyncEvent): readonly (Change | SyncEvent)[] {
     if (!('type' in event)) return this.#compare(event);
     if (event.type === 'restart') {
-      for (const [key, { exists }] of this.#states) if (exists) this.#missing.add(key);
+      for (const key of this.#versions.keys()) this.#missing.add(key);
       return [];
     }
     const deletions = [...this.#missing].flatMap((key) => this.#compare({ key, ...deleted }));
@@ -39,12 +39,13 @@ export class WatchedVersions {
   }
 
   #compare(change: Change): readonly Change[] {
-    const { key, version } = change;
-    const exists = change.value !== undefined;
-    const known = this.#states.get(key);
+    const { key } = change;
+    // A resumed watch may replay a delete from before it began, so deleting an absent key is no change.
+    const version = change.value && change.version;
     this.#missing.delete(key);
-    if (known?.version === version && known.exists === exists) return [];
-    this.#states.set(key, { version, exists });
+    if (this.#versions.get(key) === version) return [];
+    if (version === undefined) this.#versions.delete(key);
+    else this.#versions.set(key, version);
     return this.#hasCaughtUp || this.#reportsCurrent ? [change] : [];
   }
 }

@@ -63,6 +63,12 @@ describe('watch --limit', () => {
     assert.deepEqual(await watch({ limit: 2 }, 'a1 b1', later), [1, 'current -b2']);
   });
 
+  it('does not count the replayed delete of an absent key', async () => {
+    assert.deepEqual(await watch({ limit: 1, current: true }, '', '-c1'), [1, 'current']);
+    const later = 'restart b1 current -a2';
+    assert.deepEqual(await watch({ limit: 2 }, 'a1 b1', later), [1, 'current -a']);
+  });
+
   it('counts each current value once with --current', async () => {
     const flags = { limit: 2, current: true };
     assert.deepEqual(await watch(flags, 'a1', 'restart a1 b2 current'), [0, 'a1 current b2']);
