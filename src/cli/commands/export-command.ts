@@ -81,9 +81,9 @@ interface FileArgs extends ClientArgs {
 /** After a failure, a live export resumes. An export of one instant must start again. */
 async function exportToFile(args: FileArgs, session: Session): Promise<void> {
   const { file, live, discardPartial } = args;
-  let resumableKeys = 0;
+  let resumable: ExportFile | undefined;
   const attempt = async (client: NodeClient, onKeys: () => void): Promise<void> => {
-    const resume = args.resume || resumableKeys > 0;
+    const resume = args.resume || (resumable?.lines ?? 0) > 0;
     const clusterId = resume ? (await client.describeCluster()).clusterId : undefined;
     const output = await ExportFile.open(file, resume, { clusterId, mayDiscard: discardPartial });
     try {
@@ -95,8 +95,8 @@ async function exportToFile(args: FileArgs, session: Session): Promise<void> {
       output.finish(warnTo(session), !live);
       session.say(`quorate: exported ${countOf(output.lines, 'key')} to ${file}`);
     } catch (error: unknown) {
-      if (discardPartial) output.discard();
-      else if (live) resumableKeys = output.lines;
+      if (live) resumable = output;
+      else if (discardPartial) output.discard();
       throw error;
     } finally {
       output.close();
@@ -107,8 +107,9 @@ async function exportToFile(args: FileArgs, session: Session): Promise<void> {
       session.askOne(args, (client) => attempt(client, onKeys)),
     );
   } catch (error: unknown) {
-    if (resumableKeys === 0) throw error;
-    const kept = `${partialOf(file)} has ${countOf(resumableKeys, 'key')}`;
+    if (discardPartial) resumable?.discard();
+    if (discardPartial || !resumable?.lines) throw error;
+    const kept = `${partialOf(file)} has ${countOf(resumable.lines, 'key')}`;
     session.say(`quorate: ${kept}; run the same command with --resume to continue`);
     throw withPartialOutput(error);
   }

@@ -16,6 +16,7 @@ import { SimulatedTime } from '../../support/simulated-time.ts';
 
 interface Scenario {
   readonly live?: boolean;
+  readonly discardPartial?: boolean;
   /** How many scans fail after their first key. */
   readonly failures?: number;
   /** How long the cluster is then unavailable. */
@@ -26,7 +27,7 @@ interface Scenario {
 
 async function runExport(
   context: TestContext,
-  { live = false, failures = 0, outageMs = 0, startMs = 0 }: Scenario,
+  { live = false, discardPartial = false, failures = 0, outageMs = 0, startMs = 0 }: Scenario,
 ) {
   const folder = temporaryFolder();
   context.after(() => folder.remove());
@@ -60,13 +61,14 @@ async function runExport(
   };
   const file = join(folder.path, 'backup');
   let outcome: unknown;
-  const args = { file, live, resume: false, discardPartial: false };
+  const args = { file, live, resume: false, discardPartial };
   const keep = (result: unknown) => (outcome = result);
   void Promise.resolve(exportCommand.run(args, session, new Execution())).then(keep, keep);
   // Reading a partial file takes real time, during which no simulated timer is pending.
   while (outcome === undefined) await time.advance(time.pending === 0 ? 0 : 500);
   const keys = existsSync(file) ? readFileSync(file, 'utf8').match(/(?<="key":")\w/g) : undefined;
-  return { outcome, keys: keys?.join(''), sent: sent.join(''), said: said.join('\n') };
+  const hasPartial = existsSync(`${file}.partial`);
+  return { outcome, hasPartial, keys: keys?.join(''), sent: sent.join(''), said: said.join('\n') };
 }
 
 describe('an export to a file', () => {
@@ -84,6 +86,15 @@ describe('an export to a file', () => {
       outageMs: 8_000,
     });
     assert.deepEqual([outcome, keys, sent], [0, 'ab', 'ab']);
+  });
+
+  it('discards the partial file of a live export only after its last attempt', async (t) => {
+    const scenario = { live: true, discardPartial: true, failures: 1 };
+    const brief = await runExport(t, { ...scenario, outageMs: 8_000 });
+    assert.deepEqual([brief.outcome, brief.sent], [0, 'ab']);
+    const long = await runExport(t, { ...scenario, outageMs: 40_000 });
+    assert.deepEqual([long.keys, long.hasPartial], [undefined, false]);
+    assert.doesNotMatch(long.said, /--resume/);
   });
 
   it('gives up after three scans', async (t) => {
