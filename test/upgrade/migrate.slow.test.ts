@@ -67,7 +67,7 @@ describe('migration from data format 1', () => {
     const steps = new Set<string>();
     await assert.rejects(
       run(fixture, {}, (step) => steps.add(step)),
-      /needs at least \d+ MiB of disk space.*The original files are kept/,
+      /needs at least \d+ MiB including the disk reserve.*The original files are kept/,
     );
     assert.deepEqual([...steps], ['keys read']);
     mock.restore();

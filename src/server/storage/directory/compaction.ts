@@ -132,15 +132,18 @@ async function writeCopy(
   try {
     // An interrupted run may have left a copy.
     rmSync(to, { force: true });
-    // The node's reserve is inside its data file, so the copy may take all of the free space.
-    const shortage = spaceShortage(systemFileAccess.space(dirname(to)), rowBytesOf(source));
-    if (shortage !== undefined) throw new Error(`its copy in ${dirname(to)} ${shortage}`);
+    const rowBytes = rowBytesOf(source);
+    requireSpace(dirname(to), rowBytes);
     // LMDB can crash the process if it cannot create its files, so test the directory first.
     writeFileSync(to, Buffer.alloc(emptyDatabaseBytesMax));
     rmSync(to);
     const copy = new LmdbTables(components, to);
     try {
-      copyRows(source, copy, onProgress);
+      // Rows can take twice their size in pages, so the space for the remaining ones is checked again.
+      copyRows(source, copy, (rowsCopied, rowsTotal, bytesCopied) => {
+        requireSpace(dirname(to), rowBytes - bytesCopied);
+        onProgress(rowsCopied, rowsTotal);
+      });
     } finally {
       await copy.close();
     }
@@ -151,6 +154,11 @@ async function writeCopy(
     rmSync(`${to}-lock`, { force: true });
     await source.close();
   }
+}
+
+function requireSpace(folder: string, bytesLeft: number): void {
+  const shortage = spaceShortage(systemFileAccess.space(folder), bytesLeft);
+  if (shortage !== undefined) throw new Error(`the data left to copy to ${folder} ${shortage}`);
 }
 
 /** A lower bound of the copy's size. The pages in use are no bound, because deletes leave them partly empty. */
@@ -166,15 +174,21 @@ function rowBytesOf(tables: Tables): number {
 }
 
 /** Inserting in key order also repacks pages that deletes have left partly empty. */
-function copyRows(source: Tables, copy: Tables, onProgress: CompactionOptions['onProgress']): void {
+function copyRows(
+  source: Tables,
+  copy: Tables,
+  onBatch: (rowsCopied: number, rowsTotal: number, bytesCopied: number) => void,
+): void {
   const total = tableNames.reduce((sum, table) => sum + source.count(table), 0);
   let copied = 0;
+  let bytes = 0;
   for (const table of tableNames) {
     for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined;) {
       const rows = collectRange(source, table, { start, ...batch });
       copy.writeNow(rows.map((row) => ({ table, ...row })));
       copied += rows.length;
-      onProgress(copied, total);
+      for (const { key, value } of rows) bytes += key.length + value.length;
+      onBatch(copied, total, bytes);
       const last = rows.at(-1)?.key;
       start = last && keyAfter(last);
     }
