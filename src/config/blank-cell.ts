@@ -11,13 +11,15 @@ interface Reading {
   /** Whether the ports are numbers, and the host is not. */
   readonly isValid: boolean;
   readonly isAligned: boolean;
+  /** Whether the peer port starts like a number. */
+  readonly resemblesPort: boolean;
 }
 
 /** The row with commas around its blank cell if that cell is certain; otherwise, the row unchanged. */
 export function markBlank(header: string, row: string): string {
   const readings = readingsOf(header, row);
-  // An aligned reading stays in even if it is invalid, so that a mistyped peer port does not become a zone.
-  const possible = readings.filter(({ isValid, isAligned }) => isValid || isAligned);
+  // Some invalid readings stay in, so that a mistyped peer port does not become a zone.
+  const possible = readings.filter((each) => each.isValid || each.isAligned || each.resemblesPort);
   // The width of a tab is unknown.
   const aligned = row.includes('\t') ? [] : possible.filter(({ isAligned }) => isAligned);
   const [only, other] = aligned.length === 0 ? possible : aligned;
@@ -55,6 +57,7 @@ function readingsOf(header: string, row: string): readonly Reading[] {
       zone: cells[zoneColumn] || undefined,
       isValid,
       isAligned: fits(header, row, blank),
+      resemblesPort: /^\d\d/.test(cells[peerColumn] ?? ''),
     };
   });
 }

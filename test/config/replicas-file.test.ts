@@ -102,6 +102,11 @@ describe('the replicas file', () => {
       'a h.example 2027\nname host port\nb h 2',
       /a title or a node/,
     ],
+    [
+      'a node above a header, if ports look like years',
+      'a h 2050\nname host port\nb h 2051',
+      /a title or a node/,
+    ],
     ['a padded node above the header', 'a h 9090,,\nname,host,port\nb,h,2', /a title or a node/],
     ['a peer port without a port', 'name,host,peer-port\na,h,9190', /:2: .* needs the columns/],
     ['a blank first cell', 'zone\tname\taddress\n\ta\th:9090', /:2: the zone may be blank/],
