@@ -3,27 +3,28 @@ import type { ActivitySample } from '../src/server/api/metrics/activity-sample.t
 /** One value per point. uPlot leaves a gap at `null`. */
 type Column = readonly (number | null)[];
 
-/** A second in the charts. It has only its time if the node knows nothing about it. */
+/** A second in the charts. It lacks the values that the node does not know. */
 export type Point = Pick<ActivitySample, 'timeMs'> & Partial<ActivitySample>;
 
 /** Without smoothing, a line of 900 samples is too noisy to read. */
 const smoothingSeconds = 5;
 /** A busy node may skip a sample. A longer interval means that it was not running. */
 const intervalMsMax = 2_000;
-/** The first samples of a node that runs again lack its peers' requests. */
+/** The first samples of a node that is back lack its peers' requests. */
 const incompleteSeconds = 3;
 /** Shorter line segments are barely visible on a 900-second axis. */
 const lineSecondsMin = 10;
 
 /**
- * Applies a moving average to request rates and a moving maximum to p99 latencies. The first points after
- * the node was down are empty, which breaks the lines.
+ * Applies a moving average to request rates and a moving maximum to p99 latencies. The lines break where the
+ * node was down or reached no peer, except that of the requests that it failed itself.
  */
 export function smoothed(seconds: readonly ActivitySample[]): readonly Point[] {
   let firstComplete = 0;
-  return seconds.map(({ timeMs }, index) => {
-    if (timeMs - (seconds[index - 1]?.timeMs ?? timeMs) > intervalMsMax)
-      firstComplete = index + incompleteSeconds;
+  return seconds.map(({ timeMs, failed, isIsolated }, index) => {
+    const wasDown = timeMs - (seconds[index - 1]?.timeMs ?? timeMs) > intervalMsMax;
+    if (wasDown || isIsolated) firstComplete = index + incompleteSeconds;
+    if (isIsolated && !wasDown) return { timeMs, failed };
     if (index < firstComplete) return { timeMs };
     const last = seconds.slice(Math.max(firstComplete, index + 1 - smoothingSeconds), index + 1);
     return {

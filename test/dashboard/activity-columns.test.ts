@@ -18,6 +18,11 @@ describe('a line in the charts', () => {
     );
   });
 
+  it('shows only failures while the node reaches no peer', () => {
+    const isolated = { timeMs: 0, reads: 1, writes: 0, failed: 1, isIsolated: true } as const;
+    assert.deepEqual(smoothed([isolated]), [{ timeMs: 0, failed: 1 }]);
+  });
+
   it('ends in a dot where it is too short to be seen', () => {
     const busy = Array<number>(20).fill(3);
     const column = [null, 4, 4, 4, 4, null, ...busy, null, 7];

@@ -78,10 +78,10 @@ export class ActivityHistory {
     const isRecent = (activity: Activity) =>
       activity.second > second - reportedSeconds && activity.second < second;
     this.#recent = [...this.#recent.filter(isRecent), ...(hadCalls ? [own] : [])];
-    for (const { node, recent } of this.#engine.exchangeActivity(this.#recent)) {
-      this.#mergeReport(node, recent, second);
-    }
-    this.#finalize(second - 1);
+    const reports = this.#engine.exchangeActivity(this.#recent);
+    for (const { node, recent } of reports) this.#mergeReport(node, recent, second);
+    const isIsolated = reports.length > 1 && reports.filter(({ isLive }) => isLive).length === 1;
+    this.#finalize(second - 1, isIsolated);
   }
 
   /** Merges a peer's report, skipping seconds that are already counted. */
@@ -105,7 +105,7 @@ export class ActivityHistory {
     addPairs(open.writes, writes);
   }
 
-  #finalize(second: number): void {
+  #finalize(second: number, isIsolated: boolean): void {
     const { reads, writes, failed } = this.#open.get(second) ?? noCalls;
     for (const other of this.#open.keys()) if (other <= second) this.#open.delete(other);
     const timeMs = second * 1_000;
@@ -119,6 +119,7 @@ export class ActivityHistory {
       failed,
       readMsP99: roundMs(percentileMs(reads, 0.99)),
       writeMsP99: roundMs(percentileMs(writes, 0.99)),
+      ...(isIsolated && { isIsolated }),
     });
   }
 }

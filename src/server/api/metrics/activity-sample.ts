@@ -11,4 +11,6 @@ export interface ActivitySample {
   /** The 99th percentile of latency; omitted if there were no such calls. */
   readonly readMsP99?: number | undefined;
   readonly writeMsP99?: number | undefined;
+  /** Set if the node reached none of its peers, so that the counts are only its own. */
+  readonly isIsolated?: true;
 }

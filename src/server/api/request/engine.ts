@@ -35,6 +35,8 @@ export interface EngineHealth {
 
 export interface PeerActivity {
   readonly node: string;
+  /** Always true for this node. */
+  readonly isLive: boolean;
   readonly recent: readonly Activity[];
 }
 

@@ -5,6 +5,7 @@ import { ActivityHistory } from '../../../../src/server/api/metrics/activity-his
 import { CallCounts } from '../../../../src/server/api/metrics/call-counts.ts';
 import type { Handlers } from '../../../../src/server/api/request/engine.ts';
 import type { Activity } from '../../../../src/server/protocol/activity.ts';
+import { SimulatedCluster } from '../../../support/simulated-cluster.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 const request = { key: new Uint8Array(1), level: 'QUORUM', isExplained: false } as const;
@@ -30,7 +31,7 @@ function nodeAt(time: SimulatedTime, node = 'own', told: Told = new Map()) {
       // The next heartbeat carries the report.
       time.at(time.nowMs + 500, () => told.set(node, recent));
       const others = [...told].filter(([name]) => name !== node);
-      return others.map(([name, activity]) => ({ node: name, recent: activity }));
+      return others.map(([name, activity]) => ({ node: name, isLive: true, recent: activity }));
     },
   });
   history.start();
@@ -45,6 +46,20 @@ function nodeAt(time: SimulatedTime, node = 'own', told: Told = new Map()) {
 }
 
 describe('the activity history', () => {
+  it('marks the seconds in which the node reaches none of its peers', async () => {
+    const cluster = await SimulatedCluster.start();
+    const host = cluster.host('replica0');
+    const history = new ActivityHistory(host, new CallCounts(host), cluster.engine('replica0'));
+    history.start();
+    const marks = [];
+    for (const node of cluster.names.slice(1)) {
+      cluster.kill(node);
+      await cluster.time.advance(3_000);
+      marks.push(history.samplesAfter(0).at(-1)?.isIsolated);
+    }
+    assert.deepEqual(marks, [undefined, undefined, true]);
+  });
+
   it('has a sample for each second: calls, failures and percentiles', async () => {
     const time = new SimulatedTime();
     const { state, history, counted, get, put } = nodeAt(time);
