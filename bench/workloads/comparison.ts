@@ -23,7 +23,7 @@ import type { Scenario } from './scenarios.ts';
 import { type Workload, workloads } from './workload.ts';
 
 /**
- * Warm-up times are multiples of `--seconds`. Node.js 24 keeps optimizing the code that all calls
+ * Warm-up times are multiples of `--seconds`. V8 keeps optimizing the code that all calls
  * share for about 100,000 calls, which loading the keys and this first warm-up provide.
  */
 const firstWarmUpFactor = 20;

@@ -61,7 +61,8 @@ function findDeclaration(declared: readonly Declaration[], name: string): Declar
   const [first, ...others] = declared.filter((each) => each.name === name);
   const isOverload = ({ source }: Declaration) => source.startsWith('function ');
   assert(others.every(isOverload), `several declarations are named ${name}: rename all but one`);
-  return first;
+  if (first === undefined || others.length === 0) return first;
+  return { ...first, source: [first, ...others].map(({ source }) => source).join('\n') };
 }
 
 function supportingTypes(
