@@ -3,7 +3,7 @@ import type { KeyResponse } from './key-call.ts';
 import { fetchFromNode } from './session.ts';
 
 /** A change in a `WatchResponse`, in protobuf's JSON mapping. It is empty if a snapshot omits the key. */
-type Change = Pick<KeyResponse, 'version' | 'found'>;
+export type Change = Pick<KeyResponse, 'version' | 'found'>;
 
 interface WatchResponse {
   readonly changes?: readonly Change[];

@@ -10,7 +10,8 @@ import {
   stateOf,
   type Verb,
 } from './key-call.ts';
-import { useLatestChange } from './use-latest-change.ts';
+import { type Change, useLatestChange } from './use-latest-change.ts';
+import { usePoll } from './use-poll.ts';
 
 /** The selected key, which the ring marks at its token. */
 export interface FoundKey {
@@ -78,21 +79,34 @@ export function useOutcome(conditions: string, onFound: (found: FoundKey | undef
   const shownConditions = useRef(conditions);
   useEffect(() => {
     if (outcome === undefined || pending !== undefined) return;
-    const shown = shownState(outcome);
-    const isStillAbsent = change?.version === undefined && shown !== undefined && !shown.found;
-    const hasChanged = change !== undefined && !isStillAbsent && stateOf(change) !== stateOf(shown);
-    // A refused change shows no state that could be out of date.
-    const hasState = shown !== undefined || outcome.request.verb === 'read';
-    if ((hasChanged && hasState) || shownConditions.current !== conditions) void update(outcome);
+    if (isOutdated(outcome, change) || shownConditions.current !== conditions) void update(outcome);
     shownConditions.current = conditions;
   }, [change, conditions, pending]);
+  // An update can fail, so each poll repeats it while the outcome is still out of date.
+  const retry = useRef<() => Promise<void>>(null);
+  retry.current = async () => {
+    if (outcome === undefined || pending !== undefined || isDenied(outcome.result)) return;
+    if (isOutdated(outcome, change)) await update(outcome);
+  };
+  usePoll(async () => retry.current?.(), []);
   return { outcome, accepted, pending, call };
+}
+
+const isDenied = (result: KeyResult): boolean => isError(result) && result.isReadDenied === true;
+
+/** Whether the watch reports another state than the outcome shows. */
+function isOutdated(outcome: Outcome, change: Change | undefined): boolean {
+  const shown = shownState(outcome);
+  if (change === undefined) return false;
+  // A refused change shows no state that could be out of date.
+  if (shown === undefined) return outcome.request.verb === 'read';
+  const isStillAbsent = change.version === undefined && !shown.found;
+  return !isStillAbsent && stateOf(change) !== stateOf(shown);
 }
 
 /** The accepted state stays until another key is displayed, or the user may no longer read it. */
 function stillAccepted({ accepted }: Outcomes, { key }: KeyRequest, result: KeyResult) {
-  const isDenied = isError(result) && result.isReadDenied;
-  return accepted?.key === key && !isDenied ? accepted : undefined;
+  return accepted?.key === key && !isDenied(result) ? accepted : undefined;
 }
 
 /** An outcome after a read that the user did not ask for. */
@@ -101,9 +115,9 @@ function updated(outcome: Outcome, read: KeyResult): Outcome {
   const current = isError(read) ? undefined : read;
   if (request.verb !== 'read') {
     // The user must still learn that a change failed, or that it succeeded.
+    if (isError(read) && !isDenied(read)) return outcome;
     if (isError(result)) return { ...outcome, result: { ...result, current } };
-    const isDenied = isError(read) && read.isReadDenied;
-    if (!isDenied && stateOf(current ?? result) === stateOf(result)) return outcome;
+    if (stateOf(current) === stateOf(result)) return outcome;
   }
   const isUpdate = stateOf(current) !== stateOf(shownState(outcome));
   return { request: { ...request, verb: 'read' }, result: read, timeMs: Date.now(), isUpdate };

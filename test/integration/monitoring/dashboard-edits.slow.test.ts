@@ -310,6 +310,21 @@ describe('changing keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     await ui.shown(/^Expired/);
   });
 
+  it('repeats a failed update of a written key, a read and a conflict', async () => {
+    const changeAndFailOnce = async (value: string) => {
+      await page.route('**/Get', (route) => route.abort(), { times: 1 });
+      await put('retried', value);
+      await ui.shown(value);
+    };
+    await draft('retried', 'mine');
+    await ui.submit('Write', 'Written');
+    await changeAndFailOnce('second');
+    await changeAndFailOnce('third');
+    await ui.editor.fill('mine again');
+    await ui.submit('Write', changed);
+    await changeAndFailOnce('fourth');
+  });
+
   it('does not restore an old value when only the expiry was edited', async () => {
     await put('renewed', 'first');
     await ui.read('renewed', 'first');
