@@ -8,8 +8,9 @@ import { KeyPanel } from './key-panel.tsx';
 import { LockPanel } from './lock-panel.tsx';
 import { NodeTable } from './node-table.tsx';
 import { Ring } from './ring.tsx';
-import { hasCredentials, signOut } from './session.ts';
+import { hasCredentials } from './session.ts';
 import { SignInForm } from './sign-in-form.tsx';
+import { signOut } from './sign-out.ts';
 import { TrafficPanel } from './traffic-panel.tsx';
 import { type PolledCluster, useCluster } from './use-cluster.ts';
 import { useDraft } from './use-draft.ts';
@@ -21,7 +22,7 @@ export function Page() {
   const [found, setFound] = useState<FoundKey>();
   const { state, activity, silentSinceMs, signedOut } = cluster;
   const isSilent = silentSinceMs !== undefined;
-  const drafts = useDraft(state?.access);
+  const drafts = useDraft(state?.user, state?.access);
   useEffect(() => setFound(undefined), [state?.user]);
   if (signedOut !== undefined)
     return (

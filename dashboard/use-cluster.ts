@@ -1,7 +1,7 @@
-import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import type { ActivitySample } from '../src/server/api/metrics/activity-sample.ts';
-import { fetchFromNode, forgetCredentials, hasCredentials, onSignOut } from './session.ts';
+import { fetchFromNode, forgetCredentials, hasCredentials } from './session.ts';
 
 /** The result of polling the node that serves the page. */
 export interface PolledCluster {
@@ -23,18 +23,16 @@ const connecting: PolledCluster = { state: undefined, activity: [], silentSinceM
 export function useCluster(): readonly [PolledCluster, restart: () => void] {
   const [cluster, setCluster] = useState(connecting);
   const isSignedOut = cluster.signedOut !== undefined;
-  const endSession = (signedOut: NonNullable<PolledCluster['signedOut']>) => {
+  const endSession = () => {
+    const signedOut = hasCredentials() ? 'rejected' : 'no-credentials';
     forgetCredentials();
     setCluster({ ...connecting, signedOut });
   };
-  useEffect(() => onSignOut(() => hasCredentials() && endSession('no-credentials')), []);
   useLayoutEffect(() => {
     if (isSignedOut) return;
     return pollState(
       (state) =>
-        state === undefined
-          ? endSession(hasCredentials() ? 'rejected' : 'no-credentials')
-          : setCluster((last) => withState(last, state)),
+        state === undefined ? endSession() : setCluster((last) => withState(last, state)),
       (atMs) => setCluster((last) => ({ ...last, silentSinceMs: last.silentSinceMs ?? atMs })),
     );
   }, [isSignedOut]);

@@ -17,10 +17,18 @@ export type DraftStore = ReturnType<typeof useDraft>;
 /**
  * Holds the unsaved edits, and makes the browser ask before it leaves the page with them.
  *
+ * @param user `undefined` while no user is signed in. The edits are kept until another user signs in.
  * @param access identifies the user's permissions.
  */
-export function useDraft(access: string | undefined) {
-  const [unsaved, setUnsaved] = useState<Unsaved>();
+export function useDraft(user: string | undefined, access: string | undefined) {
+  const [kept, setUnsaved] = useState<Unsaved>();
+  const [author, setAuthor] = useState(user);
+  const isNewUser = user !== undefined && user !== author;
+  if (isNewUser) {
+    setAuthor(user);
+    setUnsaved(undefined);
+  }
+  const unsaved = isNewUser ? undefined : kept;
   const text = unsaved?.edits.value;
   const hasText = text !== undefined;
   useLayoutEffect(() => {

@@ -61,6 +61,12 @@ describe('signing in to the dashboard', { skip }, () => {
   const signedOut = (page: Page) =>
     page.getByRole('heading', { name: 'You are signed out' }).waitFor();
 
+  async function signInAndOut(page: Page): Promise<void> {
+    await signIn(page, 'admin', token);
+    await page.getByRole('button', { name: 'Sign out' }).click();
+    await signedOut(page);
+  }
+
   async function createKey(page: Page, key: string): Promise<void> {
     const ui = keyPanelOf(page);
     await ui.turnTo('Write');
@@ -94,7 +100,50 @@ describe('signing in to the dashboard', { skip }, () => {
     await context.close();
   });
 
-  it('does the same in Firefox', { skip: skipWithoutFirefox }, async (context) => {
+  it('signs out a tab that shows another page', async () => {
+    const context = await browser.newContext();
+    const away = await openTab(context);
+    await signIn(away, 'admin', token);
+    await away.getByText('signed in as admin').waitFor();
+    await away.goto(`https://127.0.0.1:${port}/healthz`);
+    await signInAndOut(await openTab(context));
+    await away.goBack({ waitUntil: 'commit' });
+    await signedOut(away);
+    assert.equal(await away.evaluate('sessionStorage.length'), 0);
+    await context.close();
+  });
+
+  it('stays signed out although the browser has cached credentials', async () => {
+    const context = await browser.newContext();
+    const page = await openTab(context);
+    await signIn(page, 'admin', token);
+    const metrics = await context.newPage();
+    await metrics.goto(`https://admin:${token}@127.0.0.1:${port}/metrics`);
+    await page.getByRole('button', { name: 'Sign out' }).click();
+    await signedOut(page);
+    await page.reload();
+    await signedOut(page);
+    await signedOut(await openTab(context));
+    await context.close();
+  });
+
+  it('discards the drafts of all tabs at a sign-out', async () => {
+    const context = await browser.newContext();
+    const page = await openTab(context);
+    const ui = keyPanelOf(page);
+    await signIn(page, 'admin', token);
+    await ui.turnTo('Write');
+    await ui.editor.fill('my draft');
+    await signInAndOut(await openTab(context));
+    await signedOut(page);
+    assert.doesNotMatch(await page.content(), /my draft/);
+    await signIn(page, 'admin', token);
+    await ui.turnTo('Write');
+    assert.equal(await ui.editor.inputValue(), '');
+    await context.close();
+  });
+
+  it('signs in and out in Firefox', { skip: skipWithoutFirefox }, async (context) => {
     const open = await launchFirefox(context);
     const signingIn = async (password: string) => {
       const tab = await open(`https://127.0.0.1:${port}`);
@@ -110,6 +159,9 @@ describe('signing in to the dashboard', { skip }, () => {
     await first.shows('No locks.');
     await first.type('/absent\n');
     await first.shows('Never written');
+    await open(`https://admin:${token}@127.0.0.1:${port}/metrics`);
+    await first.reload();
+    await first.shows('signed in as admin');
     await first.evaluate(`document.querySelector('header button').focus()`);
     await first.type('\n');
     await first.shows('You are signed out');
@@ -139,7 +191,7 @@ describe('signing in to the dashboard', { skip }, () => {
     await context.close();
   });
 
-  it("follows a user's roles, and keeps only the draft of a user who is removed", async () => {
+  it("follows a user's roles, and keeps a removed user's draft for that user only", async () => {
     const users = readFileSync(securityFile('users.txt'), 'utf8');
     const giveRole = (role: string) =>
       writeFileSync(
@@ -148,10 +200,12 @@ describe('signing in to the dashboard', { skip }, () => {
       );
     giveRole('admin');
     const context = await browser.newContext({ ignoreHTTPSErrors: true });
-    await until('the user exists', async () => {
-      const headers = { authorization: 'Bearer token' };
-      return (await context.request.get(`https://127.0.0.1:${port}`, { headers })).ok();
-    });
+    const userExists = () =>
+      until('the user exists', async () => {
+        const headers = { authorization: 'Bearer token' };
+        return (await context.request.get(`https://127.0.0.1:${port}`, { headers })).ok();
+      });
+    await userExists();
     const page = await openTab(context);
     const ui = keyPanelOf(page);
     await signIn(page, 'ada', 'token');
@@ -176,8 +230,16 @@ describe('signing in to the dashboard', { skip }, () => {
     await signedOut(page);
     assert.deepEqual(await page.locator('pre').allTextContents(), ['my draft']);
     assert.doesNotMatch(await page.content(), /confidential|not responding/);
-    await signIn(page, 'admin', token);
+    giveRole('admin');
+    await userExists();
+    await signIn(page, 'ada', 'token');
     assert.equal(await ui.editor.inputValue(), 'my draft');
+
+    writeFileSync(securityFile('users.txt'), users);
+    await signedOut(page);
+    await signIn(page, 'admin', token);
+    await ui.turnTo('Write');
+    assert.deepEqual([await ui.key.inputValue(), await ui.editor.inputValue()], ['', '']);
     await context.close();
   });
 });

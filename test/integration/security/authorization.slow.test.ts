@@ -229,7 +229,7 @@ function statusBy(
   const own = pem.includes('PRIVATE KEY') && { key: pem, cert: pem };
   return new Promise<number>((resolve, reject) => {
     const headers = {
-      ...(secret !== undefined && { authorization: `Bearer ${secret}` }),
+      ...(secret !== undefined && { authorization: secret && `Bearer ${secret}` }),
       'content-type': 'application/json',
     };
     const options = { ca: readTextFile(cluster.authority), ...own, method, headers, agent: false };
@@ -273,6 +273,11 @@ describe('each HTTP route', () => {
       }
     });
   }
+
+  it("accepts a certificate beside the signed-out dashboard's empty Authorization header", async () => {
+    const credentials = { certificate: cluster.certificate('users/ops'), secret: '' };
+    assert.equal(await statusOf('GET', '/dashboard/state', credentials), 200);
+  });
 });
 
 describe('quorate locks', () => {
