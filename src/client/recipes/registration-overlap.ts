@@ -45,6 +45,8 @@ export class RegistrationOverlap {
   /** When the overlap ends, unless the peer writes again. */
   #endsAtMs = Number.NEGATIVE_INFINITY;
   #isOlder = false;
+  /** The value that the previous renewal copied, if it found only one foreign write. */
+  #copiedValue: unknown;
 
   constructor(clock: Clock, own: RegistrationWrite) {
     this.#clock = clock;
@@ -105,13 +107,16 @@ export class RegistrationOverlap {
       this.#isPeerRenewing || isHandover ? Number.NaN : nowMs + ttlMs * proofFraction;
     if (isHandover) this.#endsAtMs = nowMs;
     if (!isRenewal && !(isFirstWrite && ttlMs > 0)) return;
+    const mayBeLate = this.#peer === undefined || isDeepStrictEqual(entry.value, this.#copiedValue);
     this.#peer = { value: entry.value, ttlMs: ttlOf(entry) };
     // Roles last for the whole overlap. If both processes copied values, a manual write would stay.
     if (nowMs >= this.#endsAtMs) this.#isOlder = !isFirstWrite;
     this.#isOlder &&= hasOwnTtl && !isDeepStrictEqual(entry.value, this.#own.value);
-    // Several foreign writes suggest a third process. If two processes copied values, they would
-    // keep the value of a crashed one alive.
-    this.#isOlder &&= numberOf(entry.version) - numberOf(ownVersion) <= 1;
+    // Two processes that both copied would keep the value of a crashed third one forever. Several foreign
+    // writes reveal a third process, unless this renewal is merely late.
+    const isSoleWrite = numberOf(entry.version) - numberOf(ownVersion) <= 1;
+    this.#isOlder &&= isSoleWrite || mayBeLate;
+    this.#copiedValue = this.#isOlder && isSoleWrite ? entry.value : undefined;
     this.#endsAtMs = nowMs + this.#graceMs(this.#peer);
   }
 

@@ -225,9 +225,24 @@ describe('a key that two processes register', () => {
     await time.settle(Promise.all(runs), 30_000);
   });
 
+  it('keeps the newer value while the older process stalls', async () => {
+    for (const stallMs of [500, 1_100, 2_000]) {
+      const { time, older, newer, historyOf } = await start();
+      await time.settle(current(older, 'key', 'old'));
+      await time.advance(400);
+      await time.settle(current(newer, 'key', 'new'));
+      await time.advance(5_500);
+      older.host.pause();
+      await time.advance(stallMs);
+      older.host.resume();
+      await time.advance(10_000);
+      assert.deepEqual(historyOf('key'), ['old', 'new']);
+    }
+  });
+
   for (const victim of [1, 2]) {
     it(`loses the value of crashed process ${victim} of three that shared it during an outage`, async () => {
-      for (let seed = 1; seed <= 2; seed++) {
+      for (let seed = 1; seed <= 4; seed++) {
         const cluster = await SimulatedCluster.start({ nodes: 3, seed });
         const { network, time } = cluster;
         const hosts = [0, 1, 2].map(() => new SimulatedHost(time));
@@ -239,9 +254,10 @@ describe('a key that two processes register', () => {
         await time.advance(8_000);
         for (const node of cluster.names) network.isolate(node);
         await time.advance(5_000);
+        if (seed > 2) hosts[victim]?.kill();
         network.heal();
         await time.advance(12_000);
-        hosts[victim]?.kill();
+        if (seed <= 2) hosts[victim]?.kill();
         await time.advance(30_000);
         const reader = await time.settle(connectClient(cluster));
         for (let reads = 0; reads < 8; reads++) {
