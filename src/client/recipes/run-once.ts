@@ -7,7 +7,7 @@ export interface RunOnceOptions {
   readonly ttlMs?: number | undefined;
   /**
    * Aborting cancels the wait, which rejects with CANCELLED, and has no effect once the job has started.
-   * With `mayHaveApplied`, other callers may skip the job until the client has deleted its record.
+   * With `mayHaveApplied`, the client tries to delete the job's record, but other callers may skip the job.
    */
   readonly signal?: AbortSignal | undefined;
 }

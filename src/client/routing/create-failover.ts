@@ -40,7 +40,7 @@ function create<Result>(
   { calls, openWork }: { readonly calls: Calls; readonly openWork: OpenWork },
   put: OutgoingRequest,
   timeoutMs: number,
-  signal: AbortSignal | undefined,
+  firstSignal: AbortSignal | undefined,
   take: (response: CallResponse) => Result,
 ): Promise<Result> {
   const deadlineMs = calls.clock.monotonicMs() + timeoutMs;
@@ -62,13 +62,14 @@ function create<Result>(
       if (!failure?.mayHaveApplied) failure = QuorateError.from(thrown);
       if (--open === 0) reject(failure);
     };
-    const send = (leftMs: number): void => {
+    const send = (leftMs: number, signal?: AbortSignal): void => {
       let isRepeated = false;
       open++;
       const call = calls.make(put, leftMs, signal, onOutcome, {
         onStuck: () => {
           if (isRepeated || reported !== undefined) return;
           isRepeated = true;
+          // The first put cannot be withdrawn. Without an outcome, its late key would never be deleted.
           send(deadlineMs - calls.clock.monotonicMs());
         },
         onLateResponse: (response) => {
@@ -78,6 +79,6 @@ function create<Result>(
       });
       void openWork.add(call.catch(onError));
     };
-    send(timeoutMs);
+    send(timeoutMs, firstSignal);
   });
 }

@@ -37,4 +37,20 @@ describe('a create that has failed over to a second node', () => {
       assert.equal(await outcome, uncertain);
     }
   });
+
+  it('is sent even if the caller has aborted, because the first copy may still arrive', () => {
+    const copies: { signal: AbortSignal | undefined; recovery: WriteRecovery | undefined }[] = [];
+    const make: Calls['make'] = (_put, _timeoutMs, signal, _take, recovery) =>
+      new Promise(() => copies.push({ signal, recovery }));
+    const calls = { clock: new SimulatedHost(new SimulatedTime()), make } as unknown as Calls;
+    const put = outgoingRequest('put', 'a', undefined, 'QUORUM', {}, { version: undefined });
+    const controller = new AbortController();
+    void withCreateFailover(calls, new OpenWork()).make(put, 2_000, controller.signal, String);
+    controller.abort();
+    copies[0]?.recovery?.onStuck();
+    assert.deepEqual(
+      copies.map(({ signal }) => signal),
+      [controller.signal, undefined],
+    );
+  });
 });
