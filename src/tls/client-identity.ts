@@ -17,6 +17,8 @@ const clock = new SystemClock();
  */
 export function loadClientIdentity(files: IdentityFiles<PemSource>): TlsIdentity {
   const sources = [files.certificate, files.tlsKey, files.tlsCa];
+  // Bytes cannot become unusable, so no key outlives its client for their sake.
+  if (!sources.some((each) => typeof each === 'string')) return readIdentity(files);
   const id = JSON.stringify(
     sources.map((each) => (typeof each === 'object' ? [hash('sha256', each)] : each)),
   );

@@ -1,7 +1,9 @@
 import { Execution } from '../../base/execution.ts';
 import { keyBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { checkOptions, signalOptions } from '../keys/checked-arguments.ts';
 import type { AnyValue } from '../keys/codec.ts';
+import type { CallOptions } from '../keys/key-view.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { keyvLayout } from './keyv-namespaces.ts';
 
@@ -18,14 +20,16 @@ export async function migrateKeyvKeys(
   client: Pick<QuorateClient, 'get' | 'getEntry' | 'put'>,
   keys: readonly string[],
   namespace?: string,
+  options: Pick<CallOptions, 'signal'> = {},
 ): Promise<number> {
   if (!Array.isArray(keys) || keys.some((key) => typeof key !== 'string'))
     throw QuorateError.invalid('keys', 'keys must be an array of strings');
   if (typeof (namespace ?? '') !== 'string')
     throw QuorateError.invalid('namespace', 'namespace must be a string');
   const { prefix, unprefixed, clearedKey } = keyvLayout(namespace);
-  const consistency = 'QUORUM';
-  if ((await client.get(clearedKey, { consistency })) !== undefined) {
+  const { signal } = checkOptions(options, signalOptions);
+  const call = { consistency: 'QUORUM', signal } as const;
+  if ((await client.get(clearedKey, call)) !== undefined) {
     const message = `migrateKeyvKeys() copied nothing, because a cache under ${JSON.stringify(prefix)} has been cleared: if the entries are still valid, delete the key ${JSON.stringify(clearedKey)} and run it again`;
     throw new QuorateError('CONFIGURATION', { mayHaveApplied: false }, message);
   }
@@ -36,9 +40,9 @@ export async function migrateKeyvKeys(
       // The adapter still reads these keys in place.
       if ((namespace && key.startsWith(prefix)) || Buffer.byteLength(target) > keyBytesMax)
         continue;
-      const { value, expireTimeMs } = await client.getEntry<AnyValue>(key, { consistency });
+      const { value, expireTimeMs } = await client.getEntry<AnyValue>(key, call);
       if (value === undefined) continue;
-      const copy = () => client.put(target, value, { ifAbsent: true, expireTimeMs, consistency });
+      const copy = () => client.put(target, value, { ifAbsent: true, expireTimeMs, ...call });
       if ((await execution.run(copy, ({ applied }) => applied)).applied) copied++;
     }
     return copied;
