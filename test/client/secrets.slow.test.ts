@@ -390,6 +390,8 @@ describe('a node', () => {
   it("leaks no credentials into its log or the client's traces", () => {
     assert.match(node.stderr, /refused/);
     assert.notEqual(traces.length, 0);
-    assertHidden([node.stdout, node.stderr, traces], ...valid, ...unknown, ...unsendable);
+    // The digits of a duration can match a part of a hexadecimal token.
+    const untimed = traces.map((event) => ({ ...Object(event), durationMs: undefined }));
+    assertHidden([node.stdout, node.stderr, untimed], ...valid, ...unknown, ...unsendable);
   });
 });
