@@ -106,12 +106,17 @@ export class RegistrationOverlap {
     this.#proofAtMs =
       this.#isPeerRenewing || isHandover ? Number.NaN : nowMs + ttlMs * proofFraction;
     if (isHandover) this.#endsAtMs = nowMs;
-    if (!isRenewal && !(isFirstWrite && ttlMs > 0)) return;
+    if (isRenewal || (isFirstWrite && ttlMs > 0)) this.#observePeer(entry, ownVersion, nowMs);
+  }
+
+  /** Extends the overlap, and decides whether this registration is the older one, which copies. */
+  #observePeer(entry: StoredEntry, ownVersion: string, nowMs: number): void {
     const mayBeLate = this.#peer === undefined || isDeepStrictEqual(entry.value, this.#copiedValue);
     this.#peer = { value: entry.value, ttlMs: ttlOf(entry) };
     // Roles last for the whole overlap. If both processes copied values, a manual write would stay.
-    if (nowMs >= this.#endsAtMs) this.#isOlder = !isFirstWrite;
-    this.#isOlder &&= hasOwnTtl && !isDeepStrictEqual(entry.value, this.#own.value);
+    if (nowMs >= this.#endsAtMs) this.#isOlder = ownVersion !== '';
+    this.#isOlder &&=
+      hasTtl(entry, this.#own.ttlMs) && !isDeepStrictEqual(entry.value, this.#own.value);
     // Two processes that both copied would keep the value of a crashed third one forever. Several foreign
     // writes reveal a third process, unless this renewal is merely late.
     const isSoleWrite = numberOf(entry.version) - numberOf(ownVersion) <= 1;
