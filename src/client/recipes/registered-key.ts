@@ -60,7 +60,7 @@ export class RegisteredKey {
       ifVersion = current.version;
       if (this.#isUnconfirmed(current)) continue;
       const isHandover = this.#overlap.isHandover(current);
-      this.#overlap.observe(current, this.#version);
+      this.#overlap.observe(current, false);
       if (!isHandover && this.#overlap.peer === undefined) return;
     }
   }
@@ -99,6 +99,7 @@ export class RegisteredKey {
         throw thrown;
       });
     if (outcome.applied) {
+      if (this.#version !== '') this.#overlap.observeRenewal(this.#version, outcome.version);
       this.#version = outcome.version;
       this.#unconfirmedValue = undefined;
       return outcome;
@@ -106,7 +107,7 @@ export class RegisteredKey {
     const { current } = outcome;
     // A create that fails over may find the key that its first copy has stored.
     if (ifVersion === '' && isDeepStrictEqual(current.value, value)) execution.noteEffect();
-    if (!this.#isUnconfirmed(current)) this.#overlap.observe(current, this.#version);
+    if (!this.#isUnconfirmed(current)) this.#overlap.observe(current, this.#version === '');
     return outcome;
   }
 

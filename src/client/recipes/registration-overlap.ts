@@ -9,6 +9,10 @@
  * Both processes keep renewing, which tells each that the other is alive and keeps the key present
  * if either crashes. The older process renews with the newer one's value. The first to close does
  * not delete the key, but hands it over: it stores the peer's value with a shorter TTL.
+ *
+ * At most one process may copy, or two would keep the value of a crashed third one forever. A process
+ * therefore becomes the older one only after it has renewed alone: silence during an outage proves
+ * nothing. It gives up that role if a third process keeps writing.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -30,6 +34,10 @@ const ttlTolerance = 0.15;
 const proofFraction = 0.4;
 /** How long closing may wait for that renewal. Fits in the grace period of a closing client. */
 const proofMsMax = 4_000;
+/** How many renewals must find no foreign write. The first after an outage may do so by chance. */
+const soleRenewalsMin = 2;
+/** The consecutive renewals that must find several foreign writes. A late renewal does so with one peer. */
+const crowdedRenewalsMin = 3;
 
 /** Decides what a registration writes, from the entries that its conditional writes find. */
 export class RegistrationOverlap {
@@ -42,11 +50,12 @@ export class RegistrationOverlap {
   #peer: RegistrationWrite | undefined;
   /** Whether the latest write of another process was the peer's renewal. */
   #isPeerRenewing = false;
-  /** When the overlap ends, unless the peer writes again. */
+  /** When the peer counts as gone, unless it writes again. */
   #endsAtMs = Number.NEGATIVE_INFINITY;
   #isOlder = false;
-  /** The value that the previous renewal copied, if it found only one foreign write. */
-  #copiedValue: unknown;
+  #soleRenewals = soleRenewalsMin;
+  #crowdedRenewals = 0;
+  #renewedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, own: RegistrationWrite) {
     this.#clock = clock;
@@ -90,10 +99,9 @@ export class RegistrationOverlap {
   /**
    * Records an entry that another process has written.
    *
-   * @param ownVersion the version of this registration's latest write; empty if the entry precedes it.
+   * @param isFirstWrite whether the entry precedes this registration.
    */
-  observe(entry: StoredEntry, ownVersion: string): void {
-    const isFirstWrite = ownVersion === '';
+  observe(entry: StoredEntry, isFirstWrite: boolean): void {
     const nowMs = this.#clock.monotonicMs();
     const isHandover = !isFirstWrite && this.isHandover(entry);
     const hasOwnTtl = hasTtl(entry, this.#own.ttlMs);
@@ -105,24 +113,29 @@ export class RegistrationOverlap {
     this.#foreign = isHandover ? undefined : entry;
     this.#proofAtMs =
       this.#isPeerRenewing || isHandover ? Number.NaN : nowMs + ttlMs * proofFraction;
-    if (isHandover) this.#endsAtMs = nowMs;
-    if (isRenewal || (isFirstWrite && ttlMs > 0)) this.#observePeer(entry, ownVersion, nowMs);
-  }
-
-  /** Extends the overlap, and decides whether this registration is the older one, which copies. */
-  #observePeer(entry: StoredEntry, ownVersion: string, nowMs: number): void {
-    const mayBeLate = this.#peer === undefined || isDeepStrictEqual(entry.value, this.#copiedValue);
+    if (isHandover) [this.#endsAtMs, this.#soleRenewals] = [nowMs, soleRenewalsMin];
+    if (!isRenewal && !(isFirstWrite && ttlMs > 0)) return;
     this.#peer = { value: entry.value, ttlMs: ttlOf(entry) };
     // Roles last for the whole overlap. If both processes copied values, a manual write would stay.
-    if (nowMs >= this.#endsAtMs) this.#isOlder = ownVersion !== '';
-    this.#isOlder &&=
-      hasTtl(entry, this.#own.ttlMs) && !isDeepStrictEqual(entry.value, this.#own.value);
-    // Two processes that both copied would keep the value of a crashed third one forever. Several foreign
-    // writes reveal a third process, unless this renewal is merely late.
-    const isSoleWrite = numberOf(entry.version) - numberOf(ownVersion) <= 1;
-    this.#isOlder &&= isSoleWrite || mayBeLate;
-    this.#copiedValue = this.#isOlder && isSoleWrite ? entry.value : undefined;
+    if (this.#wasAlone(nowMs)) this.#isOlder = !isFirstWrite;
+    this.#soleRenewals = 0;
+    this.#isOlder &&= hasOwnTtl && !isDeepStrictEqual(entry.value, this.#own.value);
     this.#endsAtMs = nowMs + this.#graceMs(this.#peer);
+  }
+
+  /** Records a write of this registration that has followed its write of `previousVersion`. */
+  observeRenewal(previousVersion: string, version: string): void {
+    const nowMs = this.#clock.monotonicMs();
+    const foreignWrites = numberOf(version) - numberOf(previousVersion) - 1;
+    const isOnTime = nowMs - this.#renewedAtMs < this.#graceMs(this.#own);
+    this.#renewedAtMs = nowMs;
+    if (foreignWrites === 0) this.#soleRenewals++;
+    this.#crowdedRenewals = foreignWrites > 1 && isOnTime ? this.#crowdedRenewals + 1 : 0;
+    if (this.#crowdedRenewals >= crowdedRenewalsMin) this.#isOlder = false;
+  }
+
+  #wasAlone(nowMs: number): boolean {
+    return nowMs >= this.#endsAtMs && this.#soleRenewals >= soleRenewalsMin;
   }
 
   /** Bounded, because repeated manual writes with a long TTL may have been mistaken for a peer. */
@@ -138,8 +151,9 @@ function ttlOf({ value, version, writeTimeMs, expireTimeMs }: StoredEntry): numb
   return value === undefined || isManual ? Number.NaN : Number(expireTimeMs) - Number(writeTimeMs);
 }
 
+/** Each conditional write of a key has the next number in its version. */
 function numberOf(version: string): number {
-  return parseVersion(version)?.number ?? 0;
+  return parseVersion(version)?.number ?? Number.NaN;
 }
 
 /** Whether an entry has the TTL of an earlier one, and follows it no sooner than a renewal would. */

@@ -225,18 +225,24 @@ describe('a key that two processes register', () => {
     await time.settle(Promise.all(runs), 30_000);
   });
 
-  it('keeps the newer value while the older process stalls', async () => {
+  it('keeps the newer value while the older process stalls, also in a second reload', async () => {
     for (const stallMs of [500, 1_100, 2_000]) {
       const { time, older, newer, historyOf } = await start();
-      await time.settle(current(older, 'key', 'old'));
+      const first = await time.settle(current(newer, 'key', 'first'));
       await time.advance(400);
+      await time.settle(current(older, 'key', 'old'));
+      await time.advance(2_000);
+      await time.settle(first.close());
+      await time.advance(5_000);
       await time.settle(current(newer, 'key', 'new'));
-      await time.advance(5_500);
-      older.host.pause();
-      await time.advance(stallMs);
-      older.host.resume();
+      for (let stalls = 0; stalls < 4; stalls++) {
+        older.host.pause();
+        await time.advance(stallMs);
+        older.host.resume();
+        await time.advance(100);
+      }
       await time.advance(10_000);
-      assert.deepEqual(historyOf('key'), ['old', 'new']);
+      assert.deepEqual(historyOf('key'), ['first', 'old', 'new']);
     }
   });
 
