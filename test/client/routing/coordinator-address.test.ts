@@ -76,4 +76,4 @@ describe('a coordinator with two addresses', () => {
 });
 
 it('names a coordinator that the cluster does not have', () =>
-  assert.rejects(connect('typo'), /names typo, which is not a node of this cluster/));
+  assert.rejects(connect('typo'), /no node that has responded is the coordinator typo/));
