@@ -133,7 +133,7 @@ async function writeCopy(
     // An interrupted run may have left a copy.
     rmSync(to, { force: true });
     const rowBytes = rowBytesOf(source);
-    requireSpace(dirname(to), rowBytes);
+    requireSpace(dirname(to), rowBytes, 0);
     // LMDB can crash the process if it cannot create its files, so test the directory first.
     writeFileSync(to, Buffer.alloc(emptyDatabaseBytesMax));
     rmSync(to);
@@ -141,7 +141,7 @@ async function writeCopy(
     try {
       // Rows can take twice their size in pages, so the space for the remaining ones is checked again.
       copyRows(source, copy, (rowsCopied, rowsTotal, bytesCopied) => {
-        requireSpace(dirname(to), rowBytes - bytesCopied);
+        if (rowsCopied < rowsTotal) requireSpace(dirname(to), rowBytes, bytesCopied);
         onProgress(rowsCopied, rowsTotal);
       });
     } finally {
@@ -156,8 +156,9 @@ async function writeCopy(
   }
 }
 
-function requireSpace(folder: string, bytesLeft: number): void {
-  const shortage = spaceShortage(systemFileAccess.space(folder), bytesLeft);
+/** Compaction is the way out of a full disk, so a small copy need leave only its own size free. */
+function requireSpace(folder: string, bytes: number, bytesCopied: number): void {
+  const shortage = spaceShortage(systemFileAccess.space(folder), bytes - bytesCopied, bytes);
   if (shortage !== undefined) throw new Error(`the data left to copy to ${folder} ${shortage}`);
 }
 

@@ -28,16 +28,17 @@ it('stops a compaction that outgrows its estimate before it takes the disk reser
   let roomBytes = 0;
   context.mock.method(systemFileAccess, 'space', () => {
     const copyBytes = copies().reduce((sum, name) => sum + statSync(join(path, name)).size, 0);
-    const freeBytes = 96 * mebibyte + roomBytes - copyBytes;
+    const freeBytes = roomBytes - copyBytes;
     return { sizeBytes: 1_024 * mebibyte, freeBytes, blockBytes: 4_096 };
   });
   const compact = (roomMebibytes: number) => {
     roomBytes = roomMebibytes * mebibyte;
     return compactDirectory(components, path, { onProgress: () => undefined });
   };
-  for (const roomMebibytes of [7, 8.2]) {
+  for (const roomMebibytes of [15, 17]) {
     await assert.rejects(compact(roomMebibytes), /including the disk reserve.*No data was lost/);
     assert.deepEqual(copies(), []);
   }
+  // This is less than the reserve of such a disk.
   assert.ok((await compact(40)).bytesAfter > 8 * mebibyte);
 });
