@@ -85,7 +85,11 @@ async function exportToFile(args: FileArgs, session: Session): Promise<void> {
   const attempt = async (client: NodeClient, onKeys: () => void): Promise<void> => {
     const resume = args.resume || (resumable?.lines ?? 0) > 0;
     const clusterId = resume ? (await client.describeCluster()).clusterId : undefined;
-    const output = await ExportFile.open(file, resume, { clusterId, mayDiscard: discardPartial });
+    const output = await ExportFile.open(file, resume, {
+      clusterId,
+      mayDiscard: discardPartial,
+      wasCopy: resumable?.isCopy,
+    });
     try {
       const batches = live ? client.exportEntries(output.lastKey) : readInstant(client, session);
       await exportTo(output, batches, await countKeys(client), () => {
