@@ -49,7 +49,7 @@ interface Header {
  */
 export function replicaRows(file: string, path: string): readonly ReplicaRow[] {
   const rows: ReplicaRow[] = [];
-  const titles: ReplicaRow[] = [];
+  const aboveHeader: ReplicaRow[] = [];
   let header: Header | undefined;
   for (const [index, full] of file.split('\n').entries()) {
     const source = { path, line: index + 1 };
@@ -57,10 +57,10 @@ export function replicaRows(file: string, path: string): readonly ReplicaRow[] {
     if (cellsOf(line.trim()).length === 0 || /^\s*sep=.?\s*$/.test(line)) continue;
     const found = header && rows.length > 0 ? undefined : parseHeader(line, source);
     if (found === undefined) rows.push(readRow(line, source, header, rows.length));
-    else titles.push(...rows.splice(0));
+    else aboveHeader.push(...rows.splice(0));
     header = found ?? header;
   }
-  rejectTitle(titles.find((title) => mayBeNode(title, rows)) ?? findTitle(rows, header));
+  rejectTitle(aboveHeader.find((row) => mayBeNode(row, rows)) ?? findTitle(rows, header));
   return rows;
 }
 
@@ -68,7 +68,8 @@ function mayBeNode({ cells }: ReplicaRow, nodes: readonly ReplicaRow[]): boolean
   const words = cells.flatMap((cell) => cell.split(/\s+/));
   const hasPort = words.length > 2 && words.some((word) => Number.parseInt(word, 10) >= lowPortEnd);
   const mayHaveYear =
-    !isHost(cells[1]) && !nodes.some((node) => yearPattern.test(node.cells[2] ?? ''));
+    !isHost(cells[1]) &&
+    !nodes.some((node) => node.cells[1] === cells[1] || /^2\d{3}$/.test(node.cells[2] ?? ''));
   const mayBePort = (cell: string) =>
     /^\d+$/.test(cell) && !(mayHaveYear && yearPattern.test(cell));
   return hasPort || cells.slice(2).some(mayBePort) || cells.some((cell) => ipv4.test(cell));
