@@ -17,7 +17,7 @@ const clock = new SystemClock();
  */
 export function loadClientIdentity(files: IdentityFiles<PemSource>): TlsIdentity {
   const sources = [files.certificate, files.tlsKey, files.tlsCa];
-  // Bytes cannot become unusable, so no key outlives its client for their sake.
+  // Bytes never change, so they need no fallback. The cache would keep the private key after the client closes.
   if (!sources.some((each) => typeof each === 'string')) return readIdentity(files);
   const id = JSON.stringify(
     sources.map((each) => (typeof each === 'object' ? [hash('sha256', each)] : each)),
