@@ -63,9 +63,9 @@ export function ActivityChart({ title, unit = '', points: seconds, series, forma
   }, [library]);
   useEffect(() => plot.current?.setData(columnsOf(points, series)), [library, points]);
   const shown = points[cursor ?? points.length - 1];
-  const isIdle = points.every(
-    (point) => point.reads !== undefined && series.every(([, pick]) => !pick(point)),
-  );
+  const isIdle =
+    (points.length === 0 || points.at(-1)?.reads !== undefined) &&
+    series.every(([, pick]) => points.every((point) => !pick(point)));
   return (
     <section class="card chart">
       <h2>

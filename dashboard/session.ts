@@ -32,7 +32,7 @@ export function fetchFromNode(
   return fetch(path, { ...init, headers: { ...init.headers, ...own } });
 }
 
-/** False without users, and if a certificate or a proxy identifies the user. */
+/** Whether the user has signed in with the form, and not by a certificate, a proxy or the browser's dialog. */
 export const hasCredentials = (): boolean => storedAuthorization() !== undefined;
 
 export function storeCredentials(user: string, token: string): void {

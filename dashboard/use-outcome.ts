@@ -64,11 +64,13 @@ export function useOutcome(conditions: string, onFound: (found: FoundKey | undef
     return next;
   };
 
+  const shownConditions = useRef(conditions);
   const update = async ({ request }: Outcome) => {
     const number = ++order.sent;
     const result = await readKey(request);
     if (number <= order.shown) return;
     order.shown = number;
+    if (!isError(result) || isDenied(result)) shownConditions.current = conditions;
     setOutcomes((last) =>
       last.outcome?.request.key === request.key
         ? { outcome: updated(last.outcome, result), accepted: stillAccepted(last, request, result) }
@@ -76,17 +78,17 @@ export function useOutcome(conditions: string, onFound: (found: FoundKey | undef
     );
   };
   const change = useLatestChange(outcome?.request.key, conditions);
-  const shownConditions = useRef(conditions);
+  const needsUpdate = (shown: Outcome) =>
+    isOutdated(shown, change) || shownConditions.current !== conditions;
   useEffect(() => {
     if (outcome === undefined || pending !== undefined) return;
-    if (isOutdated(outcome, change) || shownConditions.current !== conditions) void update(outcome);
-    shownConditions.current = conditions;
+    if (needsUpdate(outcome)) void update(outcome);
   }, [change, conditions, pending]);
   // An update can fail, so each poll repeats it while the outcome is still out of date.
   const retry = useRef<() => Promise<void>>(null);
   retry.current = async () => {
     if (outcome === undefined || pending !== undefined || isDenied(outcome.result)) return;
-    if (isOutdated(outcome, change)) await update(outcome);
+    if (needsUpdate(outcome)) await update(outcome);
   };
   usePoll(async () => retry.current?.(), []);
   return { outcome, accepted, pending, call };

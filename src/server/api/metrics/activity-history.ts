@@ -80,7 +80,7 @@ export class ActivityHistory {
     this.#recent = [...this.#recent.filter(isRecent), ...(hadCalls ? [own] : [])];
     const reports = this.#engine.exchangeActivity(this.#recent);
     for (const { node, recent } of reports) this.#mergeReport(node, recent, second);
-    const isIsolated = reports.length > 1 && reports.filter(({ isLive }) => isLive).length === 1;
+    const isIsolated = reports.length > 0 && !reports.some(({ isLive }) => isLive);
     this.#finalize(second - 1, isIsolated);
   }
 

@@ -35,7 +35,7 @@ export interface EngineHealth {
 
 export interface PeerActivity {
   readonly node: string;
-  /** Always true for this node. */
+  /** Whether this node reaches the peer. */
   readonly isLive: boolean;
   readonly recent: readonly Activity[];
 }
