@@ -69,7 +69,7 @@ function create<Result>(
         onStuck: () => {
           if (isRepeated || reported !== undefined) return;
           isRepeated = true;
-          // The first put cannot be withdrawn. Without an outcome, its late key would never be deleted.
+          // The copy has no signal: without its outcome, the key of a late first put would never be deleted.
           send(deadlineMs - calls.clock.monotonicMs());
         },
         onLateResponse: (response) => {
