@@ -99,7 +99,7 @@ export class RegisteredKey {
         throw thrown;
       });
     if (outcome.applied) {
-      if (this.#version !== '') this.#overlap.observeRenewal(this.#version, outcome.version);
+      this.#overlap.observeOwn(this.#version, outcome.version);
       this.#version = outcome.version;
       this.#unconfirmedValue = undefined;
       return outcome;

@@ -10,9 +10,8 @@
  * if either crashes. The older process renews with the newer one's value. The first to close does
  * not delete the key, but hands it over: it stores the peer's value with a shorter TTL.
  *
- * At most one process may copy, or two would keep the value of a crashed third one forever. A process
- * therefore becomes the older one only after it has renewed alone: silence during an outage proves
- * nothing. It gives up that role if a third process keeps writing.
+ * After an outage, two of three processes can both take the older role, and would then copy the value of
+ * a crashed third one from each other forever. No process copies while it sees a third one writing.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -34,10 +33,8 @@ const ttlTolerance = 0.15;
 const proofFraction = 0.4;
 /** How long closing may wait for that renewal. Fits in the grace period of a closing client. */
 const proofMsMax = 4_000;
-/** How many renewals must find no foreign write. The first after an outage may do so by chance. */
-const soleRenewalsMin = 2;
-/** The consecutive renewals that must find several foreign writes. A late renewal does so with one peer. */
-const crowdedRenewalsMin = 3;
+/** How many renewals in a row must find several foreign writes. One may do so with a single peer. */
+const crowdedRenewalsMin = 2;
 
 /** Decides what a registration writes, from the entries that its conditional writes find. */
 export class RegistrationOverlap {
@@ -50,12 +47,12 @@ export class RegistrationOverlap {
   #peer: RegistrationWrite | undefined;
   /** Whether the latest write of another process was the peer's renewal. */
   #isPeerRenewing = false;
-  /** When the peer counts as gone, unless it writes again. */
+  /** When the overlap ends, unless the peer writes again. */
   #endsAtMs = Number.NEGATIVE_INFINITY;
   #isOlder = false;
-  #soleRenewals = soleRenewalsMin;
+  /** The consecutive timely renewals that have found several foreign writes. */
   #crowdedRenewals = 0;
-  #renewedAtMs = Number.NEGATIVE_INFINITY;
+  #writtenAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, own: RegistrationWrite) {
     this.#clock = clock;
@@ -72,7 +69,8 @@ export class RegistrationOverlap {
   /** The write that renews the key. */
   get renewal(): RegistrationWrite {
     const { peer } = this;
-    return peer !== undefined && this.#isOlder ? { ...this.#own, value: peer.value } : this.#own;
+    const copies = this.#isOlder && this.#crowdedRenewals < crowdedRenewalsMin;
+    return peer !== undefined && copies ? { ...this.#own, value: peer.value } : this.#own;
   }
 
   /** The write that leaves the key to the peer; `undefined` if there is no peer. */
@@ -113,29 +111,24 @@ export class RegistrationOverlap {
     this.#foreign = isHandover ? undefined : entry;
     this.#proofAtMs =
       this.#isPeerRenewing || isHandover ? Number.NaN : nowMs + ttlMs * proofFraction;
-    if (isHandover) [this.#endsAtMs, this.#soleRenewals] = [nowMs, soleRenewalsMin];
+    if (isHandover) this.#endsAtMs = nowMs;
     if (!isRenewal && !(isFirstWrite && ttlMs > 0)) return;
     this.#peer = { value: entry.value, ttlMs: ttlOf(entry) };
     // Roles last for the whole overlap. If both processes copied values, a manual write would stay.
-    if (this.#wasAlone(nowMs)) this.#isOlder = !isFirstWrite;
-    this.#soleRenewals = 0;
+    if (nowMs >= this.#endsAtMs) this.#isOlder = !isFirstWrite;
     this.#isOlder &&= hasOwnTtl && !isDeepStrictEqual(entry.value, this.#own.value);
     this.#endsAtMs = nowMs + this.#graceMs(this.#peer);
   }
 
-  /** Records a write of this registration that has followed its write of `previousVersion`. */
-  observeRenewal(previousVersion: string, version: string): void {
+  /** Records a write of this registration. `previousVersion` is empty for the first. */
+  observeOwn(previousVersion: string, version: string): void {
     const nowMs = this.#clock.monotonicMs();
+    const isTimely = nowMs - this.#writtenAtMs < this.#graceMs(this.#own);
+    this.#writtenAtMs = nowMs;
+    // The writes during a stall or an outage say nothing about the number of processes.
+    if (!isTimely) return;
     const foreignWrites = numberOf(version) - numberOf(previousVersion) - 1;
-    const isOnTime = nowMs - this.#renewedAtMs < this.#graceMs(this.#own);
-    this.#renewedAtMs = nowMs;
-    if (foreignWrites === 0) this.#soleRenewals++;
-    this.#crowdedRenewals = foreignWrites > 1 && isOnTime ? this.#crowdedRenewals + 1 : 0;
-    if (this.#crowdedRenewals >= crowdedRenewalsMin) this.#isOlder = false;
-  }
-
-  #wasAlone(nowMs: number): boolean {
-    return nowMs >= this.#endsAtMs && this.#soleRenewals >= soleRenewalsMin;
+    this.#crowdedRenewals = foreignWrites > 1 ? this.#crowdedRenewals + 1 : 0;
   }
 
   /** Bounded, because repeated manual writes with a long TTL may have been mistaken for a peer. */

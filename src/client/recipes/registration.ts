@@ -29,7 +29,7 @@ export interface RegisterOptions {
  * Two processes with the same `ttlMs` may share a key during a reload, and the newer value wins. If the
  * newer process ends, the older value returns within `ttlMs`. Readers may see a short gap or the older
  * value if reloads follow each other within one TTL, or if the newer process exits soon after it starts.
- * With three or more processes, the key can alternate between the values of those that are running.
+ * With three or more processes, the key can alternate between their values.
  */
 export interface Registration extends AsyncDisposable {
   /** Why the latest renewal failed, or CANCELLED once closed; otherwise `undefined`. */
