@@ -11,7 +11,7 @@ interface Reading {
   /** Whether the ports are numbers, and the host is not. */
   readonly isValid: boolean;
   readonly isAligned: boolean;
-  /** Whether the peer port has four or five digits, of which one may be mistyped. */
+  /** Whether the peer port starts like a number, or differs from one in a single character. */
   readonly resemblesPort: boolean;
 }
 
@@ -57,7 +57,7 @@ function readingsOf(header: string, row: string): readonly Reading[] {
       zone: cells[zoneColumn] || undefined,
       isValid,
       isAligned: fits(header, row, blank),
-      resemblesPort: /^(?=.{4,5}$)\d*.\d*$/.test(cells[peerColumn] ?? ''),
+      resemblesPort: /^\d\d|^(?=.{4,5}$)\d*.\d*$/.test(cells[peerColumn] ?? ''),
     };
   });
 }

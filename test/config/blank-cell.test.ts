@@ -39,6 +39,7 @@ describe('a blank cell in a replicas file', () => {
     [zoneLast, 'a h 9090 2'],
     [zoneLast, 'a h 9090 19O90'],
     [zoneLast, 'a h 9090 9O90'],
+    [zoneLast, 'a h 9090 90OO'],
     [zoneLast, 'a     h     9090  19O90'],
     [tabbed(zoneFirst), 'a\th\t9090\t\t70'],
     [tabbed(zoneFirst), 'a\th\t9090\t\t1'],
