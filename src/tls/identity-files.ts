@@ -41,7 +41,7 @@ export function readIdentity(files: IdentityFiles<PemSource>): TlsIdentity {
 /** Whether a text is key material and not a path: PEM, PEM in base64, or the body of a PEM block. */
 export function isKeyMaterial(text: string): boolean {
   // A body starts with the tag of a DER sequence and, unlike a file name, has no dot.
-  return /-----BEGIN|LS0tLS1CRUdJT|(^|\n)\s*M[A-Za-z\d+/]{60}[^.]*$/.test(text);
+  return /-----BEGIN|PRIVATE KEY--|LS0tLS1CRUdJT|(^|\n)\s*M[A-Za-z\d+/]{60}[^.]*$/.test(text);
 }
 
 /** How messages refer to a source. They never show its contents, which may include a private key. */

@@ -9,6 +9,7 @@ it('tells the body of a private key from a path that starts like one', () => {
   for (const separator of ['\n', '\r\n', ' ', '\\n', ''])
     assert.equal(isKeyMaterial(lines.join(separator)), true);
   assert.equal(isKeyMaterial(['--BEGIN PRIVATE KEY--', ...lines].join('\n')), true);
+  assert.equal(isKeyMaterial(['--BEGIN PRIVATE KEY--', ...lines].join(' ')), true);
   const path = 'MyCompany/Projects/Infrastructure/Production/quorate/certificates/authority.crt';
   assert.equal(isKeyMaterial(path), false);
 });
