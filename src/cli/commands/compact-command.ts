@@ -20,7 +20,7 @@ export const compactCommand = defineCommand({
   },
   examples: [['$0 compact /var/lib/quorate/replica0', 'shrink the data file of a stopped node']],
   notes:
-    'Compact one node at a time: stop it, run this command, start it, then run `quorate status --wait`. The copy needs as much space as the live data. If the command is interrupted, run it again before you clear --temp-dir.',
+    'Compact one node at a time: stop it, run this command, start it, then run `quorate status --wait`. The copy needs as much space as the live data, plus a reserve of the same size but at most 96 MiB. If the command is interrupted, run it again before you clear --temp-dir.',
   writes: () => true,
   run: async ({ directory, tempDir, output }, session) => {
     const { compactDirectory } = await import('../../server/storage/directory/compaction.ts');

@@ -12,7 +12,7 @@ import { temporaryFolder } from '../../../support/processes.ts';
 const components = { clock: new SystemClock(), random: new SystemRandom() };
 const mebibyte = 1024 * 1024;
 
-it('stops a compaction that outgrows its estimate before it takes the disk reserve', async (context) => {
+it('stops a compaction that outgrows its estimate before it fills the disk', async (context) => {
   const { path, remove } = temporaryFolder();
   context.after(remove);
   const owner = { clusterName: 'quorate', node: 'replica0', rebuild: false };
