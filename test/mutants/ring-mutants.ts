@@ -17,6 +17,18 @@ export const ringScenarioMutants: readonly ScenarioMutant[] = [
     ],
   },
   {
+    name: 'lifts the flush barrier of a full disk while a transaction is running',
+    edits: [
+      {
+        file: 'src/server/replica/replica.js',
+        find: 'this.#context.diskQueue.running',
+        replace: 'undefined',
+      },
+    ],
+    test: ['test/scenarios/membership/ring-changes.slow.test.js', 'token moved, on full disks'],
+    isRare: true,
+  },
+  {
     name: 'serves requests planned before the token moved',
     edits: [
       {

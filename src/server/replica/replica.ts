@@ -181,7 +181,8 @@ export class Replica {
   #raiseFlushBarrier(): void {
     const barrier = this.#context.gcThresholds
       .flushBarrier()
-      .catch(() => undefined)
+      // A full disk refuses the barrier at once, although a transaction that has begun may still succeed.
+      .catch(() => this.#context.diskQueue.running)
       .then(() => {
         if (this.#flushBarrier === barrier) this.#flushBarrier = undefined;
       });

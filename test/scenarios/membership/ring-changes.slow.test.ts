@@ -10,6 +10,8 @@ import {
   isRollback,
   resumeChange,
 } from '../../../src/server/ring/ring-change.ts';
+import { GroupCommit } from '../../../src/server/storage/tables/group-commit.ts';
+import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
 import { checkpointMs } from '../../support/disk/simulated-disk.ts';
 import {
   SimulatedCluster,
@@ -291,23 +293,33 @@ describe('a ring change', () => {
     assert.equal(cluster.held('replica3', 8), 'value of 8');
   });
 
-  it('streams writes that were not yet flushed when the token moved', async () => {
-    const cluster = await filled(1, { mode: 'NONE' });
-    const { time } = cluster;
-    const disks = cluster.replicasOf(Uint8Array.of(8)).map((node) => cluster.disk(node).fileSystem);
-    // The ring has a file of its own, so the change overtakes the write.
-    for (const disk of disks) disk.stall('tables');
-    const write = cluster.startWrite('replica3', 8, textValue('unflushed'), 'QUORUM', 5_000);
-    await time.advance(50);
-    await begin(cluster);
-    await time.advance(2_000);
-    assert.ok(cluster.ring.jointTokens.has(8), 'the new replicas wait for the flush');
-    for (const disk of disks) disk.resume();
-    await time.settle(write);
-    await time.until(() => !cluster.ring.jointTokens.has(8), 10_000, 10);
-    for (const node of cluster.replicasOf(Uint8Array.of(8)))
-      assert.equal(cluster.held(node, 8), 'unflushed');
-  });
+  for (const isFull of [false, true]) {
+    it(`streams writes that were not yet flushed when the token moved${isFull ? ', on full disks' : ''}`, async ({
+      mock,
+    }) => {
+      const cluster = await filled(1, { mode: 'NONE' });
+      const { time } = cluster;
+      const disks = cluster
+        .replicasOf(Uint8Array.of(8))
+        .map((node) => cluster.disk(node).fileSystem);
+      // The ring has a file of its own, so the change overtakes the write.
+      for (const disk of disks) disk.stall('tables');
+      const writes = mock.method(GroupCommit.prototype, 'write').mock;
+      const write = cluster.startWrite('replica3', 8, textValue('unflushed'), 'QUORUM', 5_000);
+      await time.advance(50);
+      // As when a checkpoint runs out of space while the journal is being flushed.
+      for (const { this: commits } of isFull ? writes.calls : [])
+        (commits as GroupCommit).fail(new StorageError('NO_SPACE'));
+      await begin(cluster);
+      await time.advance(2_000);
+      assert.ok(cluster.ring.jointTokens.has(8), 'the new replicas wait for the flush');
+      for (const disk of disks) disk.resume();
+      await time.settle(write);
+      await time.until(() => !cluster.ring.jointTokens.has(8), 10_000, 10);
+      for (const node of cluster.replicasOf(Uint8Array.of(8)))
+        assert.equal(cluster.held(node, 8), 'unflushed');
+    });
+  }
 });
 
 describe('a permanently lost old replica', () => {

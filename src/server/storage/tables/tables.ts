@@ -87,6 +87,8 @@ export interface CommitQueue {
   readonly queuedBytes: number;
   /** Calls the listener whenever a transaction has succeeded or failed. */
   onCommit(listener: () => void): void;
+  /** Resolves when no transaction is running; `undefined` if none is. */
+  readonly running: Promise<void> | undefined;
 }
 
 export interface Entry {
