@@ -15,9 +15,9 @@ const names = [
   'growth',
   'hot-key',
   'latency',
-  'limits',
+
   'locks',
-  'scaling',
+
   'sessions',
   'transfer',
   'watch',

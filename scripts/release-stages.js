@@ -7,7 +7,7 @@
  * - `background`: runs in virtual time, so it gets only the CPU time that the other lanes leave.
  */
 const node = process.execPath;
-const check = (file) => [node, '--test-reporter=spec', `dist/test/${file}.js`];
+const check = (file) => [node, '--test-reporter=spec', `dist/test/release/${file}.js`];
 /** Runs the files that `releaseStageOf` assigns to the stage. */
 const tests = (name) => ({
   name,
@@ -56,7 +56,7 @@ export const stages = [
       'etcd',
       'docker-compose',
     ],
-    command: () => [node, 'dist/test/deploy/main.js'],
+    command: () => [node, 'dist/test/release/deploy/main.js'],
   },
   {
     name: 'examples',

@@ -3,4 +3,4 @@ import { prepare } from './prepare.js';
 import { fail } from './process.js';
 
 if (!(await prepare())) fail('not started: the sources do not compile, see above.');
-await import('../dist/test/soak/main.js');
+await import('../dist/test/release/soak/main.js');

@@ -3,4 +3,4 @@ import { prepare } from './prepare.js';
 import { fail } from './process.js';
 
 if (!(await prepare())) fail('not started: the sources do not compile, see above.');
-await import('../dist/test/deploy/main.js');
+await import('../dist/test/release/deploy/main.js');

@@ -9,7 +9,7 @@ import { fail, readJson, root, runNpm } from './process.js';
 
 const hosts = ['express-rate-limit', 'express-session', 'keyv', 'node-cron', 'unstorage'];
 const tests = [
-  'dist/test/client/adapters/reference-stores.slow.test.js',
+  'dist/test/unit/client/adapters/reference-stores.slow.test.js',
   // node-cron has no store of its own to compare with.
   'dist/test/integration/client/node-cron.slow.test.js',
 ];

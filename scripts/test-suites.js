@@ -17,7 +17,7 @@ const isIntegration = (path) => path.startsWith('integration/');
 
 /** These run in virtual time, so they can wait for the CPU while real nodes are idle. */
 export const isSlowSimulation = (path) =>
-  !isFast(path) && /^(mutants|scenarios|simulation)\/(?!nemesis)/.test(path);
+  !isFast(path) && /^simulation\/(mutants|scenarios|simulator)\/(?!nemesis)/.test(path);
 
 /** A file named `NAME.exclusive.*` keeps two cores busy, so no other file runs beside it. */
 export const needsAllCores = (path) => path.includes('.exclusive.');
@@ -34,9 +34,10 @@ export const sharesProcess = (path) =>
 export function releaseStageOf(path) {
   if (path.startsWith('integration/faults/nemesis.')) return 'nemesis';
   if (isTimed(path)) return 'timing';
-  if (path.startsWith('upgrade/')) return 'upgrades';
+  if (path.startsWith('compatibility/upgrade/')) return 'upgrades';
   if (isFast(path)) return 'fast';
-  if (path.startsWith('mutants/')) return isSlowSimulation(path) ? 'mutants' : 'nemesis-mutants';
+  if (path.startsWith('simulation/mutants/'))
+    return isSlowSimulation(path) ? 'mutants' : 'nemesis-mutants';
   return isSlowSimulation(path) ? 'scenarios' : 'integration';
 }
 
@@ -47,14 +48,14 @@ export const suites = {
   unit: (path) => !isIntegration(path),
   integration: isIntegration,
   'release-check': () => true,
-  long: (path) => !isFast(path) || /^(simulation|upgrade)\//.test(path),
+  long: (path) => !isFast(path) || /^(simulation\/simulator|compatibility\/upgrade)\//.test(path),
 };
 
 /** Lists a suite's files, cheapest kind first. With filters, a path must contain one of them. */
 export function findTests(suite, filters) {
   if (!existsSync(testFolder)) return [];
   // Slow scenarios are short enough to fill the cores while the last simulation ends.
-  const slowCost = (path) => (path.startsWith('scenarios/') ? 3 : 2);
+  const slowCost = (path) => (path.startsWith('simulation/scenarios/') ? 3 : 2);
   const cost = (path) => (isFast(path) ? Number(isIntegration(path)) : slowCost(path));
   const parts = filters.map((filter) =>
     filter.replace(/^(\.\/)?(dist\/)?test\//, '').replace(/\.ts$/, '.js'),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Call } from '../checkers/history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 import { AcknowledgedWrites, type KeyState, omissionsIn } from './acknowledged-writes.ts';
 
 function put(version: string, changes: Partial<Call> = {}): Call {

@@ -1,5 +1,5 @@
 import { isLinearizable } from '../../src/model/consistency-level.ts';
-import type { Call } from '../checkers/history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 
 /** One version of a key. `text` is `undefined` for a tombstone. */
 export type KeyState = Pick<Call, 'version' | 'text'>;

@@ -8,7 +8,7 @@ import { entryFromFields, type Fields } from '../../src/cli/framework/entry-line
 import { exitCodes } from '../../src/cli/framework/exit-code.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
 import { keyFromWire, spellingToWire } from '../../src/wire/key-proto.ts';
-import type { Call } from '../checkers/history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 import { runCli } from '../support/processes.ts';
 import { serverFlags } from '../support/security/cluster-certificates.ts';
 import { AcknowledgedWrites, type KeyState, omissionsIn } from './acknowledged-writes.ts';

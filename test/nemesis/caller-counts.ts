@@ -1,5 +1,5 @@
 import { formatTable } from '../../src/cli/framework/table.ts';
-import type { Call } from '../checkers/history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 import { type Operation, operations } from './caller.ts';
 import type { TimedCall } from './load.ts';
 

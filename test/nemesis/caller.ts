@@ -1,6 +1,6 @@
 import type { QuorateError } from '../../src/base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
-import type { Call } from '../checkers/history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 
 /** A request from the load generator, independent of the client that sends it. */
 export interface Wish {

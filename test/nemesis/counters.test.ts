@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Call } from '../checkers/history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 import { CounterSeries, miscountedIncrementsIn } from './counters.ts';
 
 const common = { client: 'c', key: 'k', level: 'QUORUM', version: '' } as const;

@@ -4,9 +4,9 @@
  * uncertain increment that was lost would hide another that was applied twice.
  */
 import { isLinearizable } from '../../src/model/consistency-level.ts';
-import { describeCall } from '../checkers/call-lines.ts';
-import { callsByKey } from '../checkers/check-history.ts';
-import type { Call } from '../checkers/history.ts';
+import { describeCall } from '../simulation/checkers/call-lines.ts';
+import { callsByKey } from '../simulation/checkers/check-history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 
 const base = 4;
 /** Keeps every sum a safe integer. */

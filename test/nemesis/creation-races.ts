@@ -1,6 +1,6 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { GetResult } from '../../src/client/transport/responses.ts';
-import type { Call } from '../checkers/history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import type { NemesisCluster } from './nemesis-cluster.ts';
 

@@ -1,6 +1,6 @@
 /** Executes a request through any protocol, and records exactly what the client reported. */
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { Call } from '../checkers/history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 import { outcomeOf, type Step, type Told, type Wish, wordsOf } from './caller.ts';
 
 export type Entry = Pick<Call, 'text' | 'version' | 'isVersionTold'>;

@@ -1,4 +1,4 @@
-import type { Call } from '../checkers/history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 import { type Caller, type Operation, operationOf, type Wish } from './caller.ts';
 
 /** A source of requests. */

@@ -1,5 +1,5 @@
 import type { Credentials } from '../../src/client/transport/credentials.ts';
-import type { Call } from '../checkers/history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import type { Caller } from './caller.ts';
 import { clientTlsOf } from './client-certificates.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { problemsOf } from '../checkers/check-history.ts';
-import type { Call } from '../checkers/history.ts';
+import { problemsOf } from '../simulation/checkers/check-history.ts';
+import type { Call } from '../simulation/checkers/history.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { BackupOperator } from './backup-operator.ts';
 import type { Caller } from './caller.ts';

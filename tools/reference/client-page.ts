@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { exportsOf, readDeclarations } from '../../test/compatibility/surface/declarations.ts';
 import { repositoryRoot } from '../../test/support/docs/pages.ts';
-import { exportsOf, readDeclarations } from '../../test/surface/declarations.ts';
 import { fence, headingLink, page, prose } from './markdown.ts';
 
 interface Declaration {

@@ -1,4 +1,4 @@
-/** LockService over real transports. Its protocol is tested in test/scenarios. */
+/** LockService over real transports. Its protocol is tested in test/simulation/scenarios. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { streamsPerConnectionMax } from '../../../src/base/limits.ts';

@@ -1,4 +1,4 @@
-/** An export holds one instant, says so, or fails. `test/upgrade` has the cases with earlier releases. */
+/** An export holds one instant, says so, or fails. `test/compatibility/upgrade` has the cases with earlier releases. */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -6,9 +6,9 @@ import { QuorateClient, text } from '../../../src/client/index.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { httpRoutes } from '../../../src/server/api/http/routes/routes.ts';
 import { methods } from '../../../src/wire/schema/methods.ts';
+import { archivePath } from '../../compatibility/upgrade/golden-fixture.ts';
 import { SingleReplicaEngine } from '../../support/network/http-test-server.ts';
 import { runCli, writeReplicas } from '../../support/processes.ts';
-import { archivePath } from '../../upgrade/golden-fixture.ts';
 import * as table from '../client/changing-calls.ts';
 import { connect, type Fixture, timeoutMs } from './observed-node.ts';
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { ObservedCluster } from '../../../bench/limits/observed-cluster.ts';
-import { type Probe, runProbe } from '../../../bench/limits/probe.ts';
 import { sleep } from '../../../src/runtime/clock.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import { ObservedCluster } from '../../release/limits/observed-cluster.ts';
+import { type Probe, runProbe } from '../../release/limits/probe.ts';
 import { freePorts, temporaryFolder } from '../../support/processes.ts';
 
 it('a limit probe fails if a node is declared down or dies', async (t) => {

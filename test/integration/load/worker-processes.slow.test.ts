@@ -1,6 +1,6 @@
 /**
  * Lifecycle of worker processes. Their responses are tested in
- * test/server/api/grpc/direct-calls.test.ts.
+ * test/unit/server/api/grpc/direct-calls.test.ts.
  */
 
 import assert from 'node:assert/strict';

@@ -12,8 +12,8 @@ import { GrpcDialer } from '../../../src/server/peers/transport/peer-stream.ts';
 import { connectWithTls } from '../../../src/tls/proof.ts';
 import { SecureCredentials } from '../../../src/tls/secure-credentials.ts';
 import { parseIdentity } from '../../../src/tls/tls-identity.ts';
-import { dataOf, helloOf } from '../../server/peers/fake-streams.ts';
 import { clusterName, SecureCluster } from '../../support/security/secure-cluster.ts';
+import { dataOf, helloOf } from '../../unit/server/peers/fake-streams.ts';
 
 describe('the peer port', () => {
   let cluster: SecureCluster;

@@ -37,8 +37,8 @@ import { DurableState } from '../../../src/server/storage/state/durable-state.ts
 import { nodeStateFormat } from '../../../src/server/storage/state/node-state.ts';
 import { LmdbTables } from '../../../src/server/storage/tables/lmdb-tables.ts';
 import { systemFileAccess as files } from '../../../src/server/storage/tables/system-file-access.ts';
-import { plain, sampleState } from '../../server/storage/state/states.ts';
 import { temporaryFolder } from '../../support/processes.ts';
+import { plain, sampleState } from '../../unit/server/storage/state/states.ts';
 
 const components = { clock: new SystemClock(), random: new SystemRandom() };
 const racerPath = fileURLToPath(new URL('../../support/disk/lock-racer.js', import.meta.url));

@@ -9,7 +9,6 @@ import { fileURLToPath } from 'node:url';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
 import { LmdbTables } from '../../../src/server/storage/tables/lmdb-tables.ts';
-import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
 import {
   errnos,
   failingCall,
@@ -18,11 +17,12 @@ import {
   whyNotMounted,
 } from '../../support/disk/failing-calls.ts';
 import { temporaryFolder } from '../../support/processes.ts';
+import { numberKey, textRecord, versionAt } from '../../unit/model/samples.ts';
 
 /**
  * LMDB and its binding on a full disk (requires mount privileges) and with failing system calls
  * (requires a C compiler). Tests are skipped without their prerequisite.
- * test/server/storage/tables/group-commit.test.ts checks the same rules with simulated faults.
+ * test/unit/server/storage/tables/group-commit.test.ts checks the same rules with simulated faults.
  */
 const folder = temporaryFolder();
 after(folder.remove);

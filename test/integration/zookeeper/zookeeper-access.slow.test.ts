@@ -9,7 +9,7 @@ import { after, before, describe, it } from 'node:test';
 import { CliProcess, freePorts, startNode, until } from '../../support/processes.ts';
 import { skipWithoutZookeeper, zookeeperInstallation } from '../../support/zookeeper/zookeeper.ts';
 import { createSession, ZookeeperCluster } from '../../support/zookeeper/zookeeper-cluster.ts';
-import { codeOf } from '../../zookeeper/zookeeper-fixture.ts';
+import { codeOf } from '../../unit/zookeeper/zookeeper-fixture.ts';
 
 const skip = skipWithoutZookeeper();
 const auth = 'quorate:secret';

@@ -1,6 +1,6 @@
 /**
  * Sessions with a real ZooKeeper that is paused, killed, restarted and wiped. Skipped if ZooKeeper
- * is not installed; test/zookeeper/zookeeper-session.slow.test.ts covers the same cases on the fake
+ * is not installed; test/unit/zookeeper/zookeeper-session.slow.test.ts covers the same cases on the fake
  * server.
  */
 
@@ -19,8 +19,8 @@ import type {
 } from '../../../src/zookeeper/connection.ts';
 import { clientConnections } from '../../../src/zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../../src/zookeeper/zookeeper-session.ts';
-import { zookeeperSessionConformance } from '../../conformance/zookeeper-session.ts';
 import { contextOf, ringOf } from '../../support/cluster/node-context.ts';
+import { zookeeperSessionConformance } from '../../support/conformance/zookeeper-session.ts';
 import { byLength, isSoak } from '../../support/long-suite.ts';
 import { until } from '../../support/processes.ts';
 import { settlesBeforeTimer } from '../../support/runtime/timer-order.ts';

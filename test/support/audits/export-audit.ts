@@ -16,8 +16,8 @@ import {
   tearsIn,
   type Versioned,
   type Write,
-} from '../../checkers/export-instant.ts';
-import { contentOf } from '../../checkers/stored-records.ts';
+} from '../../simulation/checkers/export-instant.ts';
+import { contentOf } from '../../simulation/checkers/stored-records.ts';
 import { type AuditedCluster, entryOf } from './audited-cluster.ts';
 import type { AuditedNode } from './audited-node.ts';
 

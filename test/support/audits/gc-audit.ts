@@ -10,7 +10,7 @@ import type { Token } from '../../../src/model/partitioner.ts';
 import { compareVersions, formatVersion, isThresholdVersion } from '../../../src/model/version.ts';
 import { absentSince, madeAt, type VersionedValue } from '../../../src/model/versioned-value.ts';
 import { noThresholds } from '../../../src/server/protocol/gc-thresholds.ts';
-import { expiryGraceMs } from '../../checkers/expiry.ts';
+import { expiryGraceMs } from '../../simulation/checkers/expiry.ts';
 import type { AuditedCluster, AuditedKey } from './audited-cluster.ts';
 import type { AuditedNode } from './audited-node.ts';
 import { GcRoundAudit } from './gc-round-audit.ts';

@@ -14,7 +14,7 @@ import {
   type Version,
 } from '../../../src/model/version.ts';
 import { madeAt } from '../../../src/model/versioned-value.ts';
-import { PaxosRules, type Vote } from '../../checkers/paxos-rules.ts';
+import { PaxosRules, type Vote } from '../../simulation/checkers/paxos-rules.ts';
 import {
   type AuditedCluster,
   type AuditedKey,

@@ -2,7 +2,7 @@ import type { Token } from '../../../src/model/partitioner.ts';
 import { compareVersions, formatVersion, type Version } from '../../../src/model/version.ts';
 import type { Proposal } from '../../../src/server/protocol/paxos-messages.ts';
 import { visibleVersion } from '../../../src/server/storage/records/visible-version.ts';
-import { covers, PaxosRules, type Vote } from '../../checkers/paxos-rules.ts';
+import { covers, PaxosRules, type Vote } from '../../simulation/checkers/paxos-rules.ts';
 import { type AuditedCluster, type AuditedKey, entryOf, isQuorum } from './audited-cluster.ts';
 import type { AuditedNode, OnReply, RequestOf } from './audited-node.ts';
 

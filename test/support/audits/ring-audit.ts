@@ -16,7 +16,7 @@ import { TokenSet } from '../../../src/model/token-set.ts';
 import { compareVersions, formatVersion, type Version } from '../../../src/model/version.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import type { RingVote } from '../../../src/server/protocol/topology-messages.ts';
-import { PaxosRules, type Vote } from '../../checkers/paxos-rules.ts';
+import { PaxosRules, type Vote } from '../../simulation/checkers/paxos-rules.ts';
 import { type AuditedCluster, type AuditedKey, entryOf, isQuorum } from './audited-cluster.ts';
 import type { AuditedNode, OnReply, RequestOf } from './audited-node.ts';
 import type { PaxosAudit } from './paxos-audit.ts';

@@ -1,5 +1,5 @@
 import type { RepairMode } from '../../../src/model/repair-mode.ts';
-import type { Call } from '../../checkers/history.ts';
+import type { Call } from '../../simulation/checkers/history.ts';
 import { SimulatedCluster } from '../simulated-cluster.ts';
 import { CallRecorder } from '../workloads/call-recorder.ts';
 import { unsyncedFates } from './simulated-file.ts';

@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { formatHex } from '../../../src/base/bytes.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
-import { problemsOf } from '../../checkers/check-history.ts';
-import type { Call } from '../../checkers/history.ts';
+import { problemsOf } from '../../simulation/checkers/check-history.ts';
+import type { Call } from '../../simulation/checkers/history.ts';
 import { type ProcessCluster, until } from '../processes.ts';
 import type { SeededRandom } from '../simulated-time.ts';
 

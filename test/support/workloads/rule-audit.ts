@@ -24,8 +24,8 @@ import {
 } from '../../../src/server/replica/replica-reads.ts';
 import type { Doubt } from '../../../src/server/storage/records/proposals.ts';
 import { visibleVersion } from '../../../src/server/storage/records/visible-version.ts';
-import type { IsQuorum } from '../../checkers/paxos-rules.ts';
-import { QuorumRules } from '../../checkers/quorum-rules.ts';
+import type { IsQuorum } from '../../simulation/checkers/paxos-rules.ts';
+import { QuorumRules } from '../../simulation/checkers/quorum-rules.ts';
 import { isQuorum } from '../audits/audited-cluster.ts';
 import type { SimulatedHost } from '../simulated-time.ts';
 

@@ -3,8 +3,8 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { isWithin, type KeyRange } from '../../../src/model/key-range.ts';
 import type { KeyedResult, WatchEvents } from '../../../src/model/range-request.ts';
 import { formatVersion } from '../../../src/model/version.ts';
-import { expiryGraceMs, mayBeGone, mayBeThere } from '../../checkers/expiry.ts';
-import type { Call } from '../../checkers/history.ts';
+import { expiryGraceMs, mayBeGone, mayBeThere } from '../../simulation/checkers/expiry.ts';
+import type { Call } from '../../simulation/checkers/history.ts';
 import { type SimulatedCluster, textOf } from '../simulated-cluster.ts';
 import { realtimeStartMs, type SeededRandom } from '../simulated-time.ts';
 

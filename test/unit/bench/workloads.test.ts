@@ -1,0 +1,234 @@
+/** Operation mixes, ratios and reports of the workload and hot-key benchmarks. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { parseVariant } from '../../../bench/framework/flags.ts';
+import { markdownTable } from '../../../bench/framework/markdown-table.ts';
+import { withRunScope } from '../../../bench/framework/run-scope.ts';
+import { measure } from '../../../bench/get-put/measure.ts';
+import { loadHotKey, sustainedRate } from '../../../bench/scenarios/hot-key-load.ts';
+import { mainThreadCpuMsOf, usageOf } from '../../../bench/servers/node-usage.ts';
+import { drawChart } from '../../../bench/workloads/chart.ts';
+import { retryUntilApplied } from '../../../bench/workloads/compare-and-set.ts';
+import { measureTurns } from '../../../bench/workloads/measure-turns.ts';
+import { workloadClient } from '../../../bench/workloads/node-driver.ts';
+import { formatWorkloads, workloadResults } from '../../../bench/workloads/report.ts';
+import { presetScenarios, type Scenario, scenariosOf } from '../../../bench/workloads/scenarios.ts';
+import { jsonValue, textValue, value } from '../../../bench/workloads/values.ts';
+import { defaultWorkloadNames, workloads } from '../../../bench/workloads/workload.ts';
+import { benchKey } from '../../../src/cli/bench/load.ts';
+import { skipWithoutLinux } from '../../support/requirements.ts';
+
+describe('the workload benchmark', () => {
+  const mixes = [
+    ['put', 0, 100],
+    ['get', 100, 0],
+    ['ycsb-a', 50, 50],
+    ['ycsb-b', 95, 5],
+    ['ycsb-f', 100, 50],
+  ] as const;
+  for (const [name, gets, puts] of mixes) {
+    it(`makes ${gets} gets and ${puts} puts in 100 operations of ${name}`, async ({ mock }) => {
+      const store = { get: mock.fn(async () => value), put: mock.fn(async () => undefined) };
+      for (let index = 0; index < 100; index++) {
+        const client = workloadClient({ fraction: () => index / 100 }, store, workloads[name]);
+        assert.equal(await client.call(benchKey(index)), true);
+      }
+      assert.deepEqual([store.get.mock.callCount(), store.put.mock.callCount()], [gets, puts]);
+    });
+  }
+
+  it('counts a missing key as a wrong result', async ({ mock }) => {
+    const store = { get: mock.fn(async () => undefined), put: async () => undefined };
+    assert.equal(
+      await workloadClient({ fraction: () => 0 }, store, workloads.get).call(benchKey(7)),
+      false,
+    );
+    assert.deepEqual(store.get.mock.calls[0]?.arguments, ['bench:000007']);
+  });
+
+  it('reverses the order of every second round on request', async () => {
+    const order: string[] = [];
+    await measure(['a', 'b'], {
+      rounds: 3,
+      reversesEvenRounds: true,
+      signal: new AbortController().signal,
+      say: () => undefined,
+      describe: String,
+      pidsOf: () => [],
+      load: async (phase) => ({
+        answers: order.push(phase),
+        callsPerSecond: 1,
+        errors: {},
+        wrong: 0,
+      }),
+    });
+    assert.equal(order.join(''), 'abbaab');
+  });
+
+  const scenario = { client: 'node', workload: 'put', callers: 1 } as const;
+  const sizes = { keys: 1, nodes: 3, rounds: 3, seconds: 1, etcdNodes: 3 };
+  const choices = {
+    scenarios: [scenario],
+    skipsMissingTools: false,
+    variants: [''],
+    baselines: [],
+  };
+  const settings = { ...sizes, ...choices, tls: false };
+
+  it('charges deferred CPU time to the turn before it, and prints the quotient of the medians', async () => {
+    const clusterOf = (name: string, store: 'quorate' | 'etcd', rates: number[]) => ({
+      ...{ name, store, rates, cpuMs: 0, deferredMs: 0 },
+      pids: () => [],
+    });
+    const clusters = [
+      clusterOf('Quorate', 'quorate', [100, 200, 400]),
+      clusterOf('etcd', 'etcd', [400, 500, 1_600]),
+    ];
+    const doDeferredWork = async () => {
+      for (const cluster of clusters) cluster.cpuMs += cluster.deferredMs;
+      for (const cluster of clusters) cluster.deferredMs = 0;
+    };
+    const rows = await measureTurns(clusters, {
+      rounds: 3,
+      signal: new AbortController().signal,
+      settle: doDeferredWork,
+      cpuMsOf: ({ cpuMs }) => cpuMs,
+      async run(cluster) {
+        await doDeferredWork();
+        cluster.cpuMs += 600;
+        cluster.deferredMs = 400;
+        const answers = cluster.rates.shift() ?? 0;
+        return { answers, callsPerSecond: answers, p99Ms: 7, errors: {}, wrong: 0 };
+      },
+    });
+    const cpuTimes = rows.flatMap(({ samples }) => samples.map(({ serverCpuMs }) => serverCpuMs));
+    assert.deepEqual(cpuTimes, Array(6).fill(1_000));
+    const results = workloadResults(scenario, rows);
+    assert.match(drawChart(results), /width="52".*>200 \(0\.40×\)<.*width="130".*>500</s);
+    const [head, , line, end] = formatWorkloads(settings, results).replace(/ +/g, ' ').split('\n');
+    assert.deepEqual(
+      [head, line, end],
+      [
+        '| Workload | Callers | Calls/s: Quorate | etcd | Range: Quorate | CPU µs: Quorate | etcd | p99 ms: Quorate | etcd |',
+        '| Put, typed client | 1 | 200 (0.40) | 500 | 0.25 to 0.40 | 5,000 (2.50) | 2,000 | 7 | 7 |',
+        '',
+      ],
+    );
+  });
+
+  it('divides the figures as they are printed', () => {
+    const usage = { clientCpuMs: 0, serverCpuMs: 1, bytesMax: 1, privateBytes: 1 };
+    const rowOf = (store: 'quorate' | 'etcd', callsPerSecond: number) => ({
+      phase: { name: store, store },
+      samples: [{ ...usage, answers: 1, callsPerSecond, errors: {}, wrong: 0 }],
+    });
+    const results = workloadResults(scenario, [rowOf('quorate', 100.4), rowOf('etcd', 9.6)]);
+    assert.match(formatWorkloads(settings, results), /100 \(10\.00\) \| +10 \| +10\.00 to 10\.00 /);
+  });
+
+  it('states failed calls, wrong results and the use of TLS below the table', () => {
+    const usage = { clientCpuMs: 0, serverCpuMs: 1, bytesMax: 1, privateBytes: 1 };
+    const samples = [{ ...usage, answers: 0, callsPerSecond: 0, errors: { Aborted: 3 }, wrong: 2 }];
+    const phase = { name: 'Quorate', store: 'quorate' } as const;
+    const results = workloadResults(scenario, [{ phase, samples }]);
+    assert.match(formatWorkloads(settings, results), /no TLS.*Aborted 3, wrong results 2/s);
+    assert.match(formatWorkloads({ ...settings, tls: true }, results), /mutual TLS/);
+  });
+
+  const labelsOf = (scenarios: readonly Scenario[]) =>
+    scenarios.map(({ client, workload, callers }) => `${client} ${workload} ${callers}`);
+
+  it('runs each workload only through the clients that implement it', () => {
+    assert.deepEqual(labelsOf(scenariosOf(['grpc-go-pipeline'], defaultWorkloadNames, [1])), [
+      'grpc-go-pipeline put 1',
+      'grpc-go-pipeline get 1',
+    ]);
+    assert.deepEqual(labelsOf(scenariosOf(['grpc-go', 'node'], ['cas', 'list'], [1])), [
+      'grpc-go list 1',
+      'node cas 1',
+    ]);
+    assert.throws(() => scenariosOf(['node'], ['lock'], [1]), /lock needs --clients grpc-go/);
+  });
+
+  it('counts --in-flight for each of four connections in a preset', () => {
+    assert.deepEqual(labelsOf(presetScenarios('h2load', [16])), [
+      'grpc-go put-one-key 64',
+      'grpc-go get-one-key 64',
+    ]);
+  });
+
+  it('defaults to 1, 16 and 256 callers, except for workloads that would overload a cluster', () => {
+    assert.deepEqual(labelsOf(scenariosOf(['grpc-go'], ['lock', 'get-512k', 'watch'])), [
+      'grpc-go lock 1',
+      'grpc-go lock 16',
+      'grpc-go lock 256',
+      'grpc-go get-512k 16',
+      'grpc-go watch 1',
+    ]);
+  });
+
+  it('generates values of the stated size', () => {
+    assert.match(textValue(1_024), /^[a-z]{1024}$/);
+    for (const bytes of [1_024, 65_536]) {
+      const { length } = jsonValue(bytes);
+      assert.ok(length > 0.9 * bytes && length < 1.05 * bytes, `${length} of ${bytes} bytes`);
+    }
+  });
+
+  it('retries a compare-and-set with the version of each conflict, and remembers it', async () => {
+    const attempts: (string | undefined)[] = [];
+    let version = 7;
+    const compareAndSet = retryUntilApplied(async (_key, expected) => {
+      attempts.push(expected);
+      const isApplied = expected === String(version);
+      return { isApplied, version: String(isApplied ? ++version : version) };
+    });
+    await compareAndSet('key');
+    await compareAndSet('key');
+    assert.deepEqual(attempts, [undefined, '7', '8']);
+  });
+
+  it('splits a variant into leading environment assignments and flags', () => {
+    assert.deepEqual(parseVariant(`A=1 NODE_OPTIONS='--b=2 --c' --workers 2 D=3`), {
+      env: { A: '1', NODE_OPTIONS: '--b=2 --c' },
+      flags: ['--workers', '2', 'D=3'],
+    });
+    assert.deepEqual(parseVariant('A='), { env: { A: '' }, flags: [] });
+    assert.deepEqual(parseVariant(''), { env: {}, flags: [] });
+  });
+
+  it('measures the main thread as part of its process', {
+    skip: skipWithoutLinux,
+  }, () => {
+    const mainMs = mainThreadCpuMsOf([process.pid]) ?? 0;
+    assert.ok(mainMs > 0 && mainMs <= (usageOf([process.pid])?.cpuMs ?? 0));
+    assert.equal(mainThreadCpuMsOf([]), undefined);
+  });
+
+  it('escapes pipes in Markdown cells', () => {
+    const table = markdownTable([{ head: 'name', cell: String, isText: true }], ['a|b']);
+    assert.equal(table, '| name |\n| ---- |\n| a\\|b |');
+  });
+});
+
+describe('the hot-key benchmark', () => {
+  it('separates successes, errors, and repeated or impossible counts', async () => {
+    const counts = [1, 2, 2, 9];
+    const stop = new AbortController();
+    const increment = async () => {
+      const count = counts.shift();
+      if (count !== undefined) return { value: count };
+      stop.abort();
+      throw Object.assign(new Error('busy'), { code: 'OVERLOADED' });
+    };
+    const { answers, wrong, errors } = await withRunScope(stop.signal, (scope) =>
+      loadHotKey(scope, increment, { kind: 'closed', inFlight: 1, durationMs: 60_000 }),
+    );
+    assert.deepEqual([answers, wrong, errors], [2, 2, { OVERLOADED: 1 }]);
+  });
+
+  it('excludes the first half and the drain from the sustained rate', () => {
+    assert.equal(sustainedRate([90, 90, 4, 6, 90], 400), 50);
+    assert.equal(sustainedRate([90], 400), 0);
+  });
+});

@@ -1,0 +1,33 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { SystemClock } from '../../../../src/runtime/system-clock.ts';
+import { type TokenLoad, unpackLoads } from '../../../../src/server/ring/token-loads.ts';
+import { DurableStorage } from '../../../../src/server/storage/records/durable-storage.ts';
+import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
+import { LoadMeter } from '../../../../src/server/topology/load-meter.ts';
+import { contextOf } from '../../../support/cluster/node-context.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
+import { textRecord, versionAt } from '../../model/samples.ts';
+
+it('LoadMeter counts keys per token and decays requests with a ten-minute half-life', async () => {
+  const time = new SimulatedTime();
+  const storage = new DurableStorage(new MemoryTables({ clock: new SystemClock() }));
+  const calls = new Float64Array(256);
+  const context = { ...contextOf(new SimulatedHost(time)), storage, coordinator: { calls } };
+  const meter = new LoadMeter(context);
+  const loadOf = (token: number): TokenLoad | undefined => unpackLoads(meter.packed)[token];
+  meter.start();
+  const keys = Array.from({ length: 5_000 }, (_, index) => Uint8Array.of(7, index >> 8, index));
+  const record = textRecord(versionAt(1));
+  await storage.applyBatch([...keys, Uint8Array.of(9)].map((key) => ({ key, record })));
+  calls[7] = 1_000;
+  await time.advance(10_000);
+  const { keys: counted = 0, calls: called = 0 } = loadOf(7) ?? {};
+  assert.ok(Math.abs(counted - 5_000) < 300, `${counted} keys`);
+  assert.ok(Math.abs(called - 1_000) < 60, `${called} calls`);
+  assert.equal(Math.round(loadOf(9)?.keys ?? 0), 1);
+  await time.advance(10 * 60 * 1_000);
+  const { calls: left = 0 } = loadOf(7) ?? {};
+  assert.ok(Math.abs(left - 500) < 40, `${left} calls`);
+  await time.settle(meter.stop());
+});
