@@ -13,7 +13,7 @@ function row(workload: WorkloadName, callers = 16, client?: ClientName): Scenari
   return { client: client ?? workloads[workload].clients[0] ?? 'node', workload, callers };
 }
 
-/** The table in docs/performance.md. Watches come last, because subscriptions outlive them. */
+/** The table in docs/reference/performance.md. Watches come last, because subscriptions outlive them. */
 export const tableScenarios: readonly Scenario[] = [
   row('put'),
   row('get'),

@@ -32,7 +32,7 @@ export function clientPage(): string {
       }),
     }));
   return page('Client API', 'src/client and src/testing', [
-    `Start with ${headingLink('QuorateClient')} or the [client guide](../client.md). ` +
+    `Start with ${headingLink('QuorateClient')} or the [client guide](../develop/typed-client.md). ` +
       '`quorate/grpc` exports the stubs of the [gRPC API](grpc-api.md).',
     ...modules.flatMap(({ title, exported }) => [
       `## ${title}`,

@@ -16,7 +16,7 @@ export function grpcPage(): string {
     typeName.startsWith(packagePrefix),
   );
   return page('gRPC API', 'proto/quorate/v1', [
-    'Package `quorate.v1`. See also [using gRPC](../grpc.md), [errors](errors.md) and [limits](limits.md).',
+    'Package `quorate.v1`. See also [using gRPC](../develop/grpc.md), [errors](errors.md) and [limits](limits.md).',
     '## Services',
     ...types.filter((type) => type.kind === 'service').flatMap(serviceSection),
     '## Messages',

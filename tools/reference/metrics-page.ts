@@ -19,7 +19,7 @@ export async function metricsPage(): Promise<string> {
   return page('Metrics', 'src/server/api/metrics', [
     'Each node serves these at `/metrics`, along with the standard `process_*` and `nodejs_*` metrics. ' +
       'Boolean gauges are 0 or 1. Series that do not apply, such as certificate expiry without TLS, are omitted. ' +
-      'See [monitoring](../monitor.md) for alerts and dashboards.',
+      'See [monitoring](../operate/monitor.md) for alerts and dashboards.',
     table(['Metric', 'Type', 'Labels', 'Description'], rows.sort()),
   ]);
 }

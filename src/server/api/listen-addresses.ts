@@ -61,7 +61,7 @@ export function probeBind(ip: string, port: number): Promise<{ address?: string;
 
 /** The remedy for an error for which {@link isAddressUnavailable} holds. */
 export const unavailableAdvice =
-  'this machine does not have that address. Check the host and what it resolves to. Behind NAT, pass --host 0.0.0.0. If the machine has a new address, read "Change the address of a node" in docs/networking.md';
+  'this machine does not have that address. Check the host and what it resolves to. Behind NAT, pass --host 0.0.0.0. If the machine has a new address, read "Change the address of a node" in docs/operate/networking.md';
 
 /** Binds each IP address that the machine has. @throws the error of `bind`, also if it has none. */
 export async function bindAll(

@@ -83,7 +83,7 @@ const outcomesByDecision: Partial<Record<PlannedRecord['decision'], Outcome>> = 
 };
 
 const lowTokensWarning =
-  'some records are newer than this cluster, so its fencing tokens may be lower than those of the exporting one; to raise them before admitting clients, run `quorate snapshot` on every node and start the snapshots with --restore (see "Promote a standby" in docs/backup.md)';
+  'some records are newer than this cluster, so its fencing tokens may be lower than those of the exporting one; to raise them before admitting clients, run `quorate snapshot` on every node and start the snapshots with --restore (see "Promote a standby" in docs/operate/backup.md)';
 const raisedWarning =
   "some records of the other cluster are older than this cluster's GC threshold and were stored under newer versions; if this cluster had deleted such a key before that threshold, the key exists again";
 

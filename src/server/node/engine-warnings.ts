@@ -8,7 +8,7 @@ export function engineWarnings({ context, parts }: Engine): readonly Warning[] {
   const named = (message: string): string => `${node}: ${message}`;
   const corrupt =
     storage.corrupt.size > 0 &&
-    `${node} has corrupt records, whose repair needs all other replicas; if they remain, read "Records are corrupt" in docs/troubleshoot.md`;
+    `${node} has corrupt records, whose repair needs all other replicas; if they remain, read "Records are corrupt" in docs/operate/troubleshoot.md`;
   const skew =
     clockMonitor.isAlarming() &&
     `the clocks of ${node} and its only peer differ by more than the limit: check NTP on both`;

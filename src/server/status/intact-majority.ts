@@ -29,4 +29,4 @@ export function hasRebuildSources({ nodes, tokenRanges }: ObservedCluster, name:
   );
 }
 
-export const salvageGuide = '"If most disks are lost" in docs/backup.md';
+export const salvageGuide = '"If most disks are lost" in docs/operate/backup.md';

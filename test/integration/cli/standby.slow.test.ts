@@ -1,4 +1,4 @@
-/** "Promote a standby" in docs/backup.md. */
+/** "Promote a standby" in docs/operate/backup.md. */
 import assert from 'node:assert/strict';
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -29,9 +29,9 @@ import { skipWithoutGrpcurl, skipWithoutTool } from '../../support/requirements.
 /** Pages whose `sh` and `python` blocks need other machines, containers or toolchains, and have their own tests. */
 const testedElsewhere = [
   ...deploymentPages,
-  'docs/containers.md',
-  'docs/kubernetes.md',
-  'docs/grpc.md',
+  'docs/operate/containers.md',
+  'docs/operate/kubernetes.md',
+  'docs/develop/grpc.md',
 ];
 /** Generated pages contain signatures and synopses, not samples. */
 const generatedPage = /^docs\/reference\/(cli|grpc-api|client-api|errors|metrics)\.md$/;
@@ -39,7 +39,7 @@ const generatedPage = /^docs\/reference\/(cli|grpc-api|client-api|errors|metrics
 const illustrations = ['mermaid', 'text'];
 
 /** This page runs last, because the others need the default repair mode. */
-const modesPage = 'docs/repair.md';
+const modesPage = 'docs/operate/repair-walkthrough.md';
 
 const samples = readPages()
   .toSorted((left, right) => Number(left.path === modesPage) - Number(right.path === modesPage))

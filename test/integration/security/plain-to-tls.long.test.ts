@@ -1,4 +1,4 @@
-/** Migrates a cluster to TLS under load, following the steps in docs/security.md. */
+/** Migrates a cluster to TLS under load, following the steps in docs/operate/security.md. */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

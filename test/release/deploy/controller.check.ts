@@ -1,4 +1,4 @@
-/** Follows the procedures of docs/kubernetes.md with the real StatefulSet controller and real nodes. */
+/** Follows the procedures of docs/operate/kubernetes.md with the real StatefulSet controller and real nodes. */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -27,7 +27,8 @@ const tools = checks.flatMap(
 const missing = [...new Set(['ip', 'unshare', ...tools])].filter(
   (tool) => spawnSync('sh', ['-c', 'command -v "$0"', tool]).status !== 0,
 );
-if (missing.length > 0) fail(`not on the PATH: ${missing.join(', ')}; see docs/containers.md`);
+if (missing.length > 0)
+  fail(`not on the PATH: ${missing.join(', ')}; see docs/operate/containers.md`);
 if (process.getuid?.() !== 0) fail('run as root, to create namespaces and switch users');
 
 const folder = temporaryFolder();

@@ -72,8 +72,8 @@ for (const [language, examples] of Object.entries({ Python: python, Go: go })) {
   );
 }
 
-it('the Python program in docs/grpc.md prints the output in its last comment', async (context) => {
-  const samples = samplesOf(readFileSync(join(checkout, 'docs/grpc.md'), 'utf8'));
+it('the Python program in docs/develop/grpc.md prints the output in its last comment', async (context) => {
+  const samples = samplesOf(readFileSync(join(checkout, 'docs/develop/grpc.md'), 'utf8'));
   const [sample, ...others] = samples.filter(({ language }) => language === 'python');
   assert.ok(sample !== undefined && others.length === 0, 'expected exactly one Python block');
   const { program, cwd } = await python();

@@ -13,7 +13,7 @@ import {
 export const serverName = 'quorate.quorate.internal';
 
 /**
- * Three nodes with TLS and users, set up with the commands of docs/security.md. Each has its own
+ * Three nodes with TLS and users, set up with the commands of docs/operate/security.md. Each has its own
  * loopback address, so that no host is in two certificates.
  */
 export class SecuredCluster {

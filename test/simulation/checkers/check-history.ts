@@ -22,7 +22,7 @@ export interface SummaryRow {
   readonly failed: number;
 }
 
-/** Returns every violation of docs/consistency.md in a history, checking each key separately. */
+/** Returns every violation of docs/develop/consistency.md in a history, checking each key separately. */
 export function problemsOf(calls: readonly Call[], options: CheckOptions = {}): string[] {
   return [...callsByKey(calls)].flatMap(([key, ofKey]) =>
     problemsOfKey(ofKey, options).map((problem) => `key ${key}: ${problem}`),

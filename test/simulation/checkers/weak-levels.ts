@@ -5,7 +5,7 @@ import { compareWithNewest, isBehind } from './version-order.ts';
 
 /**
  * A pair of non-overlapping calls that a linearizable register could not produce. Whether it is
- * allowed depends on their consistency levels (docs/consistency.md).
+ * allowed depends on their consistency levels (docs/develop/consistency.md).
  *
  * - staleRead: a get returns an older version than a previously acknowledged write.
  * - wentBack: a get returns an older version than an earlier get of an acknowledged write.

@@ -27,7 +27,7 @@ const seedsMax = 25;
 const expected = ['staleRead', 'wentBack', 'flicker', 'lostUpdate'] as const;
 
 describe('a workload with mixed consistency levels', () => {
-  it('produces exactly the anomalies that docs/consistency.md allows', async (context) => {
+  it('produces exactly the anomalies that docs/develop/consistency.md allows', async (context) => {
     const counts = new Map<Anomaly['name'], number>();
     const pairs = new Set<string>();
     for (const [index, seed] of drawSeeds(seedsMax).entries()) {

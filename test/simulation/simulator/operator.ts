@@ -25,7 +25,7 @@ const pollMs = 250;
 const announceMsMax = 10_000;
 
 /**
- * Follows docs/scale.md, docs/backup.md and docs/networking.md: adds, removes and replaces nodes,
+ * Follows docs/operate/scale.md, docs/operate/backup.md and docs/operate/networking.md: adds, removes and replaces nodes,
  * changes the ring and addresses, and rebuilds lost disks. It destroys a disk or a machine only where
  * the documented guarantees cover that; incident-kinds.ts goes beyond them.
  *

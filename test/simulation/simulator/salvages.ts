@@ -1,4 +1,4 @@
-/** Follows "If most disks are lost" in docs/backup.md on a simulated cluster. */
+/** Follows "If most disks are lost" in docs/operate/backup.md on a simulated cluster. */
 import { Salvage } from '../../../src/cli/backup/salvage.ts';
 import type { Survivor } from '../../../src/cli/backup/salvage-sources.ts';
 import { type EntryResult, toEntryResult } from '../../../src/client/transport/responses.ts';

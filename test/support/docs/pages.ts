@@ -12,10 +12,10 @@ export interface Page {
 
 /** Pages whose `sh` samples three-machines.long.test.ts runs. */
 export const deploymentPages: readonly string[] = [
-  'docs/deploy.md',
-  'docs/security.md',
-  'docs/backup.md',
-  'docs/scale.md',
+  'docs/operate/deploy.md',
+  'docs/operate/security.md',
+  'docs/operate/backup.md',
+  'docs/operate/scale.md',
 ];
 
 /** Reads every Markdown page of the manual. */

@@ -90,5 +90,5 @@ export class Warnings {
 /** Warns about unauthenticated access, unless the node listens only on loopback. */
 function openAccessWarning({ host, port }: WarningSettings['address']): string | undefined {
   if (host === 'localhost' || (isIP(host) !== 0 && isLoopback(host))) return undefined;
-  return `anyone who can reach ${formatHostPort({ host, port })} can read and write everything: see docs/security.md`;
+  return `anyone who can reach ${formatHostPort({ host, port })} can read and write everything: see docs/operate/security.md`;
 }

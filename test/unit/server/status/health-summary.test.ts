@@ -224,7 +224,7 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
 ];
 
 const withoutMajority = (step: string) =>
-  `No majority of intact replicas is reachable, so a new rebuild or a ring change cannot help now. ${step} If the missing data is lost for good, run quorate salvage FILE -s with the addresses of all survivors, and import the file into a new cluster: see "If most disks are lost" in docs/backup.md. A salvage changes nothing, so you can run it now for a second copy.`;
+  `No majority of intact replicas is reachable, so a new rebuild or a ring change cannot help now. ${step} If the missing data is lost for good, run quorate salvage FILE -s with the addresses of all survivors, and import the file into a new cluster: see "If most disks are lost" in docs/operate/backup.md. A salvage changes nothing, so you can run it now for a second copy.`;
 
 describe('the health summary', () => {
   for (const [cluster, tone, summary] of cases) {
