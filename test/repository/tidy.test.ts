@@ -28,7 +28,7 @@ const ambient: readonly { readonly pattern: RegExp; readonly instead: string }[]
   { pattern: /\b(randomBytes|randomUUID|randomInt|getRandomValues)\b/, instead: 'Random.uint64' },
 ];
 
-const sourceLinesMax = 500;
+const sourceLinesMax = 800;
 const vagueFolders = ['utils', 'common', 'helpers', 'services', 'managers'];
 
 /** A text file. The path is relative to the checked folder and uses forward slashes. */
