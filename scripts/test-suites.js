@@ -45,8 +45,6 @@ export const suites = {
   fast: isFast,
   slow: isSlow,
   all: () => true,
-  unit: (path) => !isIntegration(path),
-  integration: isIntegration,
   'release-check': () => true,
   long: (path) => !isFast(path) || /^(simulation\/simulator|compatibility\/upgrade)\//.test(path),
 };
