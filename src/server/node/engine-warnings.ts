@@ -1,8 +1,20 @@
+import type { NodeContext } from '../protocol/node-context.ts';
 import { type Warning, warningsOf } from '../status/warning.ts';
-import type { Engine } from './engine.ts';
+
+interface WarningSources {
+  readonly context: Pick<NodeContext, 'failingTasks' | 'node'>;
+  readonly parts: Record<'links' | 'splits', { warnings(): readonly string[] }> & {
+    readonly clockMonitor: { isAlarming(): boolean };
+    readonly healthMonitor: Record<
+      'overloadWarnings' | 'diskLagWarnings',
+      () => readonly Warning[]
+    >;
+    readonly storage: { readonly corrupt: { readonly size: number } };
+  };
+}
 
 /** The warnings of an engine that its peers cannot derive from its heartbeats. */
-export function engineWarnings({ context, parts }: Engine): readonly Warning[] {
+export function engineWarnings({ context, parts }: WarningSources): readonly Warning[] {
   const { failingTasks, node } = context;
   const { clockMonitor, healthMonitor, links, splits, storage } = parts;
   const named = (message: string): string => `${node}: ${message}`;

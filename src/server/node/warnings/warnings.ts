@@ -5,7 +5,6 @@ import { parseCertificateTime } from '../../../runtime/format-time.ts';
 import { expiryWarning } from '../../../tls/expiry.ts';
 import type { TlsIdentity } from '../../../tls/tls-identity.ts';
 import type { UsersView } from '../../api/auth/users.ts';
-import type { ReplicasView } from '../../handlers/follow-replicas.ts';
 import { revokedRemedy } from '../../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../../protocol/node-context.ts';
 import { type Warning, warningsOf } from '../../status/warning.ts';
@@ -17,7 +16,7 @@ interface WarningSettings {
   readonly identity: { readonly current: TlsIdentity; readonly isStale?: boolean } | undefined;
   /** `undefined` if access control is disabled. */
   readonly users: UsersView | undefined;
-  readonly replicas: ReplicasView;
+  readonly replicas: { readonly isStale?: boolean };
 }
 
 const repeatMs = 86_400_000;
