@@ -13,7 +13,7 @@ import type {
   ZookeeperConnection,
 } from './connection.ts';
 import { ServerRotation } from './server-rotation.ts';
-import { SessionLease } from './session-lease.ts';
+import { SessionLease } from './session-validity.ts';
 import { ZookeeperError } from './zookeeper-error.ts';
 
 /** `suspended` means that the session may still be alive; `lost` that it has been abandoned. */

@@ -57,9 +57,10 @@ export const layerOrder: readonly string[] = [
   'server/api/workers',
   'server/api',
   'server/peers/transport',
+  'server/status/monitors',
+  'server/status/warnings',
   'server/handlers',
   'server/node/joining',
-  'server/node/warnings',
   'server/node',
   'server/migration',
   'testing',
@@ -124,4 +125,4 @@ export const packageHomes: Record<string, readonly string[]> = {
 
 /** Paths in src/ that must be pure: no promises and no Node.js modules. */
 export const purePath =
-  /^(model|config|server\/(ring|protocol|status|paxos))\/|^server\/(coordinator|watch)\/.*(-core|replica-plan)\.ts$/;
+  /^(model|config|server\/(ring|protocol|paxos))\/|^server\/status\/[^/]+$|^server\/(coordinator|watch)\/.*(-core|replica-plan)\.ts$/;

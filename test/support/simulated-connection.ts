@@ -20,8 +20,8 @@ import { trackExecution } from '../../src/server/api/request/track-execution.ts'
 import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
 import { lockHandlers } from '../../src/server/handlers/lock-handlers.ts';
 import { rangeHandlers } from '../../src/server/handlers/range-handlers.ts';
-import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';
 import { retryElsewhere } from '../../src/server/handlers/retry-elsewhere.ts';
+import { reportingFailures } from '../../src/server/status/monitors/reporting-failures.ts';
 import { gatherTraffic } from '../../src/server/traffic/gather-traffic.ts';
 import { clusterFromWire } from '../../src/wire/cluster-proto.ts';
 import { type Method, methods } from '../../src/wire/schema/methods.ts';

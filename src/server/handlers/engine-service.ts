@@ -1,5 +1,7 @@
 import type { EngineHealth, EngineService, Handlers } from '../api/request/engine.ts';
 import type { Locks } from '../locks/locks.ts';
+import { ReadinessProbe } from '../status/monitors/readiness-probe.ts';
+import { reportingFailures } from '../status/monitors/reporting-failures.ts';
 import { type GatherComponents, gatherTraffic } from '../traffic/gather-traffic.ts';
 import {
   type ClusterComponents,
@@ -9,8 +11,6 @@ import {
 import { keyHandlers } from './key-handlers.ts';
 import { lockHandlers } from './lock-handlers.ts';
 import { rangeHandlers } from './range-handlers.ts';
-import { ReadinessProbe } from './readiness-probe.ts';
-import { reportingFailures } from './reporting-failures.ts';
 import { retryElsewhere } from './retry-elsewhere.ts';
 
 /** The in-process implementation of the engine interface that the API server calls. */

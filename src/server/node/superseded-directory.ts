@@ -1,8 +1,8 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { allTokens } from '../../model/token-set.ts';
 import { distantMark } from '../peers/identity/data-history.ts';
-import { oldCopyAdvice } from '../peers/identity/founding-advice.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { oldCopyAdvice } from '../status/founding-advice.ts';
 import { withReplaced } from '../storage/state/node-state.ts';
 import { OptionalRow } from '../storage/state/text-row.ts';
 import type { OpenDirectory } from './disk.ts';

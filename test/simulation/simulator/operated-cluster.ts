@@ -4,7 +4,6 @@ import type { Logger } from '../../../src/runtime/logger.ts';
 import { clusterHandlers } from '../../../src/server/handlers/cluster-handlers.ts';
 import { ZookeeperMembership } from '../../../src/server/membership/zookeeper-membership.ts';
 import { ClusterEntry } from '../../../src/server/node/cluster-entry.ts';
-import { engineWarnings } from '../../../src/server/node/engine-warnings.ts';
 import { FollowingDialer } from '../../../src/server/node/following-dialer.ts';
 import { AddressPublisher } from '../../../src/server/node/joining/address-publisher.ts';
 import { JoinAdmission } from '../../../src/server/node/joining/join-admission.ts';
@@ -19,6 +18,7 @@ import type { FrameDialer } from '../../../src/server/peers/codecs/frames.ts';
 import { lineageOf } from '../../../src/server/protocol/cluster-lineage.ts';
 import type { NodeContext } from '../../../src/server/protocol/node-context.ts';
 import { warningsOf } from '../../../src/server/status/warning.ts';
+import { engineWarnings } from '../../../src/server/status/warnings/engine-warnings.ts';
 import { clusterFromWire, type DescribedCluster } from '../../../src/wire/cluster-proto.ts';
 import {
   dataPath,

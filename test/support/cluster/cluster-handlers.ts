@@ -1,5 +1,5 @@
 import { clusterHandlers } from '../../../src/server/handlers/cluster-handlers.ts';
-import { engineWarnings } from '../../../src/server/node/engine-warnings.ts';
+import { engineWarnings } from '../../../src/server/status/warnings/engine-warnings.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 
 /** Creates the ClusterService handlers for a simulated node. */

@@ -8,8 +8,8 @@ import {
 } from '../../../../src/cli/commands/status-command.ts';
 import { consistencyLevels } from '../../../../src/model/consistency-level.ts';
 import type { Handlers } from '../../../../src/server/api/request/engine.ts';
-import { reportingFailures } from '../../../../src/server/handlers/reporting-failures.ts';
 import { summarizeHealth } from '../../../../src/server/status/health-summary.ts';
+import { reportingFailures } from '../../../../src/server/status/monitors/reporting-failures.ts';
 import { failureLines } from '../../../../src/server/status/request-failures.ts';
 import { clusterFromWire } from '../../../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../../../support/cluster/cluster-handlers.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ReadinessProbe } from '../../../../src/server/handlers/readiness-probe.ts';
 import type { Engine } from '../../../../src/server/node/engine.ts';
+import { ReadinessProbe } from '../../../../src/server/status/monitors/readiness-probe.ts';
 import { connectClient } from '../../../support/simulated-client.ts';
 import { SimulatedCluster } from '../../../support/simulated-cluster.ts';
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encodeText } from '../../../../src/base/bytes.ts';
 import type { QuorateError } from '../../../../src/base/quorate-error.ts';
-import { ReadinessProbe } from '../../../../src/server/handlers/readiness-probe.ts';
+import { ReadinessProbe } from '../../../../src/server/status/monitors/readiness-probe.ts';
 import { SimulatedCluster, textValue } from '../../../support/simulated-cluster.ts';
 import { statusOf } from '../../../support/simulated-connection.ts';
 import { ScaledCapacity } from '../../simulator/scaled-capacity.ts';

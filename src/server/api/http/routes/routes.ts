@@ -6,10 +6,10 @@ import type { JoinError } from '../../request/reject-until-joined.ts';
 import type { Route } from '../core/route.ts';
 import { contractRoutes } from './contract-routes.ts';
 import { dashboardRoutes } from './dashboard-routes.ts';
-import { hashRingRoutes } from './hash-ring-routes.ts';
 import { keyRoutes } from './key-routes.ts';
 import { monitoringRoutes } from './monitoring-routes.ts';
 import { openapiRoute } from './openapi.ts';
+import { hashRingRoutes } from './put-get-delete-routes.ts';
 import { rangeRoutes } from './range-routes.ts';
 import { reflectionRoutes } from './reflection-routes.ts';
 

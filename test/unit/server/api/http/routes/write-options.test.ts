@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { QuorateClient } from '../../../../../../src/client/index.ts';
 import type { KeyRequest } from '../../../../../../src/model/request.ts';
-import { hashRingRoutes } from '../../../../../../src/server/api/http/routes/hash-ring-routes.ts';
+import { hashRingRoutes } from '../../../../../../src/server/api/http/routes/put-get-delete-routes.ts';
 import { TestCluster } from '../../../../../../src/testing/index.ts';
 
 let cluster: TestCluster;

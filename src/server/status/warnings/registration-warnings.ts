@@ -1,5 +1,5 @@
 /** The host that a node registers in ZooKeeper, to which `zookeeper://` clients connect. */
-import { everyHost, isLoopback } from '../../model/node-address.ts';
+import { everyHost, isLoopback } from '../../../model/node-address.ts';
 
 interface Registration {
   readonly node: string;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { StaticMembership } from '../../../../../src/server/membership/membership.ts';
-import { UnregisteredPeers } from '../../../../../src/server/node/warnings/unregistered-peers.ts';
+import { UnregisteredPeers } from '../../../../../src/server/status/warnings/unregistered-peers.ts';
 import { contextOf, ringOf } from '../../../../support/cluster/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../../../support/simulated-time.ts';
 

@@ -1,5 +1,5 @@
-import { QuorateError } from '../../base/quorate-error.ts';
-import { type Handlers, wrapHandlers } from '../api/request/engine.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { type Handlers, wrapHandlers } from '../../api/request/engine.ts';
 import type { HealthMonitor } from './health-monitor.ts';
 
 /** A timeout under a shorter deadline says more about the caller than about the node. */

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { HostResolver } from '../../../../../src/runtime/host-resolver.ts';
 import { type Logger, silentLogger } from '../../../../../src/runtime/logger.ts';
 import { AddressBook } from '../../../../../src/server/handlers/address-book.ts';
-import { AddressWarnings } from '../../../../../src/server/node/warnings/address-warnings.ts';
+import { AddressWarnings } from '../../../../../src/server/status/warnings/address-warnings.ts';
 import { SimulatedCluster } from '../../../../support/simulated-cluster.ts';
 
 const goodHosts = { db0: ['10.0.0.1'], db1: ['10.0.0.2'], db2: ['10.0.0.3'] };

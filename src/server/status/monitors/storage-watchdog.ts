@@ -1,7 +1,7 @@
-import { describeStorageProblem, type StorageProblem } from '../../model/node-health.ts';
-import type { Timer } from '../../runtime/clock.ts';
-import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
+import { describeStorageProblem, type StorageProblem } from '../../../model/node-health.ts';
+import type { Timer } from '../../../runtime/clock.ts';
+import { RepeatedWarnings } from '../../../runtime/repeated-warnings.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
 
 type WatchdogContext = Pick<NodeContext, 'clock' | 'logger' | 'node'>;
 /** In-memory storage has no `check`. */

@@ -1,16 +1,16 @@
-import { QuorateError } from '../../base/quorate-error.ts';
-import type { ConsistencyLevel } from '../../model/consistency-level.ts';
-import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
-import type { LinkSet } from '../peers/link-set.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import { isMet } from '../protocol/quorum-tally.ts';
-import type { Rebuild } from '../repair/rebuild.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import type { ConsistencyLevel } from '../../../model/consistency-level.ts';
+import { quorumsOf } from '../../coordinator/plan/replica-plan.ts';
+import type { LinkSet } from '../../peers/link-set.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
+import { isMet } from '../../protocol/quorum-tally.ts';
+import type { Rebuild } from '../../repair/rebuild.ts';
 import {
   type PeerView,
   type ReadinessView,
   shouldServe,
   startupDelay,
-} from '../status/relative-readiness.ts';
+} from '../relative-readiness.ts';
 import type { HealthMonitor } from './health-monitor.ts';
 
 interface ReadinessContext extends Pick<NodeContext, 'node' | 'ring'> {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { QuorateError } from '../../../../src/base/quorate-error.ts';
-import { type Handlers, wrapHandlers } from '../../../../src/server/api/request/engine.ts';
-import { reportingFailures } from '../../../../src/server/handlers/reporting-failures.ts';
-import { SingleReplicaEngine } from '../../../support/network/http-test-server.ts';
+import { QuorateError } from '../../../../../src/base/quorate-error.ts';
+import { type Handlers, wrapHandlers } from '../../../../../src/server/api/request/engine.ts';
+import { reportingFailures } from '../../../../../src/server/status/monitors/reporting-failures.ts';
+import { SingleReplicaEngine } from '../../../../support/network/http-test-server.ts';
 
 const failing = wrapHandlers(new SingleReplicaEngine().handlers, {
   unary: () => () => Promise.reject(new QuorateError('REPLICA_FAILURE')),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { waitAdvice } from '../../../../../src/server/peers/identity/founding-advice.ts';
+import { waitAdvice } from '../../../../src/server/status/founding-advice.ts';
 
 it('asks for any one peer if ZooKeeper has the cluster, and otherwise for all', () => {
   const step = { kind: 'wait', for: ['a', 'b'] } as const;

@@ -6,7 +6,7 @@ import type { LinkSet } from '../../peers/link-set.ts';
 import type { PeerLink } from '../../peers/peer-link.ts';
 import type { PeerIdentity } from '../../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../../protocol/node-context.ts';
-import { addressAdvice, type UnconnectedPeer } from '../joining/address-advice.ts';
+import { addressAdvice, type UnconnectedPeer } from './address-advice.ts';
 import { LastingConditions } from './lasting-conditions.ts';
 
 interface AddressComponents extends NodeContext {

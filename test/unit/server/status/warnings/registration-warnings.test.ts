@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import {
   registeredHost,
   registrationWarning,
-} from '../../../../src/server/node/registered-address.ts';
+} from '../../../../../src/server/status/warnings/registration-warnings.ts';
 
 it('a node registers --host only in place of a wildcard', () => {
   assert.equal(registeredHost('0.0.0.0', '10.0.0.1'), '10.0.0.1');

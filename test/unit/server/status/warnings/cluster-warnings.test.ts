@@ -4,9 +4,9 @@ import { Revocations } from '../../../../../src/config/revocations.ts';
 import { parseUsers } from '../../../../../src/config/users-file.ts';
 import { silentLogger } from '../../../../../src/runtime/logger.ts';
 import { Users } from '../../../../../src/server/api/auth/users.ts';
-import { ClusterWarnings } from '../../../../../src/server/node/warnings/cluster-warnings.ts';
 import type { OperatorReport } from '../../../../../src/server/protocol/heartbeat-stats.ts';
 import { distinctWarnings } from '../../../../../src/server/status/warning.ts';
+import { ClusterWarnings } from '../../../../../src/server/status/warnings/cluster-warnings.ts';
 import { keeperOf, ringOf } from '../../../../support/cluster/node-context.ts';
 
 const usersOf = (text: string): Users =>

@@ -7,7 +7,7 @@ import type { TlsIdentity } from '../../../tls/tls-identity.ts';
 import type { UsersView } from '../../api/auth/users.ts';
 import { revokedRemedy } from '../../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../../protocol/node-context.ts';
-import { type Warning, warningsOf } from '../../status/warning.ts';
+import { type Warning, warningsOf } from '../warning.ts';
 
 interface WarningSettings {
   /** The client address. */

@@ -1,7 +1,7 @@
 import type { UsersView } from '../../api/auth/users.ts';
 import type { HeartbeatStats, OperatorReport } from '../../protocol/heartbeat-stats.ts';
 import type { NodeContext } from '../../protocol/node-context.ts';
-import { printable, type Warning, warningsOf } from '../../status/warning.ts';
+import { printable, type Warning, warningsOf } from '../warning.ts';
 
 interface Components extends Pick<NodeContext, 'logger' | 'node' | 'ring'> {
   readonly users: UsersView | undefined;

@@ -1,29 +1,29 @@
-import { timeoutMsDefault } from '../../base/limits.ts';
-import { QuorateError, type QuorateErrorCode } from '../../base/quorate-error.ts';
-import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
+import { timeoutMsDefault } from '../../../base/limits.ts';
+import { QuorateError, type QuorateErrorCode } from '../../../base/quorate-error.ts';
+import { type ConsistencyLevel, isLinearizable } from '../../../model/consistency-level.ts';
 import {
   describeStorageProblem,
   type NodeHealth,
   type RequestKind,
   requestKinds,
   type StorageProblem,
-} from '../../model/node-health.ts';
-import type { Ring, RingKeeper } from '../../model/ring.ts';
-import { readClock, type Timer } from '../../runtime/clock.ts';
-import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
-import { type Access, quorumsOf } from '../coordinator/plan/replica-plan.ts';
-import type { LinkSet } from '../peers/link-set.ts';
-import type { ClockMonitor } from '../protocol/clock-monitor.ts';
-import type { DiskStats } from '../protocol/disk-stats.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import type { StorageHealth } from '../protocol/ports.ts';
-import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
-import { canStore } from '../protocol/replica-messages.ts';
-import { lowDiskWarning } from '../status/disk-space.ts';
-import { RecentDelays } from '../status/recent-delays.ts';
-import { RecentFailures } from '../status/recent-failures.ts';
-import { type OverloadCause, RecentRefusals } from '../status/recent-refusals.ts';
-import { type Warning, warningsOf } from '../status/warning.ts';
+} from '../../../model/node-health.ts';
+import type { Ring, RingKeeper } from '../../../model/ring.ts';
+import { readClock, type Timer } from '../../../runtime/clock.ts';
+import { RepeatedWarnings } from '../../../runtime/repeated-warnings.ts';
+import { type Access, quorumsOf } from '../../coordinator/plan/replica-plan.ts';
+import type { LinkSet } from '../../peers/link-set.ts';
+import type { ClockMonitor } from '../../protocol/clock-monitor.ts';
+import type { DiskStats } from '../../protocol/disk-stats.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
+import type { StorageHealth } from '../../protocol/ports.ts';
+import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
+import { canStore } from '../../protocol/replica-messages.ts';
+import { lowDiskWarning } from '../disk-space.ts';
+import { RecentDelays } from '../recent-delays.ts';
+import { RecentFailures } from '../recent-failures.ts';
+import { type OverloadCause, RecentRefusals } from '../recent-refusals.ts';
+import { type Warning, warningsOf } from '../warning.ts';
 
 interface HealthContext extends NodeContext {
   readonly ring: RingKeeper;

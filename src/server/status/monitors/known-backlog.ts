@@ -1,8 +1,8 @@
-import { tokenCount } from '../../model/partitioner.ts';
-import type { RingView } from '../../model/ring.ts';
-import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
-import type { LinkSet } from '../peers/link-set.ts';
-import type { ReplicaBacklog } from '../protocol/heartbeat-stats.ts';
+import { tokenCount } from '../../../model/partitioner.ts';
+import type { RingView } from '../../../model/ring.ts';
+import type { RepairBacklog } from '../../hinted-handoff/repair-backlog.ts';
+import type { LinkSet } from '../../peers/link-set.ts';
+import type { ReplicaBacklog } from '../../protocol/heartbeat-stats.ts';
 
 interface BacklogComponents {
   readonly backlog: Pick<RepairBacklog, 'backlogOf'>;

@@ -1,5 +1,5 @@
-import type { NodeContext } from '../protocol/node-context.ts';
-import { type Warning, warningsOf } from '../status/warning.ts';
+import type { NodeContext } from '../../protocol/node-context.ts';
+import { type Warning, warningsOf } from '../warning.ts';
 
 interface WarningSources {
   readonly context: Pick<NodeContext, 'failingTasks' | 'node'>;
