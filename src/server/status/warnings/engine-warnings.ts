@@ -1,14 +1,12 @@
 import type { NodeContext } from '../../protocol/node-context.ts';
+import type { HealthMonitor } from '../monitors/health-monitor.ts';
 import { type Warning, warningsOf } from '../warning.ts';
 
 interface WarningSources {
   readonly context: Pick<NodeContext, 'failingTasks' | 'node'>;
   readonly parts: Record<'links' | 'splits', { warnings(): readonly string[] }> & {
     readonly clockMonitor: { isAlarming(): boolean };
-    readonly healthMonitor: Record<
-      'overloadWarnings' | 'diskLagWarnings',
-      () => readonly Warning[]
-    >;
+    readonly healthMonitor: Pick<HealthMonitor, 'overloadWarnings' | 'diskLagWarnings'>;
     readonly storage: { readonly corrupt: { readonly size: number } };
   };
 }

@@ -9,7 +9,7 @@ import { revokedRemedy } from '../../peers/transport/peer-identity.ts';
 import type { NodeContext } from '../../protocol/node-context.ts';
 import { type Warning, warningsOf } from '../warning.ts';
 
-interface WarningSettings {
+interface SecuritySettings {
   /** The client address. */
   readonly address: { readonly host: string; readonly port: number };
   /** The node's certificate, if it has one. */
@@ -25,12 +25,12 @@ const repeatMs = 86_400_000;
  * A node's warnings about security and about files that it cannot reload. Certificate expiry and
  * unauthenticated access are logged once a day.
  */
-export class Warnings {
+export class SecurityWarnings {
   readonly #context: NodeContext;
-  readonly #settings: WarningSettings;
+  readonly #settings: SecuritySettings;
   #timer: Timer | undefined;
 
-  constructor(context: NodeContext, settings: WarningSettings) {
+  constructor(context: NodeContext, settings: SecuritySettings) {
     this.#context = context;
     this.#settings = settings;
   }
@@ -87,7 +87,7 @@ export class Warnings {
 }
 
 /** Warns about unauthenticated access, unless the node listens only on loopback. */
-function openAccessWarning({ host, port }: WarningSettings['address']): string | undefined {
+function openAccessWarning({ host, port }: SecuritySettings['address']): string | undefined {
   if (host === 'localhost' || (isIP(host) !== 0 && isLoopback(host))) return undefined;
   return `anyone who can reach ${formatHostPort({ host, port })} can read and write everything: see docs/operate/security.md`;
 }

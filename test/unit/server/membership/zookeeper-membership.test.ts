@@ -3,7 +3,10 @@ import { describe, it } from 'node:test';
 import { Ring } from '../../../../src/model/ring.ts';
 import { clockAtMs } from '../../../../src/model/version.ts';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
-import { ZookeeperMembership } from '../../../../src/server/membership/zookeeper-membership.ts';
+import {
+  registeredHost,
+  ZookeeperMembership,
+} from '../../../../src/server/membership/zookeeper-membership.ts';
 import { encodeMember } from '../../../../src/zookeeper/znode-data.ts';
 import { contextOf, ringOf } from '../../../support/cluster/node-context.ts';
 import { membershipConformance } from '../../../support/conformance/membership.ts';
@@ -384,4 +387,10 @@ describe('ZookeeperMembership', () => {
     assert.ok(second > first, `${second} after ${first}`);
     for (const { membership } of members) assert.equal(membership.view().registered?.size, 3);
   });
+});
+
+it('a node registers --host only in place of a wildcard', () => {
+  assert.equal(registeredHost('0.0.0.0', '10.0.0.1'), '10.0.0.1');
+  assert.equal(registeredHost('0.0.0.0', '::'), '0.0.0.0');
+  assert.equal(registeredHost('db1', '10.0.0.1'), 'db1');
 });
