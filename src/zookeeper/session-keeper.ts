@@ -13,7 +13,7 @@ import type {
   ZookeeperConnection,
 } from './connection.ts';
 import { ServerRotation } from './server-rotation.ts';
-import { SessionLease } from './session-validity.ts';
+import { SessionValidity } from './session-validity.ts';
 import { ZookeeperError } from './zookeeper-error.ts';
 
 /** `suspended` means that the session may still be alive; `lost` that it has been abandoned. */
@@ -53,10 +53,10 @@ const closeMsMax = 1_000;
  * server, and is unusable after its session expires.
  *
  * Each connection therefore uses a new client object with one server, a timeout, and the
- * credentials of the session to resume. A cheap read every quarter of the session timeout renews a
- * SessionLease. A doubtful lease makes the session `suspended`, and an expired one `lost`. A lost
- * session is never resumed, although the server may retain it and its ephemeral znodes for up to
- * another session timeout.
+ * credentials of the session to resume. A cheap read every quarter of the session timeout extends its
+ * SessionValidity. The session is `suspended` while that is doubtful, and `lost` once it is over. A
+ * lost session is never resumed, although the server may retain it and its ephemeral znodes for up
+ * to another session timeout.
  */
 export class SessionKeeper {
   readonly #components: KeeperComponents;
@@ -72,7 +72,7 @@ export class SessionKeeper {
   /** Whether listeners have yet to see this session connected. */
   #isNewSession = false;
   #lastZxid = 0n;
-  #lease: SessionLease | undefined;
+  #validity: SessionValidity | undefined;
   #probedAtMs = 0;
   #tickTimer: Timer | undefined;
   /** The timeout of the current connection attempt, or the backoff before the next. */
@@ -89,10 +89,10 @@ export class SessionKeeper {
     this.#rotation = new ServerRotation(options.servers, components.random);
   }
 
-  /** Checks the lease against the clock, so the state is accurate right after a process pause. */
+  /** Checks the validity against the clock, so the state is accurate right after a process pause. */
   get state(): SessionState {
     if (this.#state !== 'connected') return this.#state;
-    return this.#lease?.isValid(this.#nowMs()) ? 'connected' : 'suspended';
+    return this.#validity?.isValid(this.#nowMs()) ? 'connected' : 'suspended';
   }
 
   get sessionId(): bigint | undefined {
@@ -128,7 +128,7 @@ export class SessionKeeper {
     this.#session = undefined;
   }
 
-  /** Makes a call. Any response from the server, including an error, renews the lease. */
+  /** Makes a call. Any response from the server, including an error, extends the validity. */
   async call<T>(send: (connection: ZookeeperConnection) => Promise<T>): Promise<T> {
     const connection = this.#connection;
     if (connection === undefined || !this.#isOpen) throw new ZookeeperError('NOT_CONNECTED');
@@ -173,9 +173,9 @@ export class SessionKeeper {
     this.#isOpen = true;
     this.#connectFailures.connected();
     this.#openedAtMs = this.#nowMs();
-    if (this.#isNewSession || this.#lease === undefined) {
-      this.#lease = new SessionLease(opened.sessionTimeoutMs, startedAtMs);
-    } else this.#lease.validate(startedAtMs);
+    if (this.#isNewSession || this.#validity === undefined) {
+      this.#validity = new SessionValidity(opened.sessionTimeoutMs, startedAtMs);
+    } else this.#validity.validate(startedAtMs);
     this.#tick();
     this.#markConnected();
   }
@@ -202,49 +202,49 @@ export class SessionKeeper {
     this.#attemptTimer = this.#components.clock.schedule(delayMs, () => this.#attempt());
   }
 
-  /** Checks the lease periodically and sends a probe when one is due. */
+  /** Checks the validity periodically and sends a probe when one is due. */
   #tick(): void {
-    const lease = this.#lease;
-    if (lease === undefined || this.#isStopping) return;
+    const validity = this.#validity;
+    if (validity === undefined || this.#isStopping) return;
     this.#tickTimer?.cancel();
-    const intervalMs = lease.sessionTimeoutMs * tickShare;
+    const intervalMs = validity.sessionTimeoutMs * tickShare;
     this.#tickTimer = this.#components.clock.schedule(intervalMs, () => this.#tick());
     const nowMs = this.#nowMs();
-    const gapMs = lease.tick(nowMs);
+    const gapMs = validity.tick(nowMs);
     if (gapMs !== undefined) this.#components.logger.warn('the event loop stalled', { gapMs });
-    const leaseState = lease.stateAt(nowMs);
-    if (leaseState === 'over') {
+    const validityState = validity.stateAt(nowMs);
+    if (validityState === 'over') {
       this.#drop();
       this.#retryLater();
       this.#lose('no response within two thirds of the session timeout', {});
       return;
     }
-    if (leaseState === 'doubtful' && this.#state === 'connected') this.#suspend('no answer', {});
-    const isDue = nowMs - this.#probedAtMs >= lease.sessionTimeoutMs * probeShare;
+    if (validityState === 'doubtful' && this.#state === 'connected') this.#suspend('no answer', {});
+    const isDue = nowMs - this.#probedAtMs >= validity.sessionTimeoutMs * probeShare;
     if (this.#isOpen && isDue) this.#probe(nowMs);
   }
 
   #probe(nowMs: number): void {
     this.#probedAtMs = nowMs;
-    // The result is irrelevant: `call` renews the lease on any response.
+    // The result is irrelevant: `call` extends the validity on any response.
     this.call((connection) => connection.exists('/')).catch(() => undefined);
   }
 
   #onResponse(connection: ZookeeperConnection, sentAtMs: number): void {
-    const lease = this.#lease;
-    if (connection !== this.#connection || lease === undefined || this.#isStopping) return;
+    const validity = this.#validity;
+    if (connection !== this.#connection || validity === undefined || this.#isStopping) return;
     // Callers may have seen `suspended` through the getter. Record that state, so that listeners
     // are notified of the return to `connected`.
     if (this.#state === 'connected' && this.state === 'suspended') this.#suspend('no answer', {});
-    lease.validate(sentAtMs);
+    validity.validate(sentAtMs);
     this.#markConnected();
   }
 
   /**
-   * Enters `connected` if the lease is valid. After a process pause, that takes another response.
+   * Enters `connected` if the session is valid. After a process pause, that takes another response.
    */
   #markConnected(): void {
-    if (this.#state === 'connected' || !this.#lease?.isValid(this.#nowMs())) return;
+    if (this.#state === 'connected' || !this.#validity?.isValid(this.#nowMs())) return;
     this.#components.logger.info('zookeeper session is connected', {
       session: this.#session?.sessionId.toString(16),
       isNewSession: this.#isNewSession,
@@ -260,7 +260,7 @@ export class SessionKeeper {
 
   #lose(why: string, data: LogData): void {
     this.#tickTimer?.cancel();
-    this.#lease = undefined;
+    this.#validity = undefined;
     this.#session = undefined;
     this.#isNewSession = false;
     if (this.#state === 'lost') return;

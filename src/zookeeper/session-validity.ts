@@ -1,11 +1,11 @@
 import { assert } from '../base/assert.ts';
 
-/** The state of a {@link SessionLease}; `over` means expired. */
-export type SessionLeaseState = 'valid' | 'doubtful' | 'over';
+/** The state of a {@link SessionValidity}; `over` means expired. */
+export type ValidityState = 'valid' | 'doubtful' | 'over';
 
 const doubtfulShare = 1 / 2;
 const expiredShare = 2 / 3;
-/** How long the first request after a gap may take before the lease expires. */
+/** How long the first request after a gap may take before the session counts as expired. */
 const graceShare = 1 / 4;
 
 /**
@@ -14,14 +14,14 @@ const graceShare = 1 / 4;
  * long after its successor took over.
  *
  * A response proves that the session was alive when the request was sent. Measured from then, the
- * lease is doubtful after half the session timeout and expires after two thirds. The server counts
- * from the request's later arrival, so the lease runs out first.
+ * session is doubtful after half its timeout and counts as expired after two thirds. The server
+ * counts from the request's later arrival, so the client gives up first.
  *
  * A paused or blocked process cannot read responses, so that silence says nothing about the server.
- * The lease still becomes doubtful by the clock, but expires only if a new request also gets no
- * response. Callers pass in the time.
+ * The session still becomes doubtful by the clock, but counts as expired only if a new request also
+ * gets no response. Callers pass in the time.
  */
-export class SessionLease {
+export class SessionValidity {
   readonly sessionTimeoutMs: number;
   #validatedAtMs: number;
   #silentSinceMs: number;
@@ -36,7 +36,7 @@ export class SessionLease {
     this.#tickedAtMs = nowMs;
   }
 
-  /** Renews the lease on the response to a request sent at `sentAtMs`. */
+  /** Extends the validity on the response to a request sent at `sentAtMs`. */
   validate(sentAtMs: number): void {
     this.#validatedAtMs = Math.max(this.#validatedAtMs, sentAtMs);
     this.#silentSinceMs = Math.max(this.#silentSinceMs, sentAtMs);
@@ -62,7 +62,7 @@ export class SessionLease {
     return nowMs - this.#validatedAtMs < this.sessionTimeoutMs * doubtfulShare;
   }
 
-  stateAt(nowMs: number): SessionLeaseState {
+  stateAt(nowMs: number): ValidityState {
     if (nowMs - this.#silentSinceMs >= this.sessionTimeoutMs * expiredShare) return 'over';
     return this.isValid(nowMs) ? 'valid' : 'doubtful';
   }

@@ -12,7 +12,7 @@ const acceptor = 'src/server/replica/key-acceptor.js';
 const sharedCounters = 'test/simulation/scenarios/cas/shared-counters.slow.test.js';
 const queuedConditions = 'test/simulation/scenarios/cas/queued-conditions.slow.test.js';
 const forgetfulReplicas = 'test/simulation/scenarios/quorum/forgetful-replicas.slow.test.js';
-const leaseTable = 'test/unit/server/replica/advisory-lease-table.test.js';
+const advisoryLeaseTable = 'test/unit/server/replica/advisory-lease-table.test.js';
 
 export const paxosMutants: readonly Mutant[] = [
   {
@@ -445,7 +445,7 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
         replace: '',
       },
     ],
-    test: [leaseTable, 'to one later holder'],
+    test: [advisoryLeaseTable, 'to one later holder'],
   },
   {
     name: 'passes a ballot into another ring epoch',
@@ -456,6 +456,6 @@ export const paxosScenarioMutants: readonly ScenarioMutant[] = [
         replace: 'true',
       },
     ],
-    test: [leaseTable, 'of another ring epoch'],
+    test: [advisoryLeaseTable, 'of another ring epoch'],
   },
 ];

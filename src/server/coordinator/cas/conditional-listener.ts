@@ -21,7 +21,7 @@ export interface ConditionalListener {
   readonly onBallotCached: (cached: CachedBallot) => void;
   /** Another coordinator is writing the key under a greater ballot. The write waits for `retry`. */
   readonly onPreempted: (ballot: Version, retry: () => void) => void;
-  /** The write waits for an unresponsive replica or a lease, so the next queued write may start. */
+  /** The write waits for an unresponsive replica or a lock's lease, so the next queued write may start. */
   readonly onBlocked: () => void;
   /**
    * An accept phase starts.

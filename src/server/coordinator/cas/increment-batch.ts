@@ -99,7 +99,7 @@ export class IncrementBatch {
 
   /**
    * Called when the batch's wait for the key's advisory lease times out, so that it would start anyway
-   * and preempt the coordinator that holds the lease. That timeout follows from the oldest member's
+   * and preempt the coordinator that holds it. That timeout follows from the oldest member's
    * deadline. If that member is shed, the batch can wait while half of the others have ample time.
    *
    * @returns the end of that wait, or `undefined` to proceed now.

@@ -24,10 +24,10 @@ import {
 } from '../core/route.ts';
 import { type KeyHandlers, withExpiry, writeKey } from './key-routes.ts';
 
-type PlainHandlers = KeyHandlers & Pick<Handlers, 'locateKey'>;
+type PutGetDeleteHandlers = KeyHandlers & Pick<Handlers, 'locateKey'>;
 
 /** `/put`, `/get` and `/delete`: a minimal JSON interface that never goes below QUORUM. */
-export function hashRingRoutes(handlers: PlainHandlers): readonly Route[] {
+export function putGetDeleteRoutes(handlers: PutGetDeleteHandlers): readonly Route[] {
   const summary = 'minimal JSON interface at QUORUM';
   return [
     {
@@ -104,7 +104,7 @@ function effectiveParameters(query: Query): Query {
 
 /** The weakest linearizable level that waits for as many replicas as `consistency` asks for. */
 async function writeLevel(
-  handlers: PlainHandlers,
+  handlers: PutGetDeleteHandlers,
   { query, context }: HttpRequest,
   key: WireKeySpelling,
 ): Promise<ConsistencyLevel> {

@@ -9,7 +9,7 @@ import { dashboardRoutes } from './dashboard-routes.ts';
 import { keyRoutes } from './key-routes.ts';
 import { monitoringRoutes } from './monitoring-routes.ts';
 import { openapiRoute } from './openapi.ts';
-import { hashRingRoutes } from './put-get-delete-routes.ts';
+import { putGetDeleteRoutes } from './put-get-delete-routes.ts';
 import { rangeRoutes } from './range-routes.ts';
 import { reflectionRoutes } from './reflection-routes.ts';
 
@@ -34,7 +34,7 @@ export function httpRoutes({
     ...keyRoutes(handlers),
     ...rangeRoutes({ handlers, logger }),
     ...contractRoutes({ handlers, logger }),
-    ...hashRingRoutes(handlers),
+    ...putGetDeleteRoutes(handlers),
     ...monitoringRoutes(engine, joinError, metrics),
   ];
   return [

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { QuorateClient } from '../../../../../../src/client/index.ts';
 import type { KeyRequest } from '../../../../../../src/model/request.ts';
-import { hashRingRoutes } from '../../../../../../src/server/api/http/routes/put-get-delete-routes.ts';
+import { putGetDeleteRoutes } from '../../../../../../src/server/api/http/routes/put-get-delete-routes.ts';
 import { TestCluster } from '../../../../../../src/testing/index.ts';
 
 let cluster: TestCluster;
@@ -79,7 +79,7 @@ describe('/put and /delete', () => {
       const levels: string[] = [];
       const write = ({ level }: KeyRequest) => levels.push(level);
       const locateKey = () => ({ preferenceList: Array(replicas) });
-      const routes = hashRingRoutes({ put: write, delete: write, locateKey } as never);
+      const routes = putGetDeleteRoutes({ put: write, delete: write, locateKey } as never);
       for (const route of routes.filter(({ method }) => method !== 'GET')) {
         const body = Buffer.from(route.method === 'POST' ? '{"key": "a", "value": "x"}' : '');
         for (const consistency of ['ONE', 'TWO', 'THREE', 'QUORUM', 'ALL']) {
